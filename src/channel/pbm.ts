@@ -1,5 +1,7 @@
 /** Schemas of the PBM and storage messages. */
+
 import { z } from 'zod';
+import { clusterSettingsSchema, databaseSettingsSchema } from '../model/kinds/databaseSettings.ts';
 import type {
   PbmFacts,
   PbmGoal,
@@ -117,6 +119,7 @@ const backup = object({
   mongodbVersion: text,
   fcv: text,
   replicaSets: list(object({ name: text, configServer: flag })),
+  settings: databaseSettingsSchema.exactOptional(),
   snapshot: snapshotMetadata.exactOptional(),
 });
 
@@ -146,6 +149,7 @@ export const pbmFacts: z.ZodType<PbmFacts> = object({
       name: optionalText,
       message: text,
       backup: backup.exactOptional(),
+      settings: clusterSettingsSchema.exactOptional(),
       progress: snapshotProgress.exactOptional(),
     }),
   ),

@@ -10,7 +10,9 @@ import { z } from 'zod';
 import { BelayError, type RetryClass } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
+import { clusterSettingsSchema } from '../model/kinds/databaseSettings.ts';
 import { isCidr } from '../model/network.ts';
+import type { ConfigSettings } from '../protocol/databaseSettings.ts';
 import type { ExternalCommand, InspectRequest } from '../protocol/external.ts';
 import type { ConfigMember, HostFacts, OperationFacts } from '../protocol/facts.ts';
 import type { ConfigInputs, MemberCommand, MemberGoalConfig } from '../protocol/goalConfig.ts';
@@ -239,6 +241,19 @@ const command = union<MemberCommand>('kind', {
     drop: list(object({ user: text, db: text })),
   }),
   setDefaultConcerns: object({ as: login, concerns: z.record(text, z.unknown()) }),
+  restoreConfigSettings: object({ config: opaque<ConfigSettings>(), absent: list(opaque<ConfigMember>()) }),
+  restoreClusterSettings: object({
+    cluster: clusterSettingsSchema,
+    capacity: object({ members: number, modes: list(text) }),
+  }),
+  checkRestore: object({
+    requestId: text,
+    config: opaque<ConfigSettings>().exactOptional(),
+    cluster: clusterSettingsSchema.exactOptional(),
+    writeConcern: opaque().exactOptional(),
+    namespaces: list(text),
+    incomplete: flag,
+  }),
   clearPbmConfig: object({}),
   reopenReplicaSet: object({ remove: list(text), epoch: z.int() }),
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),

@@ -15,6 +15,7 @@ const recovery = object({
     fileLayout: z.record(text, text).exactOptional(),
   }),
   time: number.exactOptional(),
+  skipChecks: z.boolean().exactOptional(),
 });
 
 export const recoveryJob = union<RecoveryJob>('kind', {

@@ -1,5 +1,7 @@
 /** Schemas of the snapshot messages. */
+
 import { z } from 'zod';
+import { databaseSettingsSchema } from '../model/kinds/databaseSettings.ts';
 import type { SnapshotMetadata, SnapshotProgress, SnapshotSource } from '../protocol/snapshot.ts';
 import { number, object, text } from './wire.ts';
 
@@ -26,6 +28,7 @@ export const snapshotMetadata: z.ZodType<SnapshotMetadata> = object({
   replicaSet: text,
   member: text,
   source: snapshotSource,
+  settings: databaseSettingsSchema.exactOptional(),
   restoredBytes: number,
   addedBytes: number,
   lockedMillis: number,

@@ -46,6 +46,10 @@ const OPTIONS: ReadonlyMap<string, Setting> = new Map<string, Setting>([
   ['systemLog.verbosity', { kind: 'verbosity', name: '' }],
 ]);
 
+/** The option of the configuration file that sets a server parameter. */
+export const optionOfParameter = (name: string): string =>
+  [...OPTIONS].find(([, setting]) => isSame(setting, parameter(name)))?.[0] ?? `setParameter.${name}`;
+
 /** The agent writes a cache size into every configuration file, so it never uses that default. */
 const DEFAULTS = {
   slowms: 100,

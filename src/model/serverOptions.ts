@@ -166,6 +166,8 @@ export const UNUSABLE_OPTIONS: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
+export const JOURNAL_COMPRESSOR = `${ENGINE_CONFIG}.journalCompressor`;
+
 /** Options that determine the format of the data files, with their defaults. mongod exits when one differs from its files. */
 export const LAYOUT_OPTIONS: Readonly<Record<string, string>> = {
   'storage.directoryPerDB': 'false',

@@ -32,6 +32,8 @@ export const FEATURES = [
   'orderedReplay',
   /** Reads and writes the marker file of a storage, and does not use a filesystem without it. */
   'storageMarker',
+  /** Sets a database's settings after a restore, and checks the result. */
+  'restoreChecks',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -6,6 +6,7 @@
 import type { Secret } from '../base/secret.ts';
 import type { Bytes } from '../base/units.ts';
 import type { TlsMode } from '../model/index.ts';
+import type { DatabaseSettingsCommand } from './databaseSettings.ts';
 import type { CheckDataCommand } from './dataCheck.ts';
 import type { DataGoal, DiscardDataCommand } from './dataDirectory.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
@@ -85,6 +86,7 @@ export interface ManagedRole {
 
 /** Idempotent commands that an agent runs on its member over loopback. */
 export type DatabaseCommand =
+  | DatabaseSettingsCommand
   | (CheckDataCommand & { readonly as: Login })
   | { readonly kind: 'initiate'; readonly config: ReplSetConfig }
   | { readonly kind: 'createFirstUser'; readonly user: ManagedUser }

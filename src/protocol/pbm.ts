@@ -1,6 +1,8 @@
 /** The contract between the control plane and an agent for Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
+
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
+import type { ClusterSettings, DatabaseSettings } from './databaseSettings.ts';
 import type { SnapshotJob, SnapshotMetadata, SnapshotProgress } from './snapshot.ts';
 import type { PbmStorage } from './storage.ts';
 
@@ -117,6 +119,8 @@ export interface PbmRequest {
   readonly message: string;
   /** The result of a backup job. */
   readonly backup?: PbmBackup;
+  /** Of a logical restore: the replicated settings that the source had at the target time. */
+  readonly settings?: ClusterSettings;
   /** Of a running snapshot. */
   readonly progress?: SnapshotProgress;
 }
@@ -138,6 +142,8 @@ export interface PbmBackup {
   readonly mongodbVersion: string;
   readonly fcv: string;
   readonly replicaSets: readonly { readonly name: string; readonly configServer: boolean }[];
+  /** Absent in PBM's inventory, and for a backup without a record. */
+  readonly settings?: DatabaseSettings;
   /** Present if `type` is `snapshot`. PBM's inventory has none. */
   readonly snapshot?: SnapshotMetadata;
 }

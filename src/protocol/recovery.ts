@@ -30,6 +30,8 @@ interface Recovery {
   readonly source: RecoverySource;
   /** Rounded down to the second. Writes made in that second are not restored. Absent: no saved oplog is replayed. */
   readonly time?: Millis;
+  /** The result is not compared with the oplog or with the snapshot's settings record. */
+  readonly skipChecks?: boolean;
 }
 
 export type RecoveryJob =

@@ -2,8 +2,10 @@
  * Snapshots: copies of a member's data files in a restic repository. In the database's directory of a storage,
  * `restic/` is the repository and `NAME.snapshot.json` is the `SnapshotMetadata` of each successful snapshot.
  */
+
 import type { Secret } from '../base/secret.ts';
 import { type Bytes, HOUR, type Millis } from '../base/units.ts';
+import type { DatabaseSettings } from './databaseSettings.ts';
 import type { PbmStorage } from './storage.ts';
 
 /** The longest time for which a member stays under `fsyncLock`. */
@@ -45,6 +47,7 @@ export interface SnapshotMetadata {
   readonly replicaSet: string;
   readonly member: string;
   readonly source: SnapshotSource;
+  readonly settings?: DatabaseSettings;
   /** The size of the files once they are restored. */
   readonly restoredBytes: Bytes;
   /** The growth of the repository. */

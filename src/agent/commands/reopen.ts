@@ -1,6 +1,10 @@
 /** Makes a replica set usable by running clients after its members have switched data directories. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Db, type Document, Long } from 'mongodb';
+import { type Db, Long } from 'mongodb';
+import { equalValues } from '../../base/equal.ts';
+import { modesOf, satisfiesMode } from '../../protocol/databaseSettings.ts';
+import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
 import { codeOf, internalLogin } from '../database/mongo.ts';
 import { admin, type CommandContext, done, notPrimary } from './context.ts';
@@ -42,10 +46,16 @@ function ignoreRefusal(error: unknown): void {
   if (codeOf(error) === null) throw error;
 }
 
-/** Data that was set aside can list members that have been deleted since, and may have no majority with them. */
+/**
+ * Data that was set aside can list members that have been deleted since, and may have no majority with them. They only
+ * lose their votes if a write concern mode needs their tags, because the server refuses to remove a mode that is in use.
+ */
 async function removeMembers(db: () => Db, hosts: readonly string[]): Promise<void> {
-  const { config } = await db().command({ replSetGetConfig: 1 });
-  const members = (config.members as Document[]).filter(({ host }) => !hosts.includes(host));
-  if (members.length < config.members.length)
+  const config: ReplSetConfig = (await db().command({ replSetGetConfig: 1 }))['config'];
+  const staying = config.members.filter(({ host }) => !hosts.includes(host));
+  const members = Object.values(modesOf(config.settings)).every((mode) => satisfiesMode(mode, staying))
+    ? staying
+    : config.members.map((row) => (staying.includes(row) ? row : { ...row, votes: 0, priority: 0 }));
+  if (!equalValues(members, config.members))
     await db().command({ replSetReconfig: { ...config, members }, force: true });
 }

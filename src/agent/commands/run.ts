@@ -4,6 +4,8 @@ import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../database/mongo.ts';
+import { checkRestore } from '../databaseSettings/check.ts';
+import { restoreClusterSettings, restoreConfigSettings } from '../databaseSettings/commands.ts';
 import { rotateCertificates } from './certificates.ts';
 import { checkData } from './checkData.ts';
 import { type CommandContext, tryLogin } from './context.ts';
@@ -99,6 +101,12 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return setWriteBlock(context, command);
     case 'setDefaultConcerns':
       return setDefaultConcerns(context, command);
+    case 'restoreConfigSettings':
+      return restoreConfigSettings(context, command);
+    case 'restoreClusterSettings':
+      return restoreClusterSettings(context, command);
+    case 'checkRestore':
+      return checkRestore(context, command);
     case 'dropData':
       return dropData(context, command);
     case 'resetUsers':

@@ -23,6 +23,17 @@ export const indexesByName = (specs: readonly RawDocument[]): Map<string, Fields
       .filter(([, spec]) => canonical(spec.get('key')) !== ID_KEY),
   );
 
+/** These do not affect what an index contains or enforces. */
+const IGNORED = ['v', 'ns', 'background', 'originalSpec'];
+
+/** Equal for indexes that differ only in the `ignored` options. */
+export const indexDefinition = (spec: Fields | undefined, ignored: readonly string[] = []): string =>
+  [...(spec ?? [])]
+    .filter(([field, value]) => value !== false && !IGNORED.includes(field) && !ignored.includes(field))
+    .map(canonical)
+    .sort()
+    .join();
+
 /** Fields of collMod, and the options that they set. */
 export const COLLMOD_OPTIONS: Readonly<Record<string, string>> = {
   validator: 'validator',

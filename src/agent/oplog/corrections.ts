@@ -4,6 +4,7 @@
  */
 
 import { type Document, Timestamp, UUID } from 'mongodb';
+import { SettingsChanges } from '../databaseSettings/changes.ts';
 import { SupersededBuckets } from './buckets.ts';
 import type { Catalog, Collection } from './catalog.ts';
 import {
@@ -53,6 +54,7 @@ function suspension({ name, options }: Collection, duringBackup: boolean): Docum
 export class Corrections {
   readonly catalog: Catalog;
   readonly superseded = new SupersededBuckets();
+  readonly settings = new SettingsChanges();
   /** Whether any entry has been edited. */
   needed = false;
   /** By collection UUID, the collMod fields that have to be set back. */
@@ -89,7 +91,7 @@ export class Corrections {
     const operation = operationOf(entry);
     const { op, command, db, collection: name } = operation;
     if (command === 'applyOps') return [this.#batch(entry, origin)];
-    if (command === 'dbCheck') return [];
+    if (command === 'dbCheck' || this.settings.add(operation, origin.duringBackup, this.#sharded)) return [];
     // PBM removes these UUIDs itself, except inside a transaction such as that of dropRole.
     if (db === 'admin' && (name === 'system.users' || name === 'system.roles')) return [entry.without('ui')];
     if (op === 'n' || command === 'dropDatabase' || !isApplicationDatabase(db)) return [entry];

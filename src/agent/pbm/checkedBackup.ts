@@ -1,8 +1,10 @@
-/** Takes a backup, checks that it can be restored, and writes its manifest. */
+/** Takes a backup, checks that it can be restored, and writes its settings record and its manifest. */
 
 import type { MongoClient, Timestamp } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
 import { codeOf } from '../database/mongo.ts';
+import { setsOf, writeStoredRecord } from '../databaseSettings/logical.ts';
+import { readRecord, systemUserPrefixOf } from '../databaseSettings/record.ts';
 import type { Corrections } from '../oplog/corrections.ts';
 import { inspectRestore, isRefusal, refuseSkipped } from '../oplog/inspect.ts';
 import { RawDocument } from '../oplog/rawDocument.ts';
@@ -14,6 +16,7 @@ import { type Manifest, readManifest, writeManifest } from '../storage/manifest.
 import type { TransferJob } from './cli.ts';
 import { type JobContext, type JobResult, poll } from './context.ts';
 import { liveCollections, liveIndexes } from './liveCatalog.ts';
+import type { BackupMetadata } from './metadata.ts';
 import { runTransfer } from './transfer.ts';
 
 /** The index options that PBM leaves out of a logical backup. */
@@ -35,9 +38,8 @@ export async function runCheckedBackup(
     }),
     MINUTE,
   ).catch(() => null);
-  return manifest?.problem === undefined
-    ? result
-    : { ...result, backup: { ...backup, problem: manifest.problem } };
+  const { problem, settings } = manifest ?? {};
+  return { ...result, backup: { ...backup, ...(problem && { problem }), ...(settings && { settings }) } };
 }
 
 async function record(context: JobContext, files: StorageFiles, name: string): Promise<Manifest> {
@@ -46,6 +48,7 @@ async function record(context: JobContext, files: StorageFiles, name: string): P
   const meta = await readMetadata(files, `${name}.pbm.json`);
   if (meta === null) throw new DamagedFile(`${name}.pbm.json`);
   const manifest: Manifest = { sizes: {}, indexOptions: {}, skipped: [] };
+  manifest.settings = await recordSettings(context, files, meta);
   const sets = meta.type === 'logical' ? meta.replsets.map((set) => set.name) : [];
   for (const set of sets) Object.assign(manifest.indexOptions, await indexOptions(context, set));
   try {
@@ -68,6 +71,25 @@ async function record(context: JobContext, files: StorageFiles, name: string): P
     manifest.sizes[key.slice(name.length + 1)] = size;
   await writeManifest(files, name, manifest);
   return manifest;
+}
+
+async function recordSettings(
+  { access, member }: JobContext,
+  files: StorageFiles,
+  meta: BackupMetadata,
+): Promise<Manifest['settings']> {
+  const record = await readRecord({
+    replicaSets: setsOf(meta),
+    withMember: access.withPrimary,
+    systemUserPrefix: systemUserPrefixOf(member.config()),
+    at: meta.last_write_ts,
+  });
+  const settings = {
+    ...record.settings,
+    ...(meta.replsets.length > 1 && { balancer: meta.balancer !== 'off' }),
+  };
+  await writeStoredRecord(files, meta.name, { ...record, settings });
+  return settings;
 }
 
 /** PBM copies nothing from a collection whose estimated count is 0, which can be wrong after an unclean shutdown. */

@@ -1,8 +1,10 @@
 /** A logical restore whose result equals the source: PBM replays a corrected copy of the oplog, then the result is repaired and checked. */
+
 import { createHash } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE } from '../../base/units.ts';
+import { withholdWriteConcern } from '../databaseSettings/logical.ts';
 import { joined, removeCopy, writeCopy } from '../oplog/copy.ts';
 import type { Corrections } from '../oplog/corrections.ts';
 import {
@@ -24,6 +26,7 @@ import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
 import { type JobContext, type JobResult, poll } from './context.ts';
 import { repairCatalog } from './repair.ts';
+import { completeRestore } from './restoredSettings.ts';
 import { runTransfer } from './transfer.ts';
 
 type RestoreJob = Extract<TransferJob, { kind: 'restore' }>;
@@ -55,7 +58,7 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
     });
     return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
   } finally {
-    if (usesCopy(context) && !context.signal.aborted) await cleanUp(context, directory).catch(() => {});
+    if (!context.signal.aborted) await cleanUp(context, job, directory).catch(() => {});
   }
 }
 
@@ -107,6 +110,7 @@ async function prepare(context: JobContext, { target, sets }: Inspection, direct
   await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
+      if (sets.size > 0 && !target.namespaces?.length) await withholdWriteConcern(files, target.meta, true);
       const own = await Promise.all(
         replsets.map(async ({ name: set }) => ({ set, chain: await ownOplogFiles(files, name, set) })),
       );
@@ -128,9 +132,17 @@ async function prepare(context: JobContext, { target, sets }: Inspection, direct
   });
 }
 
-async function cleanUp({ collections, access }: JobContext, directory: string): Promise<void> {
-  await collections.removeAliases();
-  await access.withStorage((files) => removeCopy(files, directory));
+async function cleanUp(
+  context: JobContext,
+  { backup, skipChecks, namespaces }: RestoreJob,
+  directory: string,
+): Promise<void> {
+  if (usesCopy(context)) await context.collections.removeAliases();
+  await context.access.withStorage(async (files) => {
+    if (usesCopy(context)) await removeCopy(files, directory);
+    const meta = skipChecks || namespaces?.length ? null : await readMetadata(files, `${backup}.pbm.json`);
+    if (meta !== null) await withholdWriteConcern(files, meta, false);
+  });
 }
 
 async function checkDocuments(client: MongoClient, { corrections, sample }: InspectedSet): Promise<void> {
@@ -167,7 +179,12 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       await onEachPrimary(checkDocuments);
       context.save({ documentsChecked: true });
     }
-    return { state: 'succeeded', message: '' };
+    const restored = [...sets].map(
+      ([name, { corrections }]) =>
+        [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
+    );
+    const settings = await retrying(context, () => completeRestore(context, target, new Map(restored)));
+    return { state: 'succeeded', message: '', ...(settings && { settings }) };
   } catch (error) {
     return {
       state: 'failed',

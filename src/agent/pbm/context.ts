@@ -49,7 +49,7 @@ export interface JobContext {
   progress(message: string, progress?: SnapshotProgress): void;
 }
 
-export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup'>;
+export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup' | 'settings'>;
 
 /** A wait without a limit is bounded by PBM's heartbeat. */
 export type Polled<T> = { readonly value: T } | { readonly waiting: string; readonly limit?: Millis };

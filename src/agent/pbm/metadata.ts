@@ -29,6 +29,8 @@ export const backupMetadata = z.object({
   hb: timestamp.optional(),
   mongodb_version: z.string().default(''),
   fcv: z.string().default(''),
+  /** The balancer's mode before PBM stopped it. */
+  balancer: z.string().optional(),
   replsets: z
     .array(z.object({ name: z.string(), iscs: z.boolean().nullish() }))
     .nullish()

@@ -1,24 +1,15 @@
 /** After PBM has restored a replica set: gives each collection the source's options and indexes, and compares the result. */
 import type { Document, MongoClient } from 'mongodb';
-import { COLLMOD_OPTIONS, type Collection } from '../oplog/catalog.ts';
+import { COLLMOD_OPTIONS, type Collection, indexDefinition } from '../oplog/catalog.ts';
 import type { Corrections } from '../oplog/corrections.ts';
 import { isSelected, NotRestorable, type RestoreTarget } from '../oplog/inspect.ts';
 import { publicName } from '../oplog/operation.ts';
-import { canonical, type Fields } from '../oplog/rawDocument.ts';
+import type { Fields } from '../oplog/rawDocument.ts';
 import { liveCollections, liveIndexes } from './liveCatalog.ts';
 
 const MAJORITY = { writeConcern: { w: 'majority' } };
-/** These do not affect what an index contains or enforces. */
-const IGNORED = ['v', 'ns', 'background', 'originalSpec'];
 /** These are set without a rebuild. An index with prepareUnique may hold duplicates, so it cannot be built that way. */
 const FLAGS = ['hidden', 'prepareUnique'];
-
-const definition = (spec: Fields | undefined, ignored: readonly string[] = []): string =>
-  [...(spec ?? [])]
-    .filter(([field, value]) => value !== false && !IGNORED.includes(field) && !ignored.includes(field))
-    .map(canonical)
-    .sort()
-    .join();
 
 /** Idempotent. Throws NotRestorable if a difference remains. */
 export async function repairCatalog(
@@ -70,7 +61,7 @@ async function repairIndexes(
   const run = (command: Document): Promise<unknown> => client.db(db).command({ ...command, ...MAJORITY });
   const differing = (live: ReadonlyMap<string, Fields>, ignored?: readonly string[]): string[] =>
     [...new Set([...live.keys(), ...indexes.keys()])].filter(
-      (index) => definition(live.get(index), ignored) !== definition(indexes.get(index), ignored),
+      (index) => indexDefinition(live.get(index), ignored) !== indexDefinition(indexes.get(index), ignored),
     );
   const live = await liveIndexes(client, db, name);
   if (differing(live).length === 0) return;

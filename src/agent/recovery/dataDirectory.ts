@@ -1,14 +1,18 @@
 /** Turns recovered data into a directory on which a member can start at once. Every member must reach the same result. */
+
 import { open, opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, GIB, MIB, SECOND } from '../../base/units.ts';
 import { OPLOG_SIZE } from '../../model/serverOptions.ts';
+import { type ConfigSettings, modesOf, writeConcernWarning } from '../../protocol/databaseSettings.ts';
 import type { RecoveryJob, ReplicaSetSeed } from '../../protocol/recovery.ts';
+import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../databaseSettings/cluster.ts';
+import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';
 import { readSpace } from '../host/space.ts';
 import type { Cursor } from '../oplog/cursor.ts';
 import { splitNamespace } from '../oplog/operation.ts';
-import type { RecoveryContext } from './context.ts';
+import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { RECOUNTED_BYTES } from './limits.ts';
 import { withRecoveredData } from './replay.ts';
 import { dataPathOf, withMongod } from './scratchMongod.ts';
@@ -63,6 +67,23 @@ async function dropSourceState(client: MongoClient): Promise<void> {
   await client.db('local').dropDatabase();
 }
 
+/** The server refuses every write and every reconfiguration while the default write concern names a mode that it lacks. */
+async function resetUndefinedWriteConcern(
+  context: RecoveryContext,
+  client: MongoClient,
+  { config }: ReplicaSetSeed,
+): Promise<void> {
+  const modes = Object.keys(modesOf(config['settings'] as ConfigSettings['settings']));
+  const cluster = clusterSettingsOf(await readClusterDocuments(client));
+  const warning = writeConcernWarning(cluster, { members: Number.POSITIVE_INFINITY, modes });
+  if (warning === null) return;
+  await client
+    .db('config')
+    .collection<{ _id: string }>('settings')
+    .updateOne({ _id: CONCERNS_ID }, { $set: { 'defaultWriteConcern.w': 'majority' } });
+  context.warn(warning);
+}
+
 async function seedReplicaSet(
   context: RecoveryContext,
   client: MongoClient,
@@ -103,6 +124,11 @@ export async function prepareDirectory(
   job: Extract<RecoveryJob, { kind: 'directory' }>,
 ): Promise<string> {
   const last = await withRecoveredData(context, job, async (client, { last, written }) => {
+    const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
+    if (difference !== null)
+      throw new RecoveryFailure('source', `the restored data does not match the source: ${difference}`);
+    await removeRecordFile(dataPathOf(context));
+    await resetUndefinedWriteConcern(context, client, job.seed);
     await dropSourceState(client);
     await correctCounts(context, client, written);
     return last;

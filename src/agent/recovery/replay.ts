@@ -44,6 +44,7 @@ const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
 interface Target {
   readonly source: RecoverySource;
   readonly time?: Millis;
+  readonly skipChecks?: boolean;
 }
 
 interface Recovered {
@@ -160,7 +161,7 @@ export async function withRecoveredData<T>(
       throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
     await client.db('admin').dropCollection(MARKER);
     await dropUnfinishedIndexes(context, client);
-    await checkDocuments(client, sample);
+    if (!target.skipChecks) await checkDocuments(client, sample);
     return work(client, recovered);
   });
 }

@@ -20,7 +20,7 @@ export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMet
   files.write(snapshotFile(metadata.name), `${JSON.stringify(metadata, null, 2)}\n`);
 
 /** A snapshot in the form in which all backups are listed. */
-export const snapshotBackup = (snapshot: SnapshotMetadata): PbmBackup => ({
+export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): PbmBackup => ({
   name: snapshot.name,
   type: 'snapshot',
   state: 'succeeded',
@@ -32,4 +32,5 @@ export const snapshotBackup = (snapshot: SnapshotMetadata): PbmBackup => ({
   fcv: snapshot.fcv,
   replicaSets: [{ name: snapshot.replicaSet, configServer: false }],
   snapshot,
+  ...(settings && { settings }),
 });

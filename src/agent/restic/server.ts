@@ -107,6 +107,12 @@ export class SnapshotServer {
     return this.#run(peer, 'admin', { replSetSyncFrom: source });
   }
 
+  /** Runs `work` on a connection of its own to the member. */
+  withMember<T>(work: (client: MongoClient) => Promise<T>): Promise<T> {
+    const client = this.#open('');
+    return work(client).finally(() => dropClient(client));
+  }
+
   close(): void {
     for (const client of this.#clients.values()) dropClient(client);
     this.#clients.clear();

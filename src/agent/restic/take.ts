@@ -2,11 +2,13 @@
  * Takes a snapshot. A first pass stores the files of the running member. The second, under `fsyncLock`, reads only the
  * files that have changed and uploads only their changed parts.
  */
+
 import { readdir, realpath, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { type Bytes, formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { DatabaseSettings } from '../../protocol/databaseSettings.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import {
   SNAPSHOT_LOCK_LIMIT,
@@ -15,6 +17,8 @@ import {
   type SnapshotProgress,
 } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../clock.ts';
+import { readRecord, systemUserPrefixOf } from '../databaseSettings/record.ts';
+import { removeRecordFile, writeRecordFile } from '../databaseSettings/snapshot.ts';
 import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { openStorage } from '../storage/run.ts';
@@ -104,6 +108,7 @@ class Snapshot {
     await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
     this.#leftovers = { restic, tags: [name] };
     const first = await this.#firstPass(restic, path);
+    const settings = await this.#recordSettings(path);
     await this.#catchUp(PERMISSION_LIMIT);
     this.#report('waiting for a maintenance lock', { stage: 'awaitingLock' });
     await this.#until(
@@ -122,6 +127,7 @@ class Snapshot {
       replicaSet: this.#config.replicaSet,
       member: this.#config.member,
       source,
+      settings,
       addedBytes: first.addedBytes + second.addedBytes,
       startedAt: request.startedAt,
       finishedAt: Date.now(),
@@ -138,6 +144,7 @@ class Snapshot {
   /** Best effort: deleting the Backup removes whatever remains. */
   async cleanUp(): Promise<void> {
     this.#server.close();
+    await removeRecordFile(this.#member.dataPath()).catch(() => {});
     if (this.#leftovers === null) return;
     const { restic, tags } = this.#leftovers;
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(CLEANUP_LIMIT)]);
@@ -206,6 +213,18 @@ class Snapshot {
     }).finally(() => clearInterval(timer));
     await markChanged(path, began - TIME_RESOLUTION);
     return pass;
+  }
+
+  /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
+  async #recordSettings(path: string): Promise<DatabaseSettings> {
+    this.#report('reading the settings');
+    const record = await readRecord({
+      replicaSets: [this.#config.replicaSet],
+      withMember: (_, work) => this.#server.withMember(work),
+      systemUserPrefix: systemUserPrefixOf(this.#config),
+    });
+    await writeRecordFile(path, record).catch(() => removeRecordFile(path));
+    return record.settings;
   }
 
   /** Waits for the writes that the primary has now. */

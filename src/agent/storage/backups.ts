@@ -86,7 +86,13 @@ async function describeBackup(
   const [meta, manifest] = await Promise.all([readMetadata(files, key), readManifest(files, directory)]);
   const [changed] = changedFiles(manifest, directory, sizes);
   const problem = changed === undefined ? manifest?.problem : new DamagedFile(changed).message;
-  return meta && { ...storedBackup(meta), ...(problem && { problem }) };
+  return (
+    meta && {
+      ...storedBackup(meta),
+      ...(problem && { problem }),
+      ...(manifest?.settings && { settings: manifest.settings }),
+    }
+  );
 }
 
 /** Deletes one backup, or all backups, snapshots and oplog. Metadata goes first, so a partly deleted backup is never listed. */

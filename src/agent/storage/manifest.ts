@@ -1,5 +1,7 @@
 /** `NAME/belay.json` records what PBM does not: the stored size of each file, and some index options. Older backups have none. */
+
 import { z } from 'zod';
+import { databaseSettingsSchema } from '../../model/kinds/databaseSettings.ts';
 import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
 import type { StorageFiles } from './files.ts';
 import { readParsed } from './layout.ts';
@@ -11,6 +13,8 @@ const schema = z.object({
   indexOptions: z.record(z.string(), z.base64()),
   /** The namespaces that had documents which PBM did not copy. */
   skipped: z.array(z.string()).default([]),
+  /** A copy from the settings record, so that a listing need not read the whole of it. */
+  settings: databaseSettingsSchema.optional(),
   /** Why a full restore would not equal the source. */
   problem: z.string().optional(),
 });

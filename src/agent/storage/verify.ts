@@ -13,7 +13,7 @@ import type { StorageFiles } from './files.ts';
 import { oplogFiles, parseOplogFiles, readMetadata, readParsed, sizesOf } from './layout.ts';
 import { changedFiles, readManifest } from './manifest.ts';
 
-const SUFFIXES: Readonly<Record<string, string>> = {
+export const SUFFIXES: Readonly<Record<string, string>> = {
   gzip: '.gz',
   pgzip: '.gz',
   lz4: '.lz4',

@@ -204,6 +204,11 @@ async function clone(
   });
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
+  const restores = await listAll(context.client, objectPath('restores', context.namespace));
+  const result = restores.find(
+    ({ metadata }) => metadata.name === `${name}-clone-${database.metadata.uid?.slice(0, 8)}`,
+  );
+  if (!context.quiet && result !== undefined) context.terminal.err(textAt(result.status, 'message') ?? '');
   await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
 }
 

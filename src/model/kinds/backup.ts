@@ -12,6 +12,7 @@ import {
   timestampText,
 } from '../fields.ts';
 import { commonStatus, envelope } from '../meta.ts';
+import { databaseSettingsSchema } from './databaseSettings.ts';
 import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS } from './mongodbParts.ts';
 
 const bucket = checkedText('belay-backups', (text) =>
@@ -271,6 +272,9 @@ const backupStatus = z.strictObject({
     .optional()
     .describe('Feature compatibility version of the source cluster.'),
   replicaSets: z.array(z.string()).optional().describe('Replica sets in the backup.'),
+  settings: databaseSettingsSchema
+    .optional()
+    .describe('Settings of the database at the time of the backup. Absent if it has no record of them.'),
 });
 
 /** One backup. */

@@ -217,7 +217,10 @@ export interface StepResult {
   readonly operationId?: string;
   readonly snapshot?: AssignedConfig;
   readonly usersHash?: string;
-  readonly restore?: Pick<ActiveRestore, 'location' | 'balancer' | 'dropOnly'>;
+  readonly restore?: Pick<
+    ActiveRestore,
+    'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings'
+  >;
   /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;

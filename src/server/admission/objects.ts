@@ -32,6 +32,7 @@ import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
+import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
 import {
@@ -207,6 +208,7 @@ async function applyOver(
     admitted.key.kind === 'MongoDBUser'
       ? await missingReferences(deps, admitted.key.namespace, admitted.spec as MongoDBUser['spec'])
       : await backupWarnings(deps, admitted.key, admitted.spec);
+  const unrestored = current === null ? await restoreSettingsWarnings(deps, admitted.key, admitted.spec) : [];
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
     return {
@@ -215,6 +217,7 @@ async function applyOver(
         ...all.warnings,
         ...ungrantable,
         ...missing,
+        ...unrestored,
         ...(noCertificates ? missingCertificateWarnings(admitted) : []),
       ],
     };

@@ -27,6 +27,7 @@ const generation = (data: 'current' | 'dropped' | 'partial' | 'restored') => ({
   data,
   writesBlocked: false,
   restoring: false,
+  checked: false,
   storage: null as string | null,
   /** The replica sets whose system users are the backup's. */
   foreignUsers: new Set<string>(),
@@ -41,6 +42,8 @@ export class PbmModel {
   /** How the next restore ends, and how long it takes. */
   result: PbmRequest['state'] = 'succeeded';
   duration = 4_000;
+  /** What the check of the next restore finds. */
+  differences: readonly string[] = [];
   lossRate = 0;
   restoresStarted = 0;
   readonly violations: string[] = [];
@@ -89,7 +92,9 @@ export class PbmModel {
       host: (name) => added.hosts?.().find(({ facts }) => facts.name === name) ?? null,
       member: (ref) => {
         const report = agents.member(ref);
-        return report && { ...report, facts: this.#withPbm(ref, report.facts) };
+        return (
+          report && { ...report, facts: { ...this.#withPbm(ref, report.facts), features: ['restoreChecks'] } }
+        );
       },
       onChange: (listener) => {
         this.#listeners.push(listener);
@@ -110,8 +115,8 @@ export class PbmModel {
         if (this.#rng.chance(this.lossRate)) return lost;
         const outcome = command.kind === 'resetUsers' ? await agents.run(ref, command, options) : null;
         if (outcome !== null && outcome.kind !== 'done') return outcome;
-        effect();
-        return this.#rng.chance(this.lossRate) ? lost : { kind: 'done', result: {} };
+        const result = (effect() ?? {}) as Record<string, unknown>;
+        return this.#rng.chance(this.lossRate) ? lost : { kind: 'done', result };
       },
     };
     return new Proxy(agents, { get: (_, name: keyof Agents) => added[name] ?? agents[name]?.bind(agents) });
@@ -149,7 +154,7 @@ export class PbmModel {
     });
   }
 
-  #effectOf(ref: MemberRef, command: MemberCommand): (() => void) | null {
+  #effectOf(ref: MemberRef, command: MemberCommand): (() => unknown) | null {
     const member = this.#memberAt(ref);
     switch (command.kind) {
       case 'pbmGoal':
@@ -172,6 +177,17 @@ export class PbmModel {
         };
       case 'resetUsers':
         return () => this.#resetUsers(groupOf(member), command);
+      case 'restoreConfigSettings':
+      case 'restoreClusterSettings':
+      case 'checkRestore':
+        return () => {
+          this.#require(
+            this.live.data !== 'partial' && this.live.writesBlocked,
+            `${command.kind} at the wrong time`,
+          );
+          this.live.checked ||= command.kind === 'checkRestore';
+          return { cluster: {}, differences: this.differences, warnings: [] };
+        };
       case 'clearPbmConfig':
         return () => {
           this.#require(!this.live.restoring, 'storage detached during the restore');

@@ -9,6 +9,7 @@ const ENDINGS = {
   succeeded: { state: 'Succeeded', data: 'restored', clonePhase: 'Ready' },
   failed: { state: 'Failed', data: 'partial', clonePhase: 'Failed' },
   unknown: { state: 'Unknown', data: 'partial', clonePhase: 'Degraded' },
+  different: { state: 'Failed', data: 'restored', clonePhase: 'Failed' },
   missing: { state: 'Failed', data: 'current', clonePhase: 'Failed' },
 } as const;
 
@@ -19,24 +20,26 @@ test.each(SEEDS)(
   'A2.7 A11.5 A12.3 A12.4 crashes do not change the result of a restore: seed %i',
   async (seed) => {
     const rng = makeRng(seed);
-    const ending = rng.pick(['succeeded', 'succeeded', 'failed', 'unknown', 'missing'] as const);
+    const ending = rng.pick(['succeeded', 'different', 'failed', 'unknown', 'missing', 'succeeded'] as const);
     const [sharded, clone, toTime] = [rng.chance(0.5), rng.chance(0.5), rng.chance(0.5)];
     const source = { backup: 'nightly', ...(toTime ? { pointInTime: POINT_IN_TIME } : {}) };
     const run = new RestoreRun(seed);
     const { pbm } = run;
     if (ending === 'missing') pbm.filesExist = false;
+    else if (ending === 'different') pbm.differences = ['zones.s0 is not set'];
     else pbm.result = ending;
     await run.setUp({ sharded, spec: clone ? { dataSource: source } : {} });
     run.startFaults();
     if (!clone) await run.restore(source);
     await run.finish();
 
-    const rolledBack = !clone && (ending === 'failed' || ending === 'unknown');
+    const rolledBack = !clone && ending !== 'succeeded' && ending !== 'missing';
     const expected = ENDINGS[rolledBack ? 'missing' : ending];
     expect(pbm).toMatchObject({ violations: [], restoresStarted: Number(pbm.filesExist) });
     expect(pbm.live).toMatchObject({
       data: expected.data,
-      writesBlocked: expected.data === 'partial' && !sharded,
+      writesBlocked: expected.state !== 'Succeeded' && expected.data !== 'current',
+      checked: expected.data === 'restored',
     });
     expect(run.restores).toMatchObject([{ state: expected.state, ...(rolledBack && { rolledBack }) }]);
     expect(run.status?.phase).toBe(clone ? expected.clonePhase : 'Ready');

@@ -12,6 +12,7 @@ import type { PlannerInput } from '../../plan/planner.ts';
 import { replicaSetMapping, selects } from '../../plan/restore/checks.ts';
 import { safetySource } from '../../plan/restore/kept.ts';
 import { foundingConfig } from '../../plan/restore/members.ts';
+import { stopsBalancer } from '../../plan/restore/settings.ts';
 import { jobId } from '../../plan/restore/stages.ts';
 import { recoverySecret, recoveryUserOf, safetyBackupOf } from '../../plan/restore/state.ts';
 import type {
@@ -34,6 +35,7 @@ import { done, type EffectTable, member, ref, type StepEffect, type Work } from 
 import { systemUser } from '../users.ts';
 import { DATA_EFFECTS, reopen, resetSystemUsers, setUsers } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
+import { CHECK_FAILED, checkResult, restoreSettings } from './settingsEffects.ts';
 
 type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
 
@@ -46,7 +48,12 @@ const stage =
     const restore = work.state.restore?.active;
     check(restore !== undefined, 'restore', 'a restore step needs an active restore');
     const failed = (code: string, message: string): Effect => ({
-      outcome: { kind: 'failed', code, message, retry: code === NOT_RESTORABLE ? 'never' : 'later' },
+      outcome: {
+        kind: 'failed',
+        code,
+        message,
+        retry: [NOT_RESTORABLE, CHECK_FAILED].includes(code) ? 'never' : 'later',
+      },
     });
     try {
       const result = await effect(work, via, restore);
@@ -150,6 +157,8 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   }),
   resetUsers: stage(resetSystemUsers),
   announcePrimary: stage(reopen),
+  restoreSettings: stage((work, via, restore) => restoreSettings(work, via, restore, inputOf(work))),
+  checkResult: stage((work, via, restore) => checkResult(work, via, restore, inputOf(work))),
   revokeAccess: suspendUsers,
   detachStorage: stage((work, via) => command(work, via, { kind: 'clearPbmConfig' })),
   resumeBalancer: stage((work, via, { balancer }) =>
@@ -278,6 +287,7 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
   if (work.desired.sharded === null || failure !== undefined) return done({ restore: found });
   const known =
     work.state.restore?.hold?.balancer ??
+    (stopsBalancer(inputOf(work), restore) ? { enabled: false } : null) ??
     (workingRouter(inputOf(work).all) === null ? { enabled: work.state.balancerSet?.on ?? true } : null);
   return done({ restore: { ...found, balancer: known ?? (await readBalancer(work, via)) } });
 }

@@ -1,10 +1,18 @@
 /** Effects that start and remove the agents' jobs for a snapshot restore. */
+
 import { BelayError, check } from '../../../base/error.ts';
+import { JOURNAL_COMPRESSOR } from '../../../model/serverOptions.ts';
 import type { RecoveryJob, RecoverySource } from '../../../protocol/recovery.ts';
 import { preparedDirectory } from '../../plan/restore/preparation.ts';
 import type { PreparationStep, RestoreSource } from '../../plan/restore/types.ts';
 import { command } from '../steps/commands.ts';
 import type { EffectTable, Work } from '../steps/work.ts';
+
+/** Recovery reads the snapshot's journal. Once it has ended, a member may use another compressor. */
+const journalOption = ({ settings }: RestoreSource): Readonly<Record<string, string>> =>
+  settings === undefined
+    ? {}
+    : { [JOURNAL_COMPRESSOR]: String(settings.replicaSets[0]?.options[JOURNAL_COMPRESSOR] ?? 'snappy') };
 
 /** Throws StorageNotFound or SecretMissing. */
 export async function recoverySource({ storages }: Work, source: RestoreSource): Promise<RecoverySource> {
@@ -22,7 +30,7 @@ export async function recoverySource({ storages }: Work, source: RestoreSource):
     snapshot: snapshot.id,
     replicaSet: set.name,
     restoreTo,
-    ...(set.fileLayout && { fileLayout: set.fileLayout }),
+    ...(set.fileLayout && { fileLayout: { ...set.fileLayout, ...journalOption(source) } }),
   };
 }
 
@@ -33,6 +41,7 @@ async function jobOf(work: Work): Promise<RecoveryJob> {
   const recovery = {
     source: await recoverySource(work, preparation.request.source),
     ...(request.time === null ? {} : { time: request.time }),
+    ...(request.skipChecks && { skipChecks: true }),
   };
   if (checkOnly) return { kind: 'check', ...recovery };
   const seed = { config, term: epoch, at: startedAt };

@@ -65,6 +65,7 @@ export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
   mongodbVersion: backup.mongodbVersion,
   featureCompatibilityVersion: backup.fcv,
   replicaSets: backup.replicaSets.map(({ name }) => name),
+  ...(backup.settings && { settings: backup.settings }),
   ...(backup.snapshot && { snapshot: snapshotStatus(backup.snapshot) }),
   ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
 });

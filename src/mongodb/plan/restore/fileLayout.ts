@@ -1,7 +1,7 @@
 import type { Backup } from '../../../model/kinds/backup.ts';
 import { nestConfig } from '../../../model/managedKeys.ts';
 import { type Loose, mapAt, valueAt } from '../../../model/paths.ts';
-import { LAYOUT_OPTIONS } from '../../../model/serverOptions.ts';
+import { JOURNAL_COMPRESSOR, LAYOUT_OPTIONS } from '../../../model/serverOptions.ts';
 
 const KEY_OPTIONS = ['security.encryptionKeyFile', 'security.vault', 'security.kmip'];
 
@@ -35,6 +35,8 @@ export function withFileLayout(clone: Loose, source: unknown, recorded?: Provena
   const apply = (to: Loose, component: unknown, layout: Layout = {}): Loose =>
     withOptions(to, {
       ...Object.fromEntries(Object.entries(layout).map(([key, value]) => [key, value === 'true' || value])),
+      // A snapshot without a settings record does not say how its journal is compressed.
+      ...optionsOf(source, [JOURNAL_COMPRESSOR]),
       ...(ENCRYPTION in layout && {
         ...optionsOf(source, KEY_OPTIONS),
         ...optionsOf(component, KEY_OPTIONS),
@@ -60,10 +62,13 @@ function optionsOf(component: unknown, keys: readonly string[]): Loose {
   return Object.fromEntries(options.filter(([, value]) => value !== undefined));
 }
 
-const withOptions = (component: Loose, options: Loose): Loose =>
+export const withOptions = (component: Loose, options: Loose): Loose =>
   Object.keys(options).length === 0
     ? component
-    : { ...component, additionalMongodConfig: nestConfig(options) };
+    : {
+        ...component,
+        additionalMongodConfig: nestConfig({ ...mapAt(component, 'additionalMongodConfig'), ...options }),
+      };
 
 function withLayoutOfSpec(clone: Loose, source: unknown): Loose {
   const copy = (to: Loose, from: unknown): Loose =>

@@ -1,12 +1,20 @@
 /** Which members take part in a restore, and the replica sets that they form. */
+
 import { MINUTE, type Millis } from '../../../base/units.ts';
-import type { ReplSetConfig } from '../../../protocol/facts.ts';
+import {
+  type ConfigSettings,
+  modesOf,
+  satisfiesMode,
+  withSatisfiableModes,
+} from '../../../protocol/databaseSettings.ts';
+import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import { viewsOfSet } from '../cluster.ts';
 import { type MemberView, primaryOf, runsAssignedConfig } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { pendingOf } from '../state.ts';
 import { configRow, isRouter, memberHost, wantedMember } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
+import { wantedConfig } from './settings.ts';
 import { keptBy, keptFor, withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories } from './types.ts';
 
@@ -156,51 +164,56 @@ export function founderOf(input: PlannerInput, restore: ActiveRestore, set: stri
 
 const ELECTABLE = { votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} } as const;
 
-type Settings = Readonly<Record<string, unknown>>;
-
-/** By replica set, the `settings` of its config. */
-export const configSettings = ({ all }: PlannerInput): Readonly<Record<string, Settings>> =>
-  Object.fromEntries(
-    all.flatMap(({ member, database }) =>
-      database?.config?.settings ? [[member.replicaSet, database.config.settings]] : [],
-    ),
-  );
-
 /** A priority takeover would fail PBM's restore, so the electable members are equal. */
 export const foundingConfig = (input: PlannerInput, restore: ActiveRestore, set: string): ReplSetConfig =>
   newConfig(
     input,
     participants(input, restore).flatMap(({ member }) => (member.replicaSet === set ? member : [])),
-    restore.settings?.[set],
-    { priorities: false },
+    wantedConfig(input, restore, set),
+    { seeded: false },
   );
 
-/** The membership planner adds the other members and corrects the settings after the restore. */
-export function newConfig(
+/** Entries without votes for the other members of a replica set, whose tags its write concern modes may need. */
+export const absentRows = (
   { state, desired }: PlannerInput,
+  set: string,
+  present: readonly MemberState[],
+): readonly ConfigMember[] =>
+  state.members.flatMap((member) => {
+    const [host, wanted] = [memberHost(member), wantedMember(state, desired, member)];
+    return member.replicaSet !== set || present.includes(member) || host === null || wanted === null
+      ? []
+      : configRow(member, { ...wanted, votes: 0, priority: 0, secondaryDelaySecs: 0 }, host);
+  });
+
+/**
+ * The membership planner adds the other members and corrects their settings after the restore. A `seeded` config is written
+ * into prepared data, so unlike that of `replSetInitiate` it can list members that are down.
+ */
+export function newConfig(
+  input: PlannerInput,
   members: readonly MemberState[],
-  previous: Settings | undefined,
-  { priorities }: { readonly priorities: boolean },
+  wanted: ConfigSettings,
+  { seeded }: { readonly seeded: boolean },
 ): ReplSetConfig {
+  const { state, desired } = input;
   const founder = members.find((member) => wantedMember(state, desired, member)?.priority) ?? members[0];
   const rows = members.map((member) => {
-    const wanted = wantedMember(state, desired, member) ?? { ...ELECTABLE, votes: 0, priority: 0 };
-    const settings = member === founder && wanted.priority === 0 ? ELECTABLE : wanted;
-    const priority = priorities ? settings.priority : Math.sign(settings.priority);
+    const own = wantedMember(state, desired, member) ?? { ...ELECTABLE, votes: 0, priority: 0 };
+    const settings = member === founder && own.priority === 0 ? { ...ELECTABLE, tags: own.tags } : own;
+    const priority = seeded ? settings.priority : Math.sign(settings.priority);
     // A delay would hold up the restore's majority writes.
     return configRow(member, { ...settings, priority, secondaryDelaySecs: 0 }, memberHost(member) ?? '');
   });
   const set = founder?.replicaSet ?? '';
-  const complete = state.members.every(
-    (member) => member.replicaSet !== set || member.stage === 'removing' || members.includes(member),
-  );
-  const { replicaSetId: _, getLastErrorModes, ...common } = previous ?? {};
+  const complete = Object.values(modesOf(wanted.settings)).every((mode) => satisfiesMode(mode, rows));
+  const all = complete || !seeded ? rows : [...rows, ...absentRows(input, set, members)];
   return {
     _id: set,
     version: 1,
-    // The server rejects a write concern that the members' tags cannot satisfy.
-    settings: getLastErrorModes === undefined || !complete ? common : { ...common, getLastErrorModes },
+    ...wanted,
+    settings: withSatisfiableModes(wanted.settings, all),
     ...(founder?.role === 'configServer' ? { configsvr: true } : {}),
-    members: rows,
+    members: all,
   };
 }

@@ -122,10 +122,13 @@ function undoNotes(
 }
 
 export function finish(state: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
-  const { uid, startedAt, pbmName, touched, keepForMillis = 0 } = restore;
+  const { uid, startedAt, pbmName, touched, unverified, keepForMillis = 0 } = restore;
   const succeeded = outcome.state === 'Succeeded';
   const until = Math.ceil((outcome.at + keepForMillis) / SECOND) * SECOND;
-  const unwanted = !touched || outcome.rolledBack || (succeeded && restore.previousData === 'Discard');
+  const unwanted =
+    !touched ||
+    outcome.rolledBack ||
+    (succeeded && restore.previousData === 'Discard' && unverified === undefined);
   const undone = succeeded ? keptFor(state, restore.undo) : undefined;
   const kept = (state.restore?.kept ?? []).flatMap((each): readonly KeptData[] => {
     if (each.uid === uid && !unwanted) return [{ ...each, until }];
@@ -148,11 +151,16 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
         : {}),
     },
   );
+  const summary =
+    unverified === undefined
+      ? outcome.message
+      : `${unverified}; the database serves the restored data: ${outcome.message}`;
   return withEnded(next, {
     uid,
     startedAt,
     ...outcome,
-    message: [[outcome.message, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),
+    ...(unverified !== undefined && { state: 'Failed' }),
+    message: [[summary, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),
     ...(pbmName === undefined ? {} : { pbmName }),
   });
 }

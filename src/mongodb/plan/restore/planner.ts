@@ -23,7 +23,7 @@ import { isPast } from './procedures.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { restoreOwnsPbm } from './state.ts';
-import type { ActiveRestore, RestoreHold, StageStepKind } from './types.ts';
+import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './types.ts';
 
 /** Runs before all planners that change a running database. */
 export const planActiveRestore: Planner = (input) => {
@@ -37,7 +37,7 @@ export const planActiveRestore: Planner = (input) => {
   const steps = openTasks(input, restore).flatMap(({ target, via }) =>
     via === null || backingOff(input, kind, target) !== null
       ? []
-      : { kind, restore: restore.uid, target, via: via.member.name },
+      : ({ kind, restore: restore.uid, target, via: via.member.name } as StageStep),
   );
   const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
   const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));

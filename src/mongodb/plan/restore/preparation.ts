@@ -12,7 +12,8 @@ import { retryOf } from '../state.ts';
 import { memberHost, replicaSetName } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { nextEpoch } from './memberData.ts';
-import { configSettings, newConfig } from './members.ts';
+import { newConfig } from './members.ts';
+import { wantedConfig } from './settings.ts';
 import { withRestore } from './state.ts';
 import type { AcceptedRestore, Preparation, PreparingMember } from './types.ts';
 
@@ -64,8 +65,8 @@ export function startPreparation(
   const epoch = nextEpoch(input);
   const set = replicaSetName(input.desired);
   const members = views.map(({ member }) => member);
-  const settings = (input.state.restore?.active?.settings ?? configSettings(input))[set];
-  const config = newConfig(input, members, settings, { priorities: true });
+  const wanted = wantedConfig(input, input.state.restore?.active ?? request, set);
+  const config = newConfig(input, members, wanted, { seeded: true });
   const id = [epoch, hash(request.uid), hash(input.state.uid)]
     .map((part) => (part >>> 0).toString(16).padStart(8, '0'))
     .join('');

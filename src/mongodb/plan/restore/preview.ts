@@ -14,7 +14,6 @@ import { includesStage, stagesOf, unsavedOplogWarning } from './procedures.ts';
 import { STAGES } from './stages.ts';
 import { keptFor, withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
-import { reportedConcerns } from './switch.ts';
 import type { AcceptedRestore, ActiveRestore, RestoreStage } from './types.ts';
 
 type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & {
@@ -36,7 +35,6 @@ export function previewRestore(
   const done = {
     ...restore,
     blocked: includesStage(load, 'blockWrites'),
-    defaultConcerns: reportedConcerns(input),
   };
   const later = stagesOf(done).filter(({ section, needed }) => section !== 'load' && needed(done, after));
   const { source, time, before = 'nothing' } = request;

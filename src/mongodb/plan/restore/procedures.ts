@@ -1,7 +1,9 @@
 /** The order of the stages for each method of restoring. `stages.ts` defines what a stage does. */
+import { lacks } from '../../../protocol/features.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
+import { stateOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
-import { memberHost } from '../topology.ts';
+import { isRouter, memberHost } from '../topology.ts';
 import { hasPrimaries } from './members.ts';
 import { damageOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
@@ -22,13 +24,15 @@ interface Procedure {
   readonly load: Stages;
   /** Gives Belay access to the data, also after a failure. */
   readonly access: Stages;
+  /** Sets the settings and reads the result back. A failure before these stages skips them. */
+  readonly check: Stages;
   /** Runs once the outcome is known. */
   readonly cleanup: Stages;
 }
 
 export type Section = keyof Procedure;
 
-const SECTIONS: readonly Section[] = ['load', 'access', 'cleanup'];
+const SECTIONS: readonly Section[] = ['load', 'access', 'check', 'cleanup'];
 
 const conditional = (entry: Stages[number]): Conditional =>
   typeof entry === 'string' ? { stage: entry, needed: () => true } : entry;
@@ -121,6 +125,20 @@ const RESET_USERS = when(
   ...when((restore, input) => restore.switches === true && isReplicaSet(restore, input), 'announcePrimary'),
 );
 
+/** The agents that would run the check support it. */
+const canCheck: Condition = (_, { all }) =>
+  !all.some(
+    (view) => (isRouter(view.member) || stateOf(view) === 'PRIMARY') && lacks(view.facts, 'restoreChecks'),
+  );
+
+/** A rollback returns to data that may have had inconsistencies of its own. */
+export const wantsCheck = ({ skipChecks, failure }: ActiveRestore): boolean =>
+  !skipChecks && failure === undefined;
+
+const CHECK_RESULT = when(canCheck, ...when(wantsCheck, 'checkResult'));
+
+const SETTINGS_AND_CHECK: Stages = [...when(canCheck, 'restoreSettings'), ...CHECK_RESULT];
+
 const REVOKE_ACCESS = when(isTouched, ...when(isDamaged, 'revokeAccess'));
 
 const UNBLOCK_WRITES = when(
@@ -153,17 +171,21 @@ const LOGICAL: Procedure = {
     ...SAFETY_BACKUP,
     ...START_EMPTY,
     ...PREPARE_PBM,
-    ...when(isReplicaSet, 'blockWrites'),
+    'blockWrites',
     ...when(isSharded, 'stopRouters'),
     'restoreData',
   ],
   access: RESET_USERS,
+  check: SETTINGS_AND_CHECK,
   cleanup: [
     ...REVOKE_ACCESS,
     ...AFTER_PBM,
-    // Last, because the write concern may need a member that is down.
+    // For agents that lack `restoreSettings`. Last, because the write concern may need a member that is down.
     ...when(
-      (restore, input) => restore.defaultConcerns !== undefined && hasCompleteData(restore, input),
+      (restore, input) =>
+        restore.defaultConcerns !== undefined &&
+        restore.restoredSettings === undefined &&
+        hasCompleteData(restore, input),
       'setDefaultConcerns',
     ),
   ],
@@ -178,12 +200,13 @@ const LOGICAL_IN_PLACE: Procedure = {
     ...when(isRollback, 'createUsers'),
     ...PREPARE_PBM,
     'suspendUsers',
-    ...when(isReplicaSet, 'blockWrites'),
+    'blockWrites',
     'dropData',
     ...when(isSharded, 'stopRouters', 'dropShardData'),
     'restoreData',
   ],
   access: RESET_USERS,
+  check: SETTINGS_AND_CHECK,
   cleanup: [...REVOKE_ACCESS, ...AFTER_PBM],
 };
 
@@ -200,6 +223,7 @@ const SELECTIVE: Procedure = {
     ...when(({ dropOnly }) => !dropOnly, 'restoreData'),
   ],
   access: [],
+  check: CHECK_RESULT,
   cleanup: AFTER_PBM,
 };
 
@@ -215,10 +239,11 @@ const PHYSICAL: Procedure = {
     'restoreData',
   ],
   access: when(isKnown, ...RESET_USERS),
+  check: [],
   cleanup: [...when(isKnown, ...REVOKE_ACCESS), ...AFTER_PBM],
 };
 
-/** The members normally prepare the data before the restore begins. `reopenSet` resets the users. */
+/** The members normally prepare and compare the data before the restore begins. `reopenSet` resets the users. */
 const SNAPSHOT: Procedure = {
   load: [
     ...SAFETY_BACKUP,
@@ -227,6 +252,7 @@ const SNAPSHOT: Procedure = {
     'openSnapshot',
   ],
   access: [],
+  check: SETTINGS_AND_CHECK,
   cleanup: [...UNBLOCK_WRITES, ...REAPPLY_USERS],
 };
 
@@ -234,6 +260,7 @@ const SNAPSHOT: Procedure = {
 const KEPT_DIRECTORIES: Procedure = {
   load: [...SAVE_OPLOG, 'switchBack'],
   access: [],
+  check: [],
   cleanup: REAPPLY_USERS,
 };
 
@@ -257,11 +284,14 @@ export function stagesOf(restore: ActiveRestore): readonly PlannedStage[] {
   );
 }
 
+export const followsOutcome = ({ section }: PlannedStage): boolean =>
+  section === 'access' || section === 'cleanup';
+
 /** The stages that follow the current one. Every restore begins at `verifyBackup`, also if its method lacks that stage. */
 export function remainingStages(restore: ActiveRestore): readonly PlannedStage[] {
   const stages = stagesOf(restore);
   const later = stages.slice(stages.findIndex(({ stage }) => stage === restore.stage) + 1);
-  return restore.outcome === undefined ? later : later.filter(({ section }) => section !== 'load');
+  return restore.outcome === undefined ? later : later.filter(followsOutcome);
 }
 
 export const includesStage = (stages: readonly PlannedStage[], name: RestoreStage): boolean =>

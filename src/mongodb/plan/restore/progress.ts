@@ -1,4 +1,5 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
+
 import { formatDuration, type Millis } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
 import { pbmLeader } from '../backup/goals.ts';
@@ -32,14 +33,17 @@ import {
   startPreparation,
 } from './preparation.ts';
 import {
+  followsOutcome,
   includesStage,
   isPast,
   type PlannedStage,
   remainingStages,
   stagesOf,
   unsavedOplogWarning,
+  wantsCheck,
 } from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
+import { settingsNotes } from './settings.ts';
 import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
@@ -157,7 +161,7 @@ function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
 
 const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State =>
   report.state === 'succeeded'
-    ? nextStage(input, restore)
+    ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
     : fail(input, restore, report.message, report.state === 'unknown');
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
@@ -194,11 +198,20 @@ const withWarning = (restore: ActiveRestore, warning: string | null): ActiveRest
 
 function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
   const { stage, touched, failure } = restore;
-  if (STAGES[stage].optional)
-    return nextStage(input, withWarning(restore, `could not ${STAGES[stage].description}: ${cause}`));
+  const problem = `could not ${STAGES[stage].description}: ${cause}`;
+  const checking = stage === 'restoreSettings' || stage === 'checkResult';
+  if (STAGES[stage].optional || (checking && !wantsCheck(restore)))
+    return nextStage(input, withWarning(restore, problem));
+  // A rollback would lose the writes that applications have made since the snapshot's data was opened.
+  if (checking && restore.source?.snapshot !== undefined)
+    return nextStage(
+      input,
+      { ...restore, unverified: problem },
+      remainingStages(restore).filter(followsOutcome),
+    );
   const own: RestoreOutcome = {
     state: unknown ? 'Unknown' : 'Failed',
-    message: `${unknown ? 'lost track of PBM' : `could not ${STAGES[stage].description}`}: ${cause}`,
+    message: unknown ? `lost track of PBM: ${cause}` : problem,
     at: input.now,
   };
   const rollingBack = touched && failure === undefined ? rollBack(input, restore, own) : null;
@@ -212,7 +225,7 @@ function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknow
     message: `${causes}; ${touched ? 'the data may be incomplete' : 'no data was changed'}`,
   };
   const state = touched || awaitsClone(input.state) ? withHold(input.state, restore, outcome) : input.state;
-  const remaining = stagesOf(restore).filter(({ section }) => section !== 'load');
+  const remaining = stagesOf(restore).filter(followsOutcome);
   return nextStage({ ...input, state }, { ...restore, outcome }, remaining);
 }
 
@@ -223,7 +236,15 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
   if (kept === undefined || (source !== null && 'unavailable' in source)) return null;
   const state = atStage(
     input.state,
-    { ...restore, failure, source, time: null, dropOnly: false },
+    {
+      ...restore,
+      failure,
+      source,
+      time: null,
+      dropOnly: false,
+      clusterSettings: undefined,
+      restoredSettings: undefined,
+    },
     'verifyBackup',
   );
   // After a switch there is no write block, so routers stay down until the next one.
@@ -250,7 +271,8 @@ function nextStage(
       : input.state;
   const next = remaining.find(({ needed }) => needed(restore, { ...input, state: before }));
   if (outcome === undefined && (next === undefined || next.section === 'cleanup')) {
-    const proven = withDataProven(before, restore, now);
+    const noted = resultNotes(input, restore).reduce(withWarning, restore);
+    const proven = withDataProven(withActive(before, noted), noted, now);
     return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, remaining);
   }
   if (next === undefined)
@@ -267,6 +289,17 @@ function nextStage(
     state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
   if (section === 'cleanup' && stage !== 'revokeAccess') state = endExclusion(state);
   return enter({ ...input, state }, restore, stage);
+}
+
+/** How the restored data differs from the backup, and whether it went unchecked. */
+function resultNotes(input: PlannerInput, restore: ActiveRestore): readonly string[] {
+  const { source, stage, failure, unverified } = restore;
+  if (source === null || failure !== undefined) return [];
+  const unchecked = wantsCheck(restore) && stage !== 'checkResult' && unverified === undefined;
+  const why = source.physical
+    ? 'the result of a physical restore is not checked'
+    : "an agent needs an upgrade to restore the backup's settings and to check the result";
+  return [...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
 }
 
 /** The state update with which a stage begins. */
@@ -294,6 +327,10 @@ function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage)
     }
     case 'stopRouters':
       return withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
+    // Writes are blocked, so applications can at most read.
+    case 'restoreSettings':
+    case 'checkResult':
+      return withRoutersStarted(state);
     case 'releaseRecoveryUser':
       return withRestore(state, { recoveryUser: undefined });
     default:

@@ -44,6 +44,7 @@ export function sourceOf(
     fcv: status.featureCompatibilityVersion ?? 'unknown',
     sizeBytes: status.sizeBytes ?? 0,
     restoreTo: Date.parse(restoreTo),
+    ...(status.settings && { settings: status.settings }),
     ...(status.rangeEndReason && { rangeEndReason: status.rangeEndReason }),
     restorableUntil: restorableUntil === undefined ? null : Date.parse(restorableUntil),
   };

@@ -75,6 +75,11 @@ const onEndpoint = (input: PlannerInput): readonly Task[] =>
     ? onPrimaries(input)
     : [{ target: input.desired.name, via: workingRouter(input.all) }];
 
+const onPrimariesAndRouter = (input: PlannerInput): readonly Task[] => [
+  ...onPrimaries(input),
+  ...(input.desired.sharded === null ? [] : onEndpoint(input)),
+];
+
 function pbmAgentsPending(input: PlannerInput, restore: ActiveRestore): string | null {
   if (!hasPrimaries(input)) return 'waiting for a primary';
   // A logical restore runs on the primary. A delayed member gets a new user late, and never becomes one.
@@ -89,7 +94,7 @@ function pbmAgentsPending(input: PlannerInput, restore: ActiveRestore): string |
   return `pbm-agent of ${late.member.name}: ${late.facts?.pbm?.message || 'not running yet'}`;
 }
 
-/** An agent is still reading a large backup. */
+/** An agent is still reading a large backup, or the metadata of a large cluster. */
 const isCheckRunning = ({ state }: PlannerInput): boolean =>
   state.retries.some(
     ({ action, code }) => action === state.restore?.active?.stage && code === 'CheckInProgress',
@@ -276,6 +281,17 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'make connected clients accept the new primary',
     limit: 5 * MINUTE,
     tasks: onPrimaries,
+  },
+  restoreSettings: {
+    description: "set the backup's settings",
+    limit: 5 * MINUTE,
+    tasks: onPrimariesAndRouter,
+  },
+  checkResult: {
+    description: 'check the result',
+    limit: 5 * MINUTE,
+    tasks: onPrimariesAndRouter,
+    busy: isCheckRunning,
   },
   // Unlike a write block, this works before the routers start.
   revokeAccess: {

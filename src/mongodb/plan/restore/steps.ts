@@ -67,6 +67,18 @@ const TASK: StepDefinition<StageStep> = {
   describe: noImpact,
 };
 
+/** Its result is added to the active restore. */
+const REPORTING_TASK: StepDefinition<StageStep> = {
+  ...TASK,
+  onSuccess: (state, step, { restore: { warnings = [], ...found } = {} }) =>
+    withActive(complete(state, step), {
+      ...found,
+      ...(warnings.length > 0 && {
+        warnings: [...new Set([...(state.restore?.active?.warnings ?? []), ...warnings])],
+      }),
+    }),
+};
+
 const JOB: StepDefinition<StageStep> = {
   ...TASK,
   onSuccess: (state) => {
@@ -120,10 +132,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
     }),
     describe: ({ request }) => ({ impact: `replaces ${request.namespaces.join(', ') || 'all databases'}` }),
   },
-  verifyBackup: {
-    ...TASK,
-    onSuccess: (state, step, result) => withActive(complete(state, step), result.restore ?? {}),
-  },
+  verifyBackup: REPORTING_TASK,
   freezeWrites: { ...TASK, onIntent: block },
   takeSafetyBackup: TASK,
   verifySafetyBackup: TASK,
@@ -145,6 +154,8 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   restoreData: { ...JOB, onIntent: touch },
   resetUsers: { ...TASK, onSuccess: (state, step) => withUsersReset(complete(state, step), step.target) },
   announcePrimary: TASK,
+  restoreSettings: REPORTING_TASK,
+  checkResult: REPORTING_TASK,
   revokeAccess: TASK,
   unblockWrites: TASK,
   detachStorage: TASK,

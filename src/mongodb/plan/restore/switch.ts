@@ -2,11 +2,12 @@
  * Switches the whole database to another data generation, in one state update. Each generation has its own keyfile,
  * so a member that missed the switch cannot replicate with the others. Nothing here depends on PBM.
  */
+
 import { DAY } from '../../../base/units.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
 import { assignedConfig } from '../configInputs.ts';
-import { hasEnded, type MemberView, stateOf, views } from '../interpret.ts';
+import { hasEnded, type MemberView, views } from '../interpret.ts';
 import { runningOperations, withOperations } from '../operations/running.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withMembersRecreated } from '../repair/lostHosts.ts';
@@ -16,9 +17,10 @@ import type { EndedOperation, MemberStage, MemberState, State } from '../types.t
 import { withKeptData } from './kept.ts';
 import { withDataKeptOn } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
-import { configSettings, hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
+import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
 import { endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
+import { configSettings, reportedConcerns } from './settings.ts';
 import { withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
 
@@ -84,13 +86,6 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
     users: [...state.users, ...(deleted ?? [])],
     retries: [],
   };
-}
-
-/** A primary's report is preferred, because a secondary may lag. */
-export function reportedConcerns({ all }: PlannerInput): ActiveRestore['defaultConcerns'] {
-  const reporting = all.filter(({ database }) => database?.replication?.defaultConcerns !== undefined);
-  const view = reporting.find((each) => stateOf(each) === 'PRIMARY') ?? reporting[0];
-  return view?.database?.replication?.defaultConcerns;
 }
 
 const describeData = (input: PlannerInput): KeptDirectories => ({

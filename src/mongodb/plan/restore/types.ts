@@ -1,5 +1,7 @@
 /** What the planner observes and persists about restores. */
+
 import type { Bytes, Millis } from '../../../base/units.ts';
+import type { ClusterSettings, DatabaseSettings } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { AppliedUser } from '../users/types.ts';
@@ -28,6 +30,8 @@ export interface RestoreSource {
   /** The end of the oplog that follows this backup without a gap. */
   readonly restorableUntil: Millis | null;
   readonly rangeEndReason?: string;
+  /** Absent if the backup has no record of them. */
+  readonly settings?: DatabaseSettings;
 }
 
 /** A Restore object that has not ended. */
@@ -167,6 +171,8 @@ export type RestoreStage =
   | 'restoreData'
   | 'resetUsers'
   | 'announcePrimary'
+  | 'restoreSettings'
+  | 'checkResult'
   | 'revokeAccess'
   | 'unblockWrites'
   | 'detachStorage'
@@ -211,6 +217,12 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly settings?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** The default read and write concerns before the switch. */
   readonly defaultConcerns?: Readonly<Record<string, unknown>> | undefined;
+  /** The replicated settings that the source had at the target time, as the PBM job reports them. */
+  readonly clusterSettings?: ClusterSettings | undefined;
+  /** Those that `restoreSettings` has given the database. */
+  readonly restoredSettings?: ClusterSettings | undefined;
+  /** Why the check of a snapshot failed after applications could write to its data, so that it is not rolled back. */
+  readonly unverified?: string;
   /** Appended to the message of the result. */
   readonly warnings?: readonly string[];
   /** Present during the rollback, which runs the stages again with the kept data as their source. */

@@ -1,0 +1,125 @@
+/** Reads the result of a restore back from a primary or a router. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Document, MongoClient } from 'mongodb';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { DatabaseSettingsCommand, RestoreCheck } from '../../protocol/databaseSettings.ts';
+import type { CommandOutcome, MemberRole } from '../../protocol/goalConfig.ts';
+import { type CommandContext, done } from '../commands/context.ts';
+import { codeOf, dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
+import { clusterSettingsOf, describeValue, differingKeys, readClusterDocuments } from './cluster.ts';
+import { configDifferences } from './commands.ts';
+
+type Command = Extract<DatabaseSettingsCommand, { kind: 'checkRestore' }>;
+
+/** Below the time limit of a command. */
+const REPLY_WITHIN: Millis = 10 * SECOND;
+const WRITE_LIMIT: Millis = 20 * SECOND;
+/** Members that have not joined will not acknowledge a write, so a longer wait would only delay the result. */
+const SHORT_WRITE_LIMIT: Millis = 3 * SECOND;
+const METADATA_LIMIT: Millis = HOUR;
+const [COMMAND_NOT_FOUND, WRITE_CONCERN_FAILED, UNKNOWN_WRITE_CONCERN, UNSATISFIABLE] = [59, 64, 79, 100];
+/** Each shard's catalog has been compared with the source's, so the source had these inconsistencies too. */
+const INHERITED = [
+  'MissingShardKeyIndex',
+  'CollectionOptionsMismatch',
+  'InconsistentIndex',
+  'HiddenShardKeyIndex',
+];
+
+const PASSED: RestoreCheck = { differences: [], warnings: [] };
+
+async function checkWrite(client: MongoClient, role: MemberRole, command: Command): Promise<RestoreCheck> {
+  const admin = client.db('admin');
+  const own =
+    role === 'replicaSet'
+      ? (await admin.command({ getDefaultRWConcern: 1 }))['defaultWriteConcern']
+      : undefined;
+  const concern: Document = own ?? command.writeConcern ?? { w: 'majority' };
+  const write = (writeConcern: Document): Promise<unknown> =>
+    admin.command({ appendOplogNote: 1, data: { msg: 'Belay checks a restore' }, writeConcern });
+  await write({ w: 'majority', wtimeout: WRITE_LIMIT });
+  try {
+    await write({ ...concern, wtimeout: command.incomplete ? SHORT_WRITE_LIMIT : WRITE_LIMIT });
+    return PASSED;
+  } catch (error) {
+    const code = codeOf(error) ?? 0;
+    const subject = `a write with the default write concern w: ${JSON.stringify(concern['w'])}`;
+    // The previous data would need the same members, so a rollback would not help.
+    if (code === WRITE_CONCERN_FAILED || (code === UNSATISFIABLE && command.incomplete))
+      return { ...PASSED, warnings: [`${subject} is not acknowledged until more members have caught up`] };
+    if (code !== UNKNOWN_WRITE_CONCERN && code !== UNSATISFIABLE) throw error;
+    return { ...PASSED, differences: [`${subject} failed: ${(error as Error).message}`] };
+  }
+}
+
+async function checkMetadata(client: MongoClient, { namespaces }: Command): Promise<RestoreCheck> {
+  const found: Document[] = [];
+  for (const namespace of namespaces.length === 0 ? ['admin.*'] : namespaces) {
+    const [db, collection] = namespace.split(/\.(.*)/s);
+    const command = { checkMetadataConsistency: collection === '*' ? 1 : collection, cursor: {} };
+    try {
+      found.push(...(await client.db(db).runCursorCommand(command, { timeoutMS: METADATA_LIMIT }).toArray()));
+    } catch (error) {
+      // MongoDB 6.0 lacks the command, and a restored database may have no collections.
+      if (![COMMAND_NOT_FOUND, 26].includes(codeOf(error) ?? 0)) throw error;
+    }
+  }
+  const describe = (inherited: boolean): readonly string[] => {
+    const names = found
+      .filter(({ type }) => INHERITED.includes(type) === inherited)
+      .map(({ type, details }) =>
+        [type, details?.namespace ?? details?.ns ?? details?.nss].filter(Boolean).join(' of '),
+      );
+    return names.length === 0
+      ? []
+      : [`checkMetadataConsistency reports ${[...new Set(names)].slice(0, 5).join(', ')}`];
+  };
+  return { differences: describe(false), warnings: describe(true) };
+}
+
+async function check(client: MongoClient, role: MemberRole, command: Command): Promise<RestoreCheck> {
+  const { config, cluster } = command;
+  const differences: string[] = [];
+  if (config !== undefined) {
+    const reply = await client.db('admin').command({ replSetGetConfig: 1 }, { timeoutMS: MINUTE });
+    differences.push(...configDifferences(config, reply['config']));
+  }
+  if (cluster !== undefined) {
+    const actual = clusterSettingsOf(await readClusterDocuments(client));
+    for (const key of differingKeys(cluster, actual))
+      differences.push(`${key} is ${describeValue(actual[key])} instead of ${describeValue(cluster[key])}`);
+  }
+  const result = await (role === 'router'
+    ? checkMetadata(client, command)
+    : checkWrite(client, role, command));
+  return { ...result, differences: [...differences, ...result.differences] };
+}
+
+/** By member. The check of a large cluster's metadata outlasts a command, so a repeated command joins it. */
+const running = new Map<string, { readonly requestId: string; readonly result: Promise<RestoreCheck> }>();
+
+export async function checkRestore(
+  { snapshot: member }: CommandContext,
+  command: Command,
+): Promise<CommandOutcome> {
+  const key = `${member.clusterUid}/${member.member}`;
+  let entry = running.get(key);
+  if (entry?.requestId !== command.requestId) {
+    const client = openClient(endpointOf(member), internalLogin(member));
+    const watchdog = setTimeout(() => dropClient(client), METADATA_LIMIT + MINUTE).unref();
+    const result = check(client, member.role, command).finally(() => {
+      clearTimeout(watchdog);
+      dropClient(client);
+    });
+    entry = { requestId: command.requestId, result };
+    running.set(key, entry);
+  }
+  const ended = entry.result.then(
+    () => true,
+    () => true,
+  );
+  if (!(await Promise.race([ended, sleep(REPLY_WITHIN, false, { ref: false })])))
+    return done({ ...PASSED, pending: true });
+  running.delete(key);
+  return done(await entry.result);
+}

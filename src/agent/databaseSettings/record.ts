@@ -1,0 +1,191 @@
+/** Reads the record of a database's settings, which every backup stores, and compares restored data with it. */
+import { BSON, type Document, type MongoClient, Timestamp } from 'mongodb';
+import { z } from 'zod';
+import { MIB, MINUTE } from '../../base/units.ts';
+import { isHarmlessOption } from '../../model/harmlessOptions.ts';
+import {
+  databaseSettingsSchema,
+  LISTED_NAMES,
+  type ReplicaSetSettings,
+} from '../../model/kinds/databaseSettings.ts';
+import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
+import { flattenConfig, managedKey } from '../../model/managedKeys.ts';
+import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/runtimeSettings.ts';
+import { seriesOf } from '../../model/series.ts';
+import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/serverOptions.ts';
+import type { ReplSetConfig } from '../../protocol/facts.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { codeOf } from '../database/mongo.ts';
+import { type ClusterDocuments, clusterSettingsOf, readClusterDocuments } from './cluster.ts';
+import { changedSince, contentDifferences, readContents } from './contents.ts';
+
+const contentsSchema = z.object({
+  /** The oplog timestamp, as a decimal number, at which the digests were true. */
+  at: z.string().regex(/^\d+$/),
+  series: z.string(),
+  digests: z.record(z.string(), z.string()),
+  /** The items that changed between `at` and the reading. */
+  changed: z.array(z.string()),
+});
+
+export const recordSchema = z.object({
+  settings: databaseSettingsSchema,
+  /** The `ClusterDocuments` behind `settings.cluster`, in Extended JSON. */
+  documents: z.string(),
+  /** By replica set. Absent if the oplog no longer had the time of the backup. */
+  contents: z.record(z.string(), contentsSchema),
+});
+
+export type SettingsRecord = z.output<typeof recordSchema>;
+
+export interface RecordSource {
+  /** The replica set, or the config servers and then the shards. */
+  readonly replicaSets: readonly string[];
+  readonly withMember: <T>(replicaSet: string, work: (client: MongoClient) => Promise<T>) => Promise<T>;
+  readonly systemUserPrefix: string;
+  /** An earlier time that the record should describe. Absent: the present. */
+  readonly at?: Timestamp;
+}
+
+export const systemUserPrefixOf = (config: MemberGoalConfig | null): string =>
+  config?.monitor.user.replace(/clusterMonitor$/, '') ?? '';
+
+const ask = (client: MongoClient, command: Document, db = 'admin'): Promise<Document> =>
+  client.db(db).command(command, { readPreference: 'primaryPreferred', timeoutMS: MINUTE });
+
+/** These follow from the host, from the member's memory or from a restore, or only affect the log. */
+const NOT_RECORDED = /cacheSize|ShutdownTimeoutMillis|defaultStartupFCV|^systemLog\.|logLevel/i;
+
+/** The values in effect, which commands may have changed since the server started. */
+async function readOptions(client: MongoClient): Promise<ReplicaSetSettings['options']> {
+  const options = new Map(flattenConfig((await ask(client, { getCmdLineOpts: 1 }))['parsed']));
+  for (const [name, value] of Object.entries(await ask(client, { getParameter: '*' }))) {
+    const option = optionOfParameter(name);
+    const fallback = RUNTIME_PARAMETERS.get(name) ?? null;
+    if (fallback === null ? options.has(option) : String(value) !== String(fallback))
+      options.set(option, value);
+    else if (fallback !== null) options.delete(option);
+  }
+  const stats = { aggregate: 'oplog.rs', pipeline: [{ $collStats: { storageStats: {} } }], cursor: {} };
+  const size = Number((await ask(client, stats, 'local'))['cursor'].firstBatch[0].storageStats.maxSize) / MIB;
+  // The default size is a share of the free disk space, and a size that was set is a whole number.
+  if (options.has(OPLOG_SIZE) || (Number.isInteger(size) && size !== MIN_OPLOG_RESIZE_MB))
+    options.set(OPLOG_SIZE, size);
+  const hours = (await ask(client, { serverStatus: 1 }))['oplogTruncation']?.oplogMinRetentionHours ?? 0;
+  options.set('storage.oplogMinRetentionHours', hours || undefined);
+  return Object.fromEntries(
+    [...options].filter(
+      (entry): entry is [string, string | number | boolean] =>
+        /^(storage|replication|setParameter)\./.test(entry[0]) &&
+        managedKey(entry[0]) === undefined &&
+        !NOT_RECORDED.test(entry[0]) &&
+        // Other text may be a password.
+        (typeof entry[1] === 'string'
+          ? isHarmlessOption(entry[0])
+          : ['number', 'boolean'].includes(typeof entry[1])),
+    ),
+  );
+}
+
+async function readReplicaSet(client: MongoClient): Promise<ReplicaSetSettings> {
+  const config: ReplSetConfig = (await ask(client, { replSetGetConfig: 1 }))['config'];
+  const { replicaSetId: _, ...settings } = config.settings ?? {};
+  return {
+    name: config._id,
+    settings,
+    writeConcernMajorityJournalDefault: config['writeConcernMajorityJournalDefault'] !== false,
+    members: config.members
+      .filter(({ arbiterOnly }) => !arbiterOnly)
+      .map(({ votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} }) => ({
+        votes,
+        priority,
+        hidden,
+        secondaryDelaySecs,
+        tags,
+      })),
+    options: await readOptions(client),
+  };
+}
+
+const readSeries = async (client: MongoClient): Promise<string> =>
+  seriesOf((await ask(client, { buildInfo: 1 }))['version']) ?? '';
+
+/** The server keeps its history for five minutes. */
+const documentsAt = (client: MongoClient, at?: Timestamp): Promise<ClusterDocuments> =>
+  readClusterDocuments(client, at).catch((error: unknown) =>
+    at === undefined || codeOf(error) === null ? Promise.reject(error) : readClusterDocuments(client),
+  );
+
+export async function readRecord({
+  replicaSets,
+  withMember,
+  systemUserPrefix,
+  at,
+}: RecordSource): Promise<SettingsRecord> {
+  const documents = await withMember(replicaSets[0] ?? '', (client) => documentsAt(client, at));
+  const sets = [];
+  for (const name of replicaSets)
+    sets.push(
+      await withMember(name, async (client) => {
+        const since: Timestamp = at ?? (await ask(client, { hello: 1 }))['lastWrite'].opTime.ts;
+        const contents = await readContents(client);
+        const changed = await changedSince(client, since);
+        return {
+          ...contents,
+          since,
+          changed,
+          series: await readSeries(client),
+          own: await readReplicaSet(client),
+        };
+      }),
+    );
+  const system = SYSTEM_USERNAMES.map((user) => `admin.${systemUserPrefix}${user}`);
+  const users = (sets[0]?.users ?? []).filter((user) => !system.includes(user)).sort();
+  const reply = await withMember(replicaSets[0] ?? '', (client) =>
+    ask(client, { getParameter: 1, authenticationMechanisms: 1 }),
+  );
+  const hasExternalUsers = users.some((user) => user.startsWith('$external.'));
+  const authenticationMechanisms = (reply['authenticationMechanisms'] as readonly string[]).filter(
+    (name) => name === 'SCRAM-SHA-1' || (name !== 'SCRAM-SHA-256' && hasExternalUsers),
+  );
+  const ttlCollections = [...new Set(sets.flatMap((set) => set.ttlCollections))].sort();
+  return recordSchema.parse({
+    settings: {
+      replicaSets: sets.map(({ own }) => own),
+      cluster: clusterSettingsOf(documents),
+      authenticationMechanisms,
+      systemUserPrefix,
+      users: users.slice(0, LISTED_NAMES),
+      userCount: users.length,
+      ttlCollections: ttlCollections.slice(0, LISTED_NAMES),
+      ttlCollectionCount: ttlCollections.length,
+    },
+    documents: BSON.EJSON.stringify(documents, { relaxed: false }),
+    contents: Object.fromEntries(
+      sets.flatMap(({ own, since, series, digests, changed }) =>
+        changed === null
+          ? []
+          : [[own.name, { at: String(since.toBigInt()), series, digests, changed: [...changed] }]],
+      ),
+    ),
+  });
+}
+
+export const recordedAt = ({ at }: SettingsRecord['contents'][string]): Timestamp =>
+  new Timestamp(BigInt(at));
+
+/** Describes the first differences between a replica set and its record; null if there are none. */
+export async function compareWithRecord(
+  client: MongoClient,
+  { digests, changed, series }: SettingsRecord['contents'][string],
+  replayed: ReadonlySet<string>,
+  includes: (key: string) => boolean = () => true,
+): Promise<string | null> {
+  const differences = contentDifferences(digests, (await readContents(client)).digests, {
+    changed: new Set([...changed, ...replayed]),
+    includes,
+    sameSeries: (await readSeries(client)) === series,
+  });
+  const more = differences.length > 3 ? `, and ${differences.length - 3} more differences` : '';
+  return differences.length === 0 ? null : `${differences.slice(0, 3).join('; ')}${more}`;
+}

@@ -1,0 +1,105 @@
+/** The commands with which a restore sets a database's settings again and checks its result. Both log in with the keyfile. */
+import type { ClusterSettings, DatabaseSettings } from '../model/kinds/databaseSettings.ts';
+import type { ConfigMember } from './facts.ts';
+
+export type { ClusterSettings, DatabaseSettings };
+
+/** The fields of a replica set configuration that the spec does not determine. */
+export interface ConfigSettings {
+  readonly settings: Readonly<Record<string, unknown>>;
+  readonly writeConcernMajorityJournalDefault?: boolean;
+}
+
+/** The write concerns that a database can satisfy when all its members are up. */
+export interface WriteCapacity {
+  readonly members: number;
+  readonly modes: readonly string[];
+}
+
+export type DatabaseSettingsCommand =
+  /** Runs on a primary. `absent` are added without votes if a write concern mode needs their tags. */
+  | {
+      readonly kind: 'restoreConfigSettings';
+      readonly config: ConfigSettings;
+      readonly absent: readonly ConfigMember[];
+    }
+  /** Runs where clients connect. A default write concern beyond `capacity` becomes majority. Returns `RestoredSettings`. */
+  | {
+      readonly kind: 'restoreClusterSettings';
+      readonly cluster: ClusterSettings;
+      readonly capacity: WriteCapacity;
+    }
+  /** Runs on a primary or a router, and changes no data. Returns a `RestoreCheck`; repeat it while that is pending. */
+  | {
+      readonly kind: 'checkRestore';
+      readonly requestId: string;
+      readonly config?: ConfigSettings;
+      readonly cluster?: ClusterSettings;
+      /** For a shard, which does not know the cluster's default. */
+      readonly writeConcern?: Readonly<Record<string, unknown>>;
+      /** Empty for a full restore. */
+      readonly namespaces: readonly string[];
+      /** Some members of this replica set have not joined yet. */
+      readonly incomplete: boolean;
+    };
+
+export type RestoredSettings = {
+  /** What the database must have now. */
+  readonly cluster: ClusterSettings;
+  /** One for each setting that differs from the backup's. */
+  readonly warnings: readonly string[];
+};
+
+export type RestoreCheck = {
+  readonly pending?: true;
+  /** Any entry fails the restore. */
+  readonly differences: readonly string[];
+  readonly warnings: readonly string[];
+};
+
+export const DEFAULT_CONCERNS = ['defaultReadConcern', 'defaultWriteConcern'] as const;
+
+/** The default write concern in the settings. The concerns are stored as plain JSON. */
+export const defaultWriteConcern = (
+  cluster: ClusterSettings | undefined,
+): Readonly<Record<string, unknown>> | undefined => {
+  const text = cluster?.['defaultWriteConcern'];
+  return text === undefined ? undefined : JSON.parse(text);
+};
+
+/** Why the default write concern is replaced by majority; null if it can be satisfied. */
+export function writeConcernWarning(
+  cluster: ClusterSettings,
+  { members, modes }: WriteCapacity,
+): string | null {
+  const { w = 'majority' } = defaultWriteConcern(cluster) ?? {};
+  const fits =
+    typeof w === 'number' ? w <= members : typeof w !== 'string' || ['majority', ...modes].includes(w);
+  return fits
+    ? null
+    : `the default write concern is majority instead of w: ${JSON.stringify(w)}, which the members cannot satisfy`;
+}
+
+/** Whether members with these tags can satisfy a mode of `settings.getLastErrorModes`. */
+export const satisfiesMode = (mode: unknown, members: readonly Pick<ConfigMember, 'tags'>[]): boolean =>
+  Object.entries(mode as Readonly<Record<string, number>>).every(
+    ([tag, count]) => new Set(members.flatMap(({ tags }) => tags?.[tag] ?? [])).size >= count,
+  );
+
+export const modesOf = (
+  settings: Readonly<Record<string, unknown>> | undefined,
+): Readonly<Record<string, unknown>> => (settings?.['getLastErrorModes'] ?? {}) as Record<string, unknown>;
+
+/** The server rejects a configuration with a mode that its members' tags cannot satisfy. */
+export const withSatisfiableModes = (
+  settings: Readonly<Record<string, unknown>>,
+  members: readonly Pick<ConfigMember, 'tags'>[],
+): Readonly<Record<string, unknown>> =>
+  'getLastErrorModes' in settings
+    ? {
+        ...settings,
+        getLastErrorModes: Object.fromEntries(
+          Object.entries(modesOf(settings)).filter(([, mode]) => satisfiesMode(mode, members)),
+        ),
+      }
+    : settings;

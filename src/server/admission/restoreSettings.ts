@@ -1,0 +1,45 @@
+/** Warns about the settings of a backup that a new Restore or clone would not have. */
+import type { ObjectKey } from '../../engine/store.ts';
+import type { MongoDBSpec, Warning } from '../../model/index.ts';
+import type { Restore } from '../../model/kinds/backup.ts';
+import { cloneSpec } from '../../mongodb/effects/restore/objects.ts';
+import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
+import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/restore/settings.ts';
+import { withRestore } from '../../mongodb/plan/restore/state.ts';
+import type { ApiDeps } from '../deps.ts';
+import { sceneOf } from './operationDocuments.ts';
+import { requestOf, restoreTarget } from './restores.ts';
+
+export async function restoreSettingsWarnings(
+  deps: ApiDeps,
+  key: ObjectKey,
+  spec: unknown,
+): Promise<readonly Warning[]> {
+  const warnings = async (
+    input: SettingsInput,
+    restore: Restore['spec'],
+    path: string,
+  ): Promise<readonly Warning[]> => {
+    const { source, namespaces } = await requestOf(deps, key, restore);
+    if (source === null || 'unavailable' in source) return [];
+    return plannedSettingsNotes(input, { source, namespaces }).map((message) => ({ path, message }));
+  };
+  if (key.kind === 'Restore') {
+    const cluster = await deps.store.get(restoreTarget(key.namespace, spec as Restore['spec']));
+    if (cluster === null) return [];
+    const { desired, state, observed } = await sceneOf(deps, cluster);
+    return warnings({ desired, state, all: views(state, observed) }, spec as Restore['spec'], 'spec.backup');
+  }
+  const database = spec as MongoDBSpec;
+  if (key.kind !== 'MongoDB' || database.dataSource === undefined) return [];
+  const desired = desiredFrom({
+    metadata: { ...key, uid: 'new', generation: 1, deletionTimestamp: null },
+    spec: database,
+  });
+  const state = withRestore(initialState(desired), { initialRestore: 'pending' });
+  return warnings(
+    { desired, state, all: [] },
+    cloneSpec(key.name, database.dataSource),
+    'spec.dataSource.backup',
+  );
+}
