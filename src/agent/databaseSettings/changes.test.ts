@@ -8,7 +8,7 @@ import { changedBy, contentDifferences } from './contents.ts';
 const update = (ns: string, _id: string, diff: object) => ({ op: 'u', ns, o2: { _id }, o: { $v: 2, diff } });
 const command = (db: string, o: object) => ({ op: 'c', ns: `${db}.$cmd`, o });
 
-test('the settings follow the oplog, which PBM replays except for the shards and the default concerns', () => {
+test('the settings follow the oplog, whose writes to them PBM does not get', () => {
   const changes = new SettingsChanges();
   const withheld = [
     update('config.shards', 's0', { stags: { a: true, u1: 'UK' } }),
@@ -22,7 +22,7 @@ test('the settings follow the oplog, which PBM replays except for the shards and
     },
     { op: 'd', ns: 'config.settings', o: { _id: 'chunksize' } },
     update('shop.settings', 'chunksize', { u: { value: 1 } }),
-  ].map((entry) => changes.add(operationOf(RawDocument.from(entry)), false, false));
+  ].map((entry) => changes.add(operationOf(RawDocument.from(entry)), false));
   const before = {
     shards: [
       { _id: 's0', tags: ['EU'] },
@@ -41,7 +41,7 @@ test('the settings follow the oplog, which PBM replays except for the shards and
     defaultWriteConcern: '{"w":2,"wtimeout":9}',
     'clusterParameter.defaultMaxTimeMS': '{"readOperations":5}',
   });
-  expect(withheld).toEqual([true, true, true, false, false, false, false]);
+  expect(withheld).toEqual([true, true, true, false, false, true, false]);
 });
 
 test.each([

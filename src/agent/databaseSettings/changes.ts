@@ -1,7 +1,7 @@
 /** Follows the settings of a database through the oplog that a logical restore replays. */
 import { BSON, type Document } from 'mongodb';
 import type { Operation } from '../oplog/operation.ts';
-import { CLUSTER_COLLECTIONS, type ClusterDocuments, CONCERNS_ID } from './cluster.ts';
+import { CLUSTER_COLLECTIONS, type ClusterDocuments } from './cluster.ts';
 import { changedBy } from './contents.ts';
 
 interface Write {
@@ -43,7 +43,7 @@ export class SettingsChanges {
    * Returns true if PBM must not replay the operation, because Belay sets its result afterwards. The shards' documents name
    * the source's hosts, and PBM's own commands would wait for a default write concern that the target may not satisfy.
    */
-  add({ entry, op, command, db, collection }: Operation, duringBackup: boolean, sharded: boolean): boolean {
+  add({ entry, op, command, db, collection }: Operation, duringBackup: boolean): boolean {
     if (!duringBackup) for (const key of changedBy(entry)) this.changed.add(key);
     if (db !== 'config' || command !== '' || !CLUSTER_COLLECTIONS.some((name) => name === collection))
       return false;
@@ -51,7 +51,8 @@ export class SettingsChanges {
       BSON.deserialize(entry.document(field).bytes, { promoteValues: false });
     const id: unknown = read(op === 'u' ? 'o2' : 'o')['_id'];
     this.#writes.push({ op, collection, id, body: read('o'), duringBackup });
-    return collection === 'shards' || (id === CONCERNS_ID && !sharded);
+    // PBM skips the other entries by itself, and every sharded backup has some.
+    return collection !== 'clusterParameters' && id !== 'balancer' && id !== 'automerge';
   }
 
   /** `documents` are those at the end of the backup or, with `dumped`, those of some moment during it. */

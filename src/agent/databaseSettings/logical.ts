@@ -1,16 +1,18 @@
 /** The settings record of a backup that PBM took, and the settings in its dump. */
-import { BSON, type Document, Long } from 'mongodb';
+import { BSON, type Document } from 'mongodb';
 import type { ClusterSettings } from '../../protocol/databaseSettings.ts';
 import type { BackupMetadata } from '../pbm/metadata.ts';
 import { documentsOf, MissingFile } from '../storage/documents.ts';
 import { readDumpIndex } from '../storage/dumpIndex.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { readParsed, readSpecifications } from '../storage/layout.ts';
+import { readParsed } from '../storage/layout.ts';
 import { readManifest, writeManifest } from '../storage/manifest.ts';
 import { SUFFIXES } from '../storage/verify.ts';
 import type { SettingsChanges } from './changes.ts';
 import { CONCERNS_ID, clusterSettingsOf } from './cluster.ts';
 import { recordSchema, type SettingsRecord } from './record.ts';
+
+const EXACT = { relaxed: false };
 
 const recordKey = (backup: string): string => `${backup}/belay-settings.json`;
 
@@ -63,36 +65,38 @@ export async function settingsAfter(
           shards: await dumped(files, meta, 'shards'),
           clusterParameters: [],
         }
-      : BSON.EJSON.parse(record.documents, { relaxed: false });
+      : BSON.EJSON.parse(record.documents, EXACT);
   return clusterSettingsOf(changes.applyTo(documents, record === null));
 }
 
 /**
- * PBM restores a replica set's default write concern with the data, and its later commands then wait for it. They fail or
- * hang on a clone with other members, or with a member down. So during a restore the list of the dump's collections shows
- * `config.settings` as empty. No restore by Belay depends on that entry, in case it is not put back.
+ * PBM restores the default write concern with the data, and its later commands then wait for it. They fail or hang on a
+ * clone with other members, or with a member down. So while PBM runs, the list of the dump's collections omits
+ * `config.settings`. No restore by Belay depends on that entry, in case it is not put back.
  */
 export async function withholdWriteConcern(
   files: StorageFiles,
   meta: BackupMetadata,
   withheld: boolean,
 ): Promise<void> {
-  const [set = '', ...shards] = setsOf(meta);
-  if (shards.length > 0) return;
   const defaults = (await dumped(files, meta, 'settings')).find(({ _id }) => _id === CONCERNS_ID);
   if (['majority', '1'].includes(String(defaults?.['defaultWriteConcern']?.w ?? 1))) return;
-  const { key, index } = await readDumpIndex(files, meta.name, set);
-  const entry = index.namespaces.find(({ db, collection }) => db === 'config' && collection === 'settings');
-  const original = (await readSpecifications(files, meta.name, set))?.find(
-    (spec) => spec.text('db') === 'config' && spec.text('name') === 'settings',
-  );
-  if (entry === undefined || original === undefined) return;
-  for (const field of ['size', 'crc'] as const)
-    entry[field] = Long.fromBigInt(withheld ? 0n : original.uint64(field));
+  const { key, index } = await readDumpIndex(files, meta.name, setsOf(meta)[0] ?? '');
+  const entryKey = `${meta.name}/belay-withheld.json`;
+  const listed = index.namespaces.find(({ db, collection }) => db === 'config' && collection === 'settings');
+  if (withheld === (listed === undefined)) return;
+  if (listed !== undefined) await files.write(entryKey, BSON.EJSON.stringify(listed, EXACT));
+  const added = withheld
+    ? null
+    : await readParsed(files, entryKey, (data) => BSON.EJSON.parse(String(data), EXACT));
+  const namespaces = [
+    ...index.namespaces.filter((entry) => entry !== listed),
+    ...(added === null ? [] : [added]),
+  ];
+  const text = BSON.EJSON.stringify({ ...index, namespaces }, EXACT);
   // The storage check compares the size of the file with the manifest.
   const manifest = await readManifest(files, meta.name);
   const name = key.slice(meta.name.length + 1);
-  const text = BSON.EJSON.stringify(index, { relaxed: false });
   const spare = (manifest?.sizes[name] ?? 0) - Buffer.byteLength(text);
   await files.write(key, text + ' '.repeat(Math.max(0, spare)));
   if (manifest !== null && spare < 0)

@@ -7,6 +7,7 @@ import {
   databaseSettingsSchema,
   LISTED_NAMES,
   type ReplicaSetSettings,
+  VALUE_NOT_RECORDED,
 } from '../../model/kinds/databaseSettings.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
 import { flattenConfig, managedKey } from '../../model/managedKeys.ts';
@@ -53,8 +54,17 @@ export const systemUserPrefixOf = (config: MemberGoalConfig | null): string =>
 const ask = (client: MongoClient, command: Document, db = 'admin'): Promise<Document> =>
   client.db(db).command(command, { readPreference: 'primaryPreferred', timeoutMS: MINUTE });
 
-/** These follow from the host, from the member's memory or from a restore, or only affect the log. */
-const NOT_RECORDED = /cacheSize|ShutdownTimeoutMillis|defaultStartupFCV|^systemLog\.|logLevel/i;
+/** These follow from the host, from the member's memory or from a restore, or only affect the log and the profiler. */
+const NOT_RECORDED =
+  /cacheSize|ShutdownTimeoutMillis|defaultStartupFCV|^systemLog\.|^operationProfiling\.|logLevel|logComponentVerbosity/i;
+
+/** Text may be a password, unless the option is known to be harmless. */
+const recordedValue = (name: string, value: unknown): string | number | boolean =>
+  typeof value === 'number' ||
+  typeof value === 'boolean' ||
+  (typeof value === 'string' && isHarmlessOption(name))
+    ? value
+    : VALUE_NOT_RECORDED;
 
 /** The values in effect, which commands may have changed since the server started. */
 async function readOptions(client: MongoClient): Promise<ReplicaSetSettings['options']> {
@@ -74,16 +84,11 @@ async function readOptions(client: MongoClient): Promise<ReplicaSetSettings['opt
   const hours = (await ask(client, { serverStatus: 1 }))['oplogTruncation']?.oplogMinRetentionHours ?? 0;
   options.set('storage.oplogMinRetentionHours', hours || undefined);
   return Object.fromEntries(
-    [...options].filter(
-      (entry): entry is [string, string | number | boolean] =>
-        /^(storage|replication|setParameter)\./.test(entry[0]) &&
-        managedKey(entry[0]) === undefined &&
-        !NOT_RECORDED.test(entry[0]) &&
-        // Other text may be a password.
-        (typeof entry[1] === 'string'
-          ? isHarmlessOption(entry[0])
-          : ['number', 'boolean'].includes(typeof entry[1])),
-    ),
+    [...options]
+      .filter(
+        ([name, value]) => value !== undefined && managedKey(name) === undefined && !NOT_RECORDED.test(name),
+      )
+      .map(([name, value]) => [name, recordedValue(name, value)]),
   );
 }
 

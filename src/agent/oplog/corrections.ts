@@ -91,7 +91,7 @@ export class Corrections {
     const operation = operationOf(entry);
     const { op, command, db, collection: name } = operation;
     if (command === 'applyOps') return [this.#batch(entry, origin)];
-    if (command === 'dbCheck' || this.settings.add(operation, origin.duringBackup, this.#sharded)) return [];
+    if (command === 'dbCheck' || this.settings.add(operation, origin.duringBackup)) return [];
     // PBM removes these UUIDs itself, except inside a transaction such as that of dropRole.
     if (db === 'admin' && (name === 'system.users' || name === 'system.roles')) return [entry.without('ui')];
     if (op === 'n' || command === 'dropDatabase' || !isApplicationDatabase(db)) return [entry];

@@ -5,6 +5,9 @@ import type { DeepReadonly } from '../fields.ts';
 /** The most users, and the most TTL collections, that the settings list by name. */
 export const LISTED_NAMES = 100;
 
+/** Stands for the value of an option that may be a secret. */
+export const VALUE_NOT_RECORDED = '(not recorded)';
+
 const member = z.object({
   votes: z.number().describe('Number of votes.'),
   priority: z.number().describe('Election priority.'),
@@ -22,7 +25,9 @@ const replicaSet = z.object({
   members: z.array(member).describe('The data-bearing members.'),
   options: z
     .record(z.string(), z.union([z.string(), z.number(), z.boolean()]))
-    .describe('Storage options, oplog options and server parameters that were set, by mongod option name.'),
+    .describe(
+      'The mongod options and server parameters that were set, except those of logging and profiling.',
+    ),
 });
 
 export const clusterSettingsSchema = z

@@ -29,12 +29,12 @@ function defaultShape(status: Source['status'], sourceSpec: unknown): Loose {
   return { ...shape, ...Object.fromEntries(smaller), ...single };
 }
 
-/** Server parameters are left out, because they can depend on the size of the source's hosts. */
+/** Other options are left out, because they can depend on the size of the source's hosts. */
 function withStorageOptions(clone: Loose, { source, settings }: Source['status']): Loose {
   const optionsOf = (set: string | undefined): Loose =>
     Object.fromEntries(
       Object.entries(settings?.replicaSets.find(({ name }) => name === set)?.options ?? {}).filter(
-        ([name]) => isHarmlessOption(name) && !name.startsWith('setParameter.'),
+        ([name]) => isHarmlessOption(name) && /^(storage|replication)\./.test(name),
       ),
     );
   const sets = source?.replicaSets ?? [];

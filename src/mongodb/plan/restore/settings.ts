@@ -1,7 +1,7 @@
 /** The settings that a restore gives the database, and the backup's settings that it cannot give it. */
 
 import { equalValues } from '../../../base/equal.ts';
-import type { ReplicaSetSettings } from '../../../model/kinds/databaseSettings.ts';
+import { type ReplicaSetSettings, VALUE_NOT_RECORDED } from '../../../model/kinds/databaseSettings.ts';
 import { SYSTEM_USERNAMES } from '../../../model/kinds/user.ts';
 import { flattenConfig } from '../../../model/managedKeys.ts';
 import { enforcedMechanisms } from '../../../model/mechanisms.ts';
@@ -168,7 +168,9 @@ function replicaSetNotes(input: SettingsInput, request: Request, group: Group): 
   if (recorded === undefined) return [];
   const spec = new Map(flattenConfig(group.component.mongodConfig));
   const options = Object.fromEntries(
-    Object.entries(recorded.options).filter(([name, value]) => String(spec.get(name)) !== String(value)),
+    Object.entries(recorded.options).filter(([name, value]) =>
+      value === VALUE_NOT_RECORDED ? !spec.has(name) : String(spec.get(name)) !== String(value),
+    ),
   );
   const { settings } = wantedConfig(input, request, group.name);
   const { getLastErrorModes: _, ...common } = recorded.settings;
