@@ -13,3 +13,13 @@ export function bounded<T>(clock: Clock, answer: Promise<T>, limit: Millis = OBS
     answer.then(resolve, reject).finally(cancel);
   });
 }
+
+/** The answer, or the signal's reason if there is none `grace` after the abort. */
+export function abortable<T>(answer: Promise<T>, signal: AbortSignal, grace: Millis = 0): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const aborted = (): void => void setTimeout(() => reject(signal.reason), grace).unref();
+    if (signal.aborted) aborted();
+    else signal.addEventListener('abort', aborted);
+    answer.then(resolve, reject).finally(() => signal.removeEventListener('abort', aborted));
+  });
+}

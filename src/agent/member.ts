@@ -8,7 +8,7 @@ import type { Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import { seriesOf } from '../model/index.ts';
 import { DEFAULT_TIMING } from '../model/kinds/timing.ts';
-import type { MemberFacts } from '../protocol/facts.ts';
+import type { MemberFacts, MemoryFacts } from '../protocol/facts.ts';
 import type { Feature } from '../protocol/features.ts';
 import type {
   CommandOutcome,
@@ -32,6 +32,7 @@ import { redirectSecondaries } from './database/syncSources.ts';
 import { atomicWrite, PRIVATE, readJson, readText } from './files.ts';
 import type { Executables } from './host/executables.ts';
 import type { Inventory, ServiceRecord } from './host/inventory.ts';
+import { readMemory, steadyMemory } from './host/memory.ts';
 import { readSpace } from './host/space.ts';
 import type { ResticBuild } from './install/restic.ts';
 import type { ServicePaths } from './layout.ts';
@@ -92,6 +93,7 @@ export class Member {
   #outgoing: MemberGoalConfig | null = null;
   #foreign: string | null = null;
   #enforced: MemberFacts['enforced'];
+  #memory: MemoryFacts | null = null;
   #observedPid: number | null = null;
   #observedVersion = 0;
   #inspectedPid: number | null = null;
@@ -163,7 +165,10 @@ export class Member {
       data: this.#data,
       config: () => this.#snapshot,
       mongod: (version) => options.executables.find('mongod', version),
-      changed: () => this.#report(),
+      changed: () => {
+        this.#refreshMemory();
+        this.#report();
+      },
     });
     this.sampler = new Sampler({
       serviceId,
@@ -231,6 +236,7 @@ export class Member {
       database: this.#observer.facts,
       certificate: this.#certificate.facts,
       volume: this.#volume.facts,
+      ...(this.#memory && { memory: this.#memory }),
       newestRun: this.#newestRun,
       features: this.#options.features,
       commands: ['applySettings', 'switchover'],
@@ -553,13 +559,21 @@ export class Member {
 
   // ── housekeeping ───────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Called periodically: checks the disk and rotates the log. */
+  /** Called periodically: checks the disk and the memory, and rotates the log. */
   look(): void {
     void this.#stopIfSuperseded();
     this.#volume.refresh();
+    if (this.#refreshMemory()) this.#report();
     if (this.#observer.facts?.kind === 'reachable') void this.#settings.profileNewDatabases();
     const { pid } = this.#supervisor;
     if (pid !== null) rotateLog(this.#options.paths.log, () => signal(pid, 'SIGUSR1'));
+  }
+
+  /** Returns whether the report has changed. */
+  #refreshMemory(): boolean {
+    const before = this.#memory;
+    this.#memory = steadyMemory(before, readMemory(this.#supervisor.pid));
+    return this.#memory !== before;
   }
 
   /** Stops the process for good. */

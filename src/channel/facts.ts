@@ -121,6 +121,11 @@ const member = object({
     restartToken: text.nullable(),
   }).exactOptional(),
   features: list(text).exactOptional(),
+  memory: object({
+    availableBytes: number,
+    limitBytes: number.exactOptional(),
+    memberBytes: number,
+  }).exactOptional(),
   commands: list(text).exactOptional(),
   killed: object({ at: number.min(0).max(8e15), timeoutMillis: number, responsive: flag }).exactOptional(),
   pbm: pbmFacts.exactOptional(),

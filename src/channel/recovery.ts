@@ -41,6 +41,7 @@ export const recoveryReport: z.ZodType<RecoveryReport> = object({
   doneBytes: number,
   totalBytes: number,
   fault: z.enum(['source', 'member', 'transient']).exactOptional(),
+  outOfMemory: z.boolean().exactOptional(),
   position: text.exactOptional(),
   warnings: list(text).exactOptional(),
 });

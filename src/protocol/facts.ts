@@ -189,6 +189,16 @@ export interface VolumeFacts {
   readonly usedBytes?: Bytes;
 }
 
+/** The memory for work beside a member. The members of a host share it. */
+export interface MemoryFacts {
+  /** Unused or reclaimable. */
+  readonly availableBytes: Bytes;
+  /** The limit of the container or service, if that is tighter than the host's memory. */
+  readonly limitBytes?: Bytes;
+  /** What stopping the member's process would add to `availableBytes`. */
+  readonly memberBytes: Bytes;
+}
+
 /** An agent's report on one service. Sent when it changes. */
 export interface MemberFacts {
   readonly serviceId: string;
@@ -200,6 +210,8 @@ export interface MemberFacts {
   readonly database: DatabaseFacts | null;
   readonly certificate: { readonly notAfter: Millis; readonly fingerprint: string } | null;
   readonly volume: VolumeFacts | null;
+  /** Absent if it is unknown. */
+  readonly memory?: MemoryFacts;
   /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
   readonly enforced?: {
     readonly authenticationModes: boolean;

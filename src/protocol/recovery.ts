@@ -1,7 +1,16 @@
 /** The contract for jobs that recover data from a snapshot and the saved oplog. They run beside the member, also while it is down. */
 import type { Secret } from '../base/secret.ts';
-import type { Bytes, Millis } from '../base/units.ts';
+import { type Bytes, MIB, type Millis } from '../base/units.ts';
 import type { PbmStorage } from './pbm.ts';
+
+/** A job gives up when less memory than this is left. */
+export const MEMORY_RESERVE: Bytes = 32 * MIB;
+/** The available memory that a job needs, with the reserve. With less than `normal`, it uses smaller buffers and is slower. */
+export const JOB_MEMORY: Readonly<Record<'normal' | 'small' | 'withoutReplay', Bytes>> = {
+  normal: 600 * MIB,
+  small: 280 * MIB,
+  withoutReplay: 192 * MIB,
+};
 
 export interface RecoverySource {
   /** The source database's directory, which holds the repository and the oplog. */
@@ -72,6 +81,8 @@ export interface RecoveryReport {
   readonly doneBytes: Bytes;
   readonly totalBytes: Bytes;
   readonly fault?: RecoveryFault;
+  /** It gave up to leave the member enough memory. */
+  readonly outOfMemory?: boolean;
   /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
   readonly position?: string;
   /** How the result differs from the source, such as an index that was still being built. */

@@ -4,13 +4,20 @@ import { type Db, type Document, type MongoClient, MongoServerError, UUID } from
 import { formatCount } from '../../base/units.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { RecoveryJob } from '../../protocol/recovery.ts';
-import { bounded, systemClock } from '../clock.ts';
+import { abortable, bounded, systemClock } from '../clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../database/mongo.ts';
 import { publicName, splitNamespace } from '../oplog/operation.ts';
 import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
 import { liveIndexes } from '../pbm/liveCatalog.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
-import { CLEANUP_TIMEOUT, COPY_ATTEMPTS, COPY_RETRY, WRITE_TIMEOUT } from './limits.ts';
+import {
+  BATCH_BYTES,
+  BATCH_DOCUMENTS,
+  CLEANUP_TIMEOUT,
+  COPY_ATTEMPTS,
+  COPY_RETRY,
+  WRITE_TIMEOUT,
+} from './limits.ts';
 import { insertRaw } from './rawInsert.ts';
 import { withRecoveredData } from './replay.ts';
 
@@ -73,7 +80,7 @@ async function onPrimary<T>(
   try {
     const { isWritablePrimary, primary } = await bounded(
       systemClock,
-      client.db('admin').command({ hello: 1 }),
+      abortable(client.db('admin').command({ hello: 1 }), signal),
     );
     if (!isWritablePrimary) {
       if (primary === undefined) throw new RecoveryFailure('transient', 'the database has no primary');
@@ -81,7 +88,7 @@ async function onPrimary<T>(
       client = openClient({ ...endpoint, peer: primary }, login);
     }
     signal.throwIfAborted();
-    return await work(client);
+    return await abortable(work(client), signal);
   } finally {
     signal.removeEventListener('abort', close);
     close();
@@ -145,6 +152,10 @@ async function indexesOf(context: RecoveryContext, db: Db, name: string, source:
     });
 }
 
+/** By default, a cursor's batches have 16 MiB. */
+const batchSizeFor = (size: number, count: number): number =>
+  Math.max(1, Math.min(BATCH_DOCUMENTS, Math.floor((BATCH_BYTES * count) / (size + 1)) || BATCH_DOCUMENTS));
+
 /** Every write names the UUID, so that it fails if another attempt has replaced the temporary collection. */
 async function buildCopy(
   context: RecoveryContext,
@@ -157,7 +168,7 @@ async function buildCopy(
   // A new time series collection gets an index that the source may lack.
   await write(to.db, { dropIndexes: to.name, index: '*', collectionUUID });
   const source = from.db.collection(from.name);
-  const { size } = await from.db.command({ collStats: from.name });
+  const { size, count } = await from.db.command({ collStats: from.name });
   const insert = {
     insert: to.name,
     collectionUUID,
@@ -175,7 +186,7 @@ async function buildCopy(
     { ...insert, ...(exact && { bypassEmptyTsReplacement: true }) },
     source.find(
       {},
-      { raw: true, hint: { $natural: 1 } },
+      { raw: true, hint: { $natural: 1 }, ...(context.small && { batchSize: batchSizeFor(size, count) }) },
     ) as AsyncIterable<unknown> as AsyncIterable<Uint8Array>,
     (done) => context.progress('copy', done, Math.max(done, size)),
   );

@@ -1,6 +1,8 @@
 /** What the stages of a recovery job share. */
+
 import { isDiskFull } from '../../base/error.ts';
-import type { Bytes } from '../../base/units.ts';
+import { type Bytes, formatBytes } from '../../base/units.ts';
+import type { MemoryFacts } from '../../protocol/facts.ts';
 import type { RecoveryFault, RecoveryStage } from '../../protocol/recovery.ts';
 import type { ResticBuild } from '../install/restic.ts';
 
@@ -12,6 +14,8 @@ export interface RecoveryContext {
   readonly environment: Readonly<Record<string, string>>;
   /** The member's mongod options by dotted name, with the source's file layout. */
   readonly options: Readonly<Record<string, unknown>>;
+  /** Memory is short, so the temporary mongod and restic get smaller buffers. */
+  readonly small: boolean;
   readonly signal: AbortSignal;
   readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes) => void;
   readonly warn: (message: string) => void;
@@ -23,6 +27,17 @@ export class RecoveryFailure extends Error {
   constructor(fault: RecoveryFault, message: string) {
     super(message);
     this.fault = fault;
+  }
+}
+
+export class MemoryShortage extends RecoveryFailure {
+  constructor({ availableBytes, limitBytes }: MemoryFacts) {
+    const whose =
+      limitBytes === undefined ? "the host's memory" : `the memory limit of ${formatBytes(limitBytes)}`;
+    super(
+      'member',
+      `stopped to protect the running mongod, with ${formatBytes(availableBytes)} of ${whose} left`,
+    );
   }
 }
 

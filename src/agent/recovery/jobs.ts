@@ -5,27 +5,34 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { Log } from '../../base/log.ts';
-import { formatBytes, formatDuration } from '../../base/units.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import { LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import type { RecoveryCommand, RecoveryJob, RecoveryReport, RecoveryStage } from '../../protocol/recovery.ts';
+import {
+  JOB_MEMORY,
+  type RecoveryCommand,
+  type RecoveryJob,
+  type RecoveryReport,
+  type RecoveryStage,
+} from '../../protocol/recovery.ts';
+import { abortable, bounded, systemClock } from '../clock.ts';
 import { done } from '../commands/context.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
 import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../files.ts';
 import { discardDirectory, setAsideDirectory } from '../host/dataDirectories.ts';
 import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
-import { readSpace } from '../host/space.ts';
+import { readMemory } from '../host/memory.ts';
 import type { ResticBuild } from '../install/restic.ts';
 import type { MemberData } from '../memberData.ts';
 import { splitNamespace } from '../oplog/operation.ts';
 import { Redactor } from '../pbm/redact.ts';
 import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
-import { faultOf, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
 import { prepareDirectory } from './dataDirectory.ts';
-import { JOB_LIMIT, MAX_WARNINGS, SPACE_RESERVE, WATCH_INTERVAL } from './limits.ts';
+import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from './limits.ts';
 import { checkSource } from './replay.ts';
 import { dataPathOf, killOrphans } from './scratchMongod.ts';
+import { watchJob } from './watch.ts';
 
 const STAGES: Readonly<Record<RecoveryStage, string>> = {
   files: 'reading the snapshot',
@@ -52,12 +59,21 @@ interface RecoveryOptions {
 interface Entry {
   report: RecoveryReport;
   copy?: CopyRecord;
+  /** As in `RecoveryContext`. */
+  readonly small?: boolean;
   run?: { readonly abort: AbortController; readonly ended: Promise<void> };
 }
 
 const keyOf = (requestId: string): string =>
   createHash('sha256').update(requestId).digest('hex').slice(0, 16);
-const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true, maxRetries: 5 });
+const remove = (path: string): Promise<void> =>
+  bounded(systemClock, rm(path, { recursive: true, force: true, maxRetries: 5 }), REMOVAL_LIMIT);
+/** False if the job is still removing its files. */
+const hasEnded = ({ run }: Entry): Promise<boolean> =>
+  bounded(systemClock, run?.ended ?? Promise.resolve(), ABORT_GRACE + KILL_LIMIT).then(
+    () => true,
+    () => false,
+  );
 const interrupted = (report: RecoveryReport, message: string): RecoveryReport => ({
   ...report,
   state: 'failed',
@@ -159,7 +175,9 @@ export class Recoveries {
     if (known !== undefined && this.#report(known).fault !== 'transient') return done();
     if (job.kind === 'directory' && this.#hasDirectory(job.directory))
       return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
+    const available = readMemory()?.availableBytes ?? JOB_MEMORY.normal;
     const entry: Entry = {
+      small: available < JOB_MEMORY.normal || known?.small === true || known?.report.outOfMemory === true,
       report: {
         requestId,
         kind: job.kind,
@@ -186,7 +204,7 @@ export class Recoveries {
     const entry = this.#entries.get(key);
     if (entry === undefined) return done();
     entry.run?.abort.abort(new Error('cancelled'));
-    await entry.run?.ended;
+    if (!(await hasEnded(entry))) return refusedHere('JobStopping', 'the job is still stopping', 'transient');
     const { state, directory } = entry.report;
     if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), entry.copy)))
       return refusedHere(
@@ -205,27 +223,20 @@ export class Recoveries {
   /** Never rejects. The final report appears after the cleanup, so that a repeated job starts on an empty directory. */
   async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<void> {
     const { changed, log, config, data } = this.#options;
-    const deadline = performance.now() + JOB_LIMIT;
-    let reported = entry.report;
     let directory: string | undefined;
-    const watch = setInterval(() => {
-      const free = directory === undefined || job.kind === 'check' ? null : readSpace(directory)?.freeBytes;
-      if ((free ?? SPACE_RESERVE) < SPACE_RESERVE)
-        abort.abort(
-          new RecoveryFailure('member', `less than ${formatBytes(SPACE_RESERVE)} of disk space is left`),
-        );
-      if (performance.now() > deadline)
-        abort.abort(new RecoveryFailure('member', `it did not finish within ${formatDuration(JOB_LIMIT)}`));
-      if (reported !== entry.report) changed();
-      reported = entry.report;
-    }, WATCH_INTERVAL).unref();
+    const stopWatching = watchJob({
+      report: () => entry.report,
+      directory: () => (job.kind === 'check' ? undefined : directory),
+      changed,
+      abort,
+    });
     let report: RecoveryReport;
     try {
       const onVolume = this.#workPath(key);
       directory =
         job.kind === 'check' ? await mkdtemp(join(tmpdir(), 'belay-check-')).catch(() => onVolume) : onVolume;
-      const context = await this.#context(directory, entry, job, abort.signal);
-      const result = await this.#perform(context, key, entry, job);
+      const context = await abortable(this.#context(directory, entry, job, abort.signal), abort.signal);
+      const result = await abortable(this.#perform(context, key, entry, job), abort.signal, ABORT_GRACE);
       report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
       if (job.kind === 'directory') abort.signal.throwIfAborted();
       // The report is saved first, so that after a crash no directory is without its job.
@@ -240,10 +251,16 @@ export class Recoveries {
       const text = cause instanceof Error ? cause.message : String(cause);
       const message = new Redactor().add(job).add(config()).message(text);
       report = { ...entry.report, state: 'failed', fault: faultOf(cause), message };
+      // The next attempt gets smaller buffers.
+      if (cause instanceof MemoryShortage)
+        report = { ...report, outOfMemory: true, fault: entry.small ? 'member' : 'transient' };
       log.warn('recovery failed', { request: report.requestId, stage: report.stage, error: message });
-      if (entry.copy && !abort.signal.aborted) await removeUnfinishedCopy(config(), entry.copy);
+      const { aborted } = abort.signal;
+      // Work that was given up may still be running.
+      abort.abort();
+      if (entry.copy && !aborted) await removeUnfinishedCopy(config(), entry.copy);
     }
-    clearInterval(watch);
+    stopWatching();
     if (directory !== undefined) await remove(directory).catch(() => {});
     entry.report = report;
     try {
@@ -267,16 +284,19 @@ export class Recoveries {
     const owner = inventory.volume(service.volumeId)?.owner ?? service.owner;
     if (!sameOwner(owner, service.owner))
       throw new RecoveryFailure('member', 'the volume belongs to another member');
+    const tools = { restic: await restic(), mongod: await mongod(service.version) };
+    signal.throwIfAborted();
     await remove(dataPathOf({ directory }));
     await mkdir(directory, { recursive: true, mode: 0o700 });
     return {
       directory,
-      restic: await restic(),
-      mongod: await mongod(service.version),
+      ...tools,
+      small: entry.small === true,
       environment: service.environment,
       options: optionsFor(config(), job),
       signal,
       progress: (stage, doneBytes = 0, totalBytes = 0) => {
+        if (signal.aborted) return;
         entry.report = { ...entry.report, stage, message: STAGES[stage], doneBytes, totalBytes };
       },
       warn: (message) => {
@@ -302,6 +322,7 @@ export class Recoveries {
       config: this.#options.config,
       record: () => entry.copy as CopyRecord,
       save: (copy) => {
+        context.signal.throwIfAborted();
         entry.copy = copy;
         this.#save(key, entry);
       },
@@ -319,11 +340,11 @@ export class Recoveries {
     }
   }
 
-  /** Resolves when the jobs' processes and files are gone. */
+  /** Waits a limited time until the jobs' processes and files are gone. */
   async close(): Promise<void> {
     this.#closed = true;
-    const runs = [...this.#entries.values()].flatMap(({ run }) => run ?? []);
-    for (const { abort } of runs) abort.abort(new Error('the agent was stopped'));
-    await Promise.all(runs.map(({ ended }) => ended));
+    const entries = [...this.#entries.values()];
+    for (const { run } of entries) run?.abort.abort(new Error('the agent was stopped'));
+    await Promise.all(entries.map(hasEnded));
   }
 }

@@ -1,4 +1,5 @@
 /** A temporary mongod on the restored files. It listens only on a Unix socket in the job's private directory. */
+
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -9,10 +10,13 @@ import { MongoClient } from 'mongodb';
 import { MIB, type Millis } from '../../base/units.ts';
 import { nestConfig } from '../../model/managedKeys.ts';
 import { ENGINE_CONFIG, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
+import { abortable, bounded, systemClock } from '../clock.ts';
+import { dropClient } from '../database/mongo.ts';
 import { PRIVATE, readTail } from '../files.ts';
 import { processEnvironment, signal as sendSignal } from '../process/launch.ts';
 import { findByConfig } from '../process/procfs.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
+import { KILL_LIMIT, SHUTDOWN_LIMIT } from './limits.ts';
 
 const SETPRIV = '/usr/bin/setpriv';
 const SOCKET = 'mongod.sock';
@@ -31,11 +35,20 @@ const FILE_OPTIONS = [
   `${ENGINE_CONFIG}.zstdCompressionLevel`,
 ];
 
-const CACHE = {
+// No reader needs the cache, so changed pages may fill most of it. They are then written less often.
+const EVICTION =
+  'eviction_dirty_target=60,eviction_dirty_trigger=80,eviction_updates_target=40,eviction_updates_trigger=60';
+
+/** The option `cacheSizeGB` accepts no less than 256 MiB. WiredTiger's own setting does. */
+const cacheOf = (small: boolean): Readonly<Record<string, unknown>> => ({
   [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25,
-  // No reader needs the cache, so changed pages may fill most of it. They are then written less often.
-  [`${ENGINE_CONFIG}.configString`]:
-    'eviction_dirty_target=60,eviction_dirty_trigger=80,eviction_updates_target=40,eviction_updates_trigger=60',
+  [`${ENGINE_CONFIG}.configString`]: small ? `${EVICTION},cache_size=48M` : EVICTION,
+});
+
+const SMALL_PARAMETERS = {
+  maxIndexBuildMemoryUsageMegabytes: 50,
+  replWriterThreadCount: 1,
+  replBatchLimitOperations: 500,
 };
 
 const PARAMETERS = {
@@ -58,13 +71,13 @@ export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): s
   join(directory, 'data');
 const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
 
-function configOf({ options }: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
+function configOf({ options, small }: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
   const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
   return {
-    ...nestConfig({ ...Object.fromEntries(kept), ...CACHE }),
+    ...nestConfig({ ...Object.fromEntries(kept), ...cacheOf(small) }),
     net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
     ...(replicaSet && { replication: { replSetName: replicaSet } }),
-    setParameter: { ...PARAMETERS, ...parameters },
+    setParameter: { ...PARAMETERS, ...(small && SMALL_PARAMETERS), ...parameters },
   };
 }
 
@@ -105,7 +118,7 @@ function exitFailure(log: string, status: number | string | null): RecoveryFailu
   );
 }
 
-/** Runs `work` once startup has finished, and shuts down cleanly. The process has ended when this returns or throws. */
+/** Runs `work` once startup has finished, and shuts down cleanly. Any other outcome kills the process. */
 export async function withMongod<T>(
   context: RecoveryContext,
   mode: Mode,
@@ -125,11 +138,13 @@ export async function withMongod<T>(
   });
   closeSync(output);
   let running = true;
+  const gone = new AbortController();
   const exited = new Promise<number | string | null>((resolve) => {
     child.once('error', (error) => resolve(error.message));
     child.once('exit', (code, killedBy) => resolve(code ?? killedBy));
   }).finally(() => {
     running = false;
+    gone.abort(new Error('mongod has exited'));
   });
   const kill = (): void => void child.kill('SIGKILL');
   signal.addEventListener('abort', kill);
@@ -142,15 +157,17 @@ export async function withMongod<T>(
     retryWrites: false,
   });
   try {
-    // Under memory pressure, the kernel should kill this process and not the member.
+    // The job's watch should end it first. Otherwise, the kernel should prefer it to the member.
     await writeFile(`/proc/${child.pid}/oom_score_adj`, '1000').catch(() => {});
-    while (running && !(await accepts(socket))) await sleep(POLL);
-    if (!running) throw new Error('mongod has exited');
-    await client.db('admin').command({ ping: 1 });
-    const result = await work(client);
-    await client.close();
+    while (running && !signal.aborted && !(await accepts(socket))) await sleep(POLL);
+    const ended = AbortSignal.any([signal, gone.signal]);
+    ended.throwIfAborted();
+    await abortable(client.db('admin').command({ ping: 1 }), ended);
+    const result = await abortable(work(client), ended);
+    dropClient(client);
     child.kill('SIGTERM');
-    if ((await exited) !== 0) throw new Error('mongod did not shut down cleanly');
+    const status = await abortable(bounded(systemClock, exited, SHUTDOWN_LIMIT), signal);
+    if (status !== 0) throw new Error('mongod did not shut down cleanly');
     return result;
   } catch (error) {
     signal.throwIfAborted();
@@ -161,7 +178,8 @@ export async function withMongod<T>(
   } finally {
     signal.removeEventListener('abort', kill);
     kill();
-    await exited;
-    await client.close();
+    // Closing a client whose server has just been killed may never end.
+    dropClient(client);
+    await bounded(systemClock, exited, KILL_LIMIT).catch(() => {});
   }
 }

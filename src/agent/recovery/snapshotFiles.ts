@@ -12,6 +12,9 @@ import { dataPathOf } from './scratchMongod.ts';
 const MISSING = /does not exist|no such file|not found in|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
 
+/** restic's manual recommends these settings of the Go runtime to save memory. */
+const SMALL_HEAP = { GOGC: '20', GOMAXPROCS: '1' };
+
 function classified(error: unknown): unknown {
   if (!(error instanceof ResticError)) return error;
   const { kind, message } = error;
@@ -26,14 +29,19 @@ function classified(error: unknown): unknown {
 }
 
 async function read(
-  { restic: build, directory, signal }: RecoveryContext,
+  { restic: build, directory, signal, small }: RecoveryContext,
   { storage, password }: RecoverySource,
   args: readonly string[],
   onMessage: (message: ResticMessage) => void,
 ): Promise<void> {
   const restic = { build, storage, password, workDirectory: join(directory, 'restic') };
+  const fewConnections = [`--option=${storage.type === 'filesystem' ? 'local' : 's3'}.connections=2`];
   const run = (): Promise<unknown> =>
-    runRestic(restic, [...args, '--no-lock', '--no-cache'], { signal, onMessage });
+    runRestic(restic, [...args, '--no-lock', '--no-cache', ...(small ? fewConnections : [])], {
+      signal,
+      onMessage,
+      ...(small && { environment: SMALL_HEAP }),
+    });
   await run()
     // A prune may have moved the data to other packs since the index was read.
     .catch((error) =>

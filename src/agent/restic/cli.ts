@@ -32,6 +32,7 @@ export interface Restic {
 export interface ResticRun {
   readonly signal: AbortSignal;
   readonly cwd?: string;
+  readonly environment?: Readonly<Record<string, string>>;
   /** Receives each line of JSON. Without it, the lines are collected. */
   readonly onMessage?: (message: ResticMessage) => void;
   /** Receives the other lines of the output. */
@@ -109,7 +110,7 @@ function errorText(line: string): string {
 export async function runRestic(
   restic: Restic,
   args: readonly string[],
-  { signal, cwd = '/', onMessage, onText }: ResticRun,
+  { signal, cwd = '/', environment, onMessage, onText }: ResticRun,
 ): Promise<readonly ResticMessage[]> {
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
@@ -122,6 +123,7 @@ export async function runRestic(
     stdio: ['ignore', 'pipe', 'pipe'],
     env: processEnvironment({
       ...env,
+      ...environment,
       RESTIC_PASSWORD: restic.password.reveal(),
       RESTIC_CACHE_DIR: join(restic.workDirectory, 'cache'),
       RESTIC_PROGRESS_FPS: '1',

@@ -1,6 +1,8 @@
 /** Follows the one running PBM job to its end. */
+
 import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import type { PbmRequest } from '../../../protocol/pbm.ts';
+import { silence } from '../agentJob.ts';
 import type { PlannerInput } from '../planner.ts';
 import { withFailure, withoutRetry } from '../state.ts';
 import type { State } from '../types.ts';
@@ -42,6 +44,7 @@ export function followJob(input: PlannerInput): State {
   const report = reportOf(input, known);
   const ofPbm = snapshotMember(state) === null;
   const failed = input.all.find(({ facts }) => ofPbm && facts?.pbm?.agent === 'failed');
+  const silent = report === undefined ? silence(known.silentSince, now, SILENCE_LIMIT) : null;
   const job: RunningJob = {
     ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.pbm?.message}` }),
     ...known,
@@ -50,7 +53,7 @@ export function followJob(input: PlannerInput): State {
     ...(report?.progress && {
       lockWait: report.progress.stage === 'awaitingLock' ? lockWait(input, known) : null,
     }),
-    silentSince: report === undefined ? (known.silentSince ?? now) : null,
+    silentSince: silent?.since ?? null,
   };
   if (report !== undefined && report.state !== 'running') {
     // The agent does not know why it was never allowed to lock.
@@ -59,7 +62,7 @@ export function followJob(input: PlannerInput): State {
   }
   if (desired.deleting !== null)
     return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
-  if (now - (job.silentSince ?? now) < SILENCE_LIMIT) return withBackup(state, { job });
+  if (!silent?.overdue) return withBackup(state, { job });
   const message = `the agent of ${job.via} has not reported it for ${formatDuration(SILENCE_LIMIT)}`;
   return endJob(state, job, { state: 'failed', message }, now);
 }

@@ -3,9 +3,12 @@
 import { type Bytes, formatBytes, MIB } from '../../../base/units.ts';
 import { supports } from '../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
+import { JOB_MEMORY } from '../../../protocol/recovery.ts';
+import { recoveryOf } from '../agentJob.ts';
 import { isHealthy, type MemberView, stateOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { type RestoreProblem, restoreProblems } from '../restore/checks.ts';
+import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';
 import { awaitsClone } from '../restore/state.ts';
 import type { RestoreSource } from '../restore/types.ts';
@@ -17,7 +20,7 @@ const SPACE_MARGIN: Bytes = 400 * MIB;
 export const requestIdOf = (uid: string): string => `collection-${uid}`;
 
 export const reportOf = (view: MemberView | undefined, uid: string): RecoveryReport | undefined =>
-  view?.facts?.recoveries?.find(({ requestId }) => requestId === requestIdOf(uid));
+  recoveryOf(view, requestIdOf(uid));
 
 export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
   source === null || 'unavailable' in source ? null : source;
@@ -50,19 +53,26 @@ export function collectionProblems(
   );
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
-  const [roomiest] = reporting
-    .filter(({ facts }) => supports(facts, 'recoveryJobs'))
-    .sort((a, b) => freeSpace(b) - freeSpace(a));
+  const able = reporting.filter(({ facts }) => supports(facts, 'recoveryJobs'));
+  const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
   if (roomiest === undefined)
     return reporting.length === 0
       ? []
       : refused("the members' agents cannot restore snapshots; upgrade them");
   // Another restore may be using the space for now.
   const busy = reporting.some(({ facts }) => facts?.recoveries?.length);
-  return busy || freeSpace(roomiest) >= spaceNeeded(request)
+  if (busy) return [];
+  const [best] = able
+    .filter((view) => freeSpace(view) >= spaceNeeded(request))
+    .sort((a, b) => availableMemory(b) - availableMemory(a) || 0);
+  if (best === undefined)
+    return refused(
+      `one member needs ${formatBytes(spaceNeeded(request))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
+    );
+  return hasMemory(input, best, JOB_MEMORY.small)
     ? []
     : refused(
-        `one member needs ${formatBytes(spaceNeeded(request))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
+        `${memoryShortage(best, JOB_MEMORY.small)}; ${memoryRemedy(input, best)}, or clone the snapshot and copy the collection`,
       );
 }
 
@@ -77,21 +87,23 @@ export function databaseObstacle(input: PlannerInput): string | null {
   return hasPrimaries(input) ? null : 'the database has no primary';
 }
 
-export const NO_MEMBER = 'no healthy member has room for a temporary copy of the snapshot';
+export const NO_MEMBER =
+  'no healthy member has the disk space and memory for a temporary copy of the snapshot';
 
 /** A member that has the job already, or else a secondary, so that the primary keeps its disk and memory. */
 export function chooseMember(
-  { all }: PlannerInput,
+  input: PlannerInput,
   request: CollectionRequest,
   failed: readonly string[] = [],
 ): MemberView | undefined {
+  const { all } = input;
   const untried = all.filter(({ member }) => !failed.includes(member.name) && member.stage !== 'removing');
   const isPrimary = (view: MemberView): number => Number(stateOf(view) === 'PRIMARY');
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
       .filter((view) => supports(view.facts, 'recoveryJobs') && isHealthy(view, all))
-      .filter((view) => freeSpace(view) >= spaceNeeded(request))
+      .filter((view) => freeSpace(view) >= spaceNeeded(request) && hasMemory(input, view, JOB_MEMORY.small))
       .sort((a, b) => isPrimary(a) - isPrimary(b))[0]
   );
 }

@@ -146,3 +146,15 @@ test.each([
   f.facts(ALL, facts as Partial<MemberFacts>);
   expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringContaining(message) });
 });
+
+test('the job goes to a member with enough memory, and is refused if there is none', () => {
+  const short = { memory: { availableBytes: GIB / 10, memberBytes: GIB } };
+  const [f, none] = [new Fixture(), new Fixture()];
+  f.facts([1], short);
+  expect(f.next()).toEqual(['restoreCollection 2']);
+  none.facts(ALL, short);
+  expect(none.status).toMatchObject({
+    state: 'Failed',
+    message: expect.stringContaining('free or add memory'),
+  });
+});

@@ -1,10 +1,13 @@
 /** Updates `state.collectionRestore` from an observation: begins the next request, follows its job, and records the result. */
+
 import { equalValues } from '../../../base/equal.ts';
-import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../base/units.ts';
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
-import { isHealthy, views } from '../interpret.ts';
+import { type JobState, jobState } from '../agentJob.ts';
+import { isHealthy, type MemberView, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { describeSource } from '../restore/checks.ts';
+import { withMemoryRemedy } from '../restore/jobMemory.ts';
 import { DELETED } from '../restore/queue.ts';
 import type { RestoreOutcome } from '../restore/types.ts';
 import { retryOf } from '../state.ts';
@@ -19,9 +22,6 @@ import {
 } from './checks.ts';
 import type { ActiveCollectionRestore, CollectionRequest, CollectionRestoreState } from './types.ts';
 
-/** With the delays between them, the attempts outlast a storage outage of three minutes. */
-const ATTEMPTS = 8;
-const FIRST_RETRY: Millis = 3 * SECOND;
 /** After this, another member takes the job over from an agent that is not connected. */
 const SILENCE_LIMIT: Millis = MINUTE;
 const WAIT_LIMIT: Millis = 30 * MINUTE;
@@ -30,16 +30,14 @@ type Outcome = Omit<RestoreOutcome, 'at'>;
 
 const failed = (message: string): Outcome => ({ state: 'Failed', message });
 
-/** The job must be sent: for the first time, or because it was interrupted. The delay lets the agent report it. */
-export function needsJob(
-  { attempts, sentAt }: ActiveCollectionRestore,
-  report: RecoveryReport | undefined,
-  now: Millis,
-): boolean {
-  if (report !== undefined && report.fault !== 'transient') return false;
-  return (
-    sentAt === undefined || Math.abs(now - sentAt) >= Math.min(FIRST_RETRY * 2 ** (attempts - 1), MINUTE)
-  );
+export function jobOf(
+  { state, now }: PlannerInput,
+  active: ActiveCollectionRestore,
+  view: MemberView,
+): JobState<RecoveryReport> {
+  const retry = retryOf(state, 'restoreCollection', view.member.name);
+  const seen = { connected: view.facts !== null, report: reportOf(view, active.uid), retry };
+  return jobState({ ...active, silentSince: active.waitingSince }, seen, now, SILENCE_LIMIT);
 }
 
 function success(request: CollectionRequest, { message, warnings = [] }: RecoveryReport): Outcome {
@@ -72,31 +70,29 @@ function follow(
   request: CollectionRequest,
   active: ActiveCollectionRestore,
 ): ActiveCollectionRestore | Outcome {
-  const { all, state, desired, now } = input;
+  const { all, state, desired } = input;
   const done = all.map((view) => reportOf(view, active.uid)).find((each) => each?.state === 'succeeded');
   if (done !== undefined) return success(request, done);
   if (desired.deleting !== null) return failed(DELETED);
   const full = state.restore?.active;
   if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
-  const { waitingSince = now, ...running } = active;
+  const { waitingSince: _, ...running } = active;
   if (desired.paused) return running;
   const view = all.find(({ member }) => member.name === active.member);
-  if (view === undefined || (view.facts === null && now - waitingSince >= SILENCE_LIMIT))
-    return reassign(input, request, active);
-  if (view.facts === null) return { ...active, waitingSince };
+  if (view === undefined) return reassign(input, request, active);
+  const job = jobOf(input, active, view);
+  if (job.kind === 'silent')
+    return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
+  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason);
   const { name } = view.member;
   const report = reportOf(view, active.uid);
-  const retry = retryOf(state, 'restoreCollection', name);
-  if (report?.fault === 'source') return failed(report.message);
-  if (retry?.refused !== undefined) return failed(retry.message);
   // The agent finds the primary through its own member.
   const stranded = report?.fault === 'transient' && !isHealthy(view, all);
   const other = stranded && chooseMember(input, request, [name, ...Object.keys(active.failures)]);
   const { uid, startedAt, failures } = active;
   if (other) return { uid, startedAt, failures, attempts: 0, member: other.member.name };
-  const exhausted = active.attempts >= ATTEMPTS && needsJob(active, report, now);
-  if (report?.fault !== 'member' && !exhausted) return running;
-  const reason = retry?.message ?? report?.message ?? 'its agent did not report the job';
+  if (job.kind !== 'failed') return running;
+  const reason = report?.outOfMemory ? withMemoryRemedy(input, view, job.reason) : job.reason;
   return reassign(input, request, { ...running, failures: { ...active.failures, [name]: reason } });
 }
 

@@ -1,11 +1,12 @@
 /** Starts the job of the active collection restore, and removes all others. Both run beside other work. */
+import { withAttempt } from '../agentJob.ts';
 import type { Plan } from '../decisions.ts';
 import { refuse } from '../guard.ts';
 import { backingOff, type PlannerInput } from '../planner.ts';
 import { MEMBER_JOB, type StepTable } from '../stepDefinition.ts';
 import type { State } from '../types.ts';
-import { reportOf, requestIdOf } from './checks.ts';
-import { needsJob } from './progress.ts';
+import { requestIdOf } from './checks.ts';
+import { jobOf } from './progress.ts';
 import type { CollectionRestoreStep } from './types.ts';
 
 function isWanted({ collectionRestore }: State, member: string, requestId: string): boolean {
@@ -13,7 +14,8 @@ function isWanted({ collectionRestore }: State, member: string, requestId: strin
   return active?.member === member && requestIdOf(active.uid) === requestId;
 }
 
-function stepsOf({ state, observed, all, now }: PlannerInput): readonly CollectionRestoreStep[] {
+function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
+  const { state, observed, all } = input;
   const active = state.collectionRestore?.active;
   const request = observed.collectionRestores?.find(({ uid }) => uid === active?.uid);
   return all.flatMap((view): readonly CollectionRestoreStep[] => {
@@ -21,8 +23,7 @@ function stepsOf({ state, observed, all, now }: PlannerInput): readonly Collecti
     const stale = view.facts?.recoveries?.find(
       ({ kind, requestId }) => kind === 'collection' && !isWanted(state, member, requestId),
     );
-    const starts =
-      request && active?.member === member && view.facts && needsJob(active, reportOf(view, active.uid), now);
+    const starts = request && active?.member === member && jobOf(input, active, view).kind === 'due';
     if (starts) return [{ kind: 'restoreCollection', member, request }];
     return stale ? [{ kind: 'removeCollectionJob', member, requestId: stale.requestId }] : [];
   });
@@ -46,8 +47,7 @@ export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
     onIntent: (state, _, { now }) => {
       const { active, ended = [] } = state.collectionRestore ?? {};
       if (active === undefined) return state;
-      const sent = { ...active, attempts: active.attempts + 1, sentAt: now };
-      return { ...state, collectionRestore: { ended, active: sent } };
+      return { ...state, collectionRestore: { ended, active: withAttempt(active, now) } };
     },
   },
   removeCollectionJob: {

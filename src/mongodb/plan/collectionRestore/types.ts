@@ -1,5 +1,7 @@
 /** A Restore with `spec.restoreAs`. It adds one collection to the running database, so it takes no lock and keeps no data. */
+
 import type { Millis } from '../../../base/units.ts';
+import type { JobRecord } from '../agentJob.ts';
 import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
 
 export interface CollectionRequest extends RestoreRequest {
@@ -7,14 +9,11 @@ export interface CollectionRequest extends RestoreRequest {
   readonly restoreAs: string;
 }
 
-export interface ActiveCollectionRestore {
+export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> {
   readonly uid: string;
   readonly startedAt: Millis;
   /** Its agent runs the job. Null while no member can. */
   readonly member: string | null;
-  /** How often and when the job was sent to that member. */
-  readonly attempts: number;
-  readonly sentAt?: Millis;
   /** Since when there has been no member, or no report from it. */
   readonly waitingSince?: Millis;
   /** By member, why it could not run the job. */

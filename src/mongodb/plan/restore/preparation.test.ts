@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../test/support/plan/backups.ts';
-import { GIB, HOUR, MINUTE } from '../../../base/units.ts';
+import { GIB, HOUR, MIB, MINUTE } from '../../../base/units.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
 import { withMember } from '../state.ts';
 import { acceptRestore } from './method.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
 import { previewRestore } from './preview.ts';
+import { preparationNotes } from './snapshotMethod.ts';
 import { restoreStatus } from './status.ts';
 import type { Preparation, RestoreRequest, RestoreSource } from './types.ts';
 
@@ -215,4 +216,56 @@ test('without room, the data is deleted only after a member has read the whole s
   f.report([1]);
   expect(f.next()).toContain('beginRestore');
   expect(f.scene().state.members[0]?.data).toMatchObject({ discard: true });
+});
+
+test('a fault in the source fails the restore at once, unless a member has succeeded', () => {
+  const gap = { ...FAILED, fault: 'source', message: 'the saved oplog has a gap' } as const;
+  const [f, disproved] = [new Fixture(), new Fixture()];
+  for (const each of [f, disproved]) {
+    each.next();
+    each.report(ALL, { state: 'running' });
+    if (each === disproved) each.report([1]);
+    each.report([0], gap);
+  }
+  expect(disproved.status.state).toBe('Running');
+  expect(f.status).toMatchObject({
+    state: 'Failed',
+    message: expect.stringContaining('orders-0: the saved oplog'),
+  });
+  expect(f.next()).toEqual(['cancelPreparation 0', 'cancelPreparation 1', 'cancelPreparation 2']);
+});
+
+const memory = (available: number, member = 550): Partial<MemberFacts> => ({
+  memory: { limitBytes: 768 * MIB, availableBytes: available * MIB, memberBytes: member * MIB },
+});
+
+test.each([
+  [{}, memory(200), 'prepareData openSnapshot'],
+  [{ time: 15_000 }, memory(200), 'needs about 280 MiB'],
+  [{}, memory(100), 'for a temporary mongod; raise the memory limit of db1 to 1152Mi or more, or let'],
+  [{ previousData: 'Discard' }, memory(100), 'prepareData switchData loadSnapshot openSnapshot'],
+  [{ previousData: 'Discard' }, memory(100, 200), 'more than deleting its data would free; raise the memory'],
+] as const)('little memory: %#', (request, facts, expected) => {
+  const f = new Fixture(request);
+  f.facts(ALL, facts);
+  expect(f.preview()).toContain(expected);
+});
+
+test('members that share too little memory prepare in turn, and waiting does not make them late', () => {
+  const f = new Fixture();
+  f.state = { ...f.state, members: f.state.members.map((member) => ({ ...member, host: 'db1' })) };
+  f.facts(ALL, memory(700));
+  expect(preparationNotes(f.scene(), { source: SOURCE, time: null }, false)).toEqual([
+    expect.stringContaining('work 1 at a time'),
+  ]);
+  for (const index of ALL) {
+    expect(f.next()).toEqual([`prepareData ${index}`]);
+    f.report([index], { state: 'running' });
+    f.now += (index === 0 ? 1 : 3) * HOUR;
+    expect(f.next()).toEqual([]);
+    expect(f.status.message?.includes('waiting for memory')).toBe(index < 2);
+    f.report([index]);
+  }
+  expect(f.next()).toEqual(['beginRestore']);
+  expect(f.scene().state.restore?.active?.warnings ?? []).toEqual([]);
 });

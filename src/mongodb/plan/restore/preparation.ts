@@ -2,24 +2,24 @@
  * Before a snapshot is restored, each member builds the new data directory beside its current one. This takes no lock
  * and changes no data, so the restore stays in the queue and can be cancelled until the directories are ready.
  */
+
 import { equalValues } from '../../../base/equal.ts';
 import { hash } from '../../../base/rng.ts';
 import { formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { RECOVERY_STAGES, type RecoveryReport } from '../../../protocol/recovery.ts';
+import { type JobState, jobState, recoveryOf } from '../agentJob.ts';
 import type { MemberView } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { retryOf } from '../state.ts';
 import { memberHost, replicaSetName } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
+import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
 import { nextEpoch } from './memberData.ts';
 import { newConfig } from './members.ts';
 import { wantedConfig } from './settings.ts';
 import { withRestore } from './state.ts';
 import type { AcceptedRestore, Preparation, PreparingMember } from './types.ts';
 
-/** With the delays between them, the attempts outlast a storage outage of three minutes. */
-const ATTEMPTS = 8;
-const FIRST_RETRY: Millis = 3 * SECOND;
 /** How long a silent agent is waited for, before and after another member is ready. */
 const SILENCE_LIMIT: Millis = 15 * MINUTE;
 const SHORT_SILENCE_LIMIT: Millis = 30 * SECOND;
@@ -54,7 +54,13 @@ const viewOf = ({ all }: PlannerInput, { name, index }: PreparingMember): Member
   all.find(({ member }) => member.name === name && member.index === index);
 
 const reportOf = (preparation: Preparation, view: MemberView | undefined): RecoveryReport | undefined =>
-  view?.facts?.recoveries?.find(({ requestId }) => requestId === requestIdOf(preparation));
+  recoveryOf(view, requestIdOf(preparation));
+
+/** Undefined if the host has memory for all of its members. */
+export function turnLimit(views: readonly MemberView[], view: MemberView): number | undefined {
+  const sharing = views.filter(({ member }) => member.host === view.member.host).length;
+  return jobsAtOnce(view) < sharing ? jobsAtOnce(view) : undefined;
+}
 
 export function startPreparation(
   input: PlannerInput,
@@ -76,7 +82,10 @@ export function startPreparation(
     checkOnly,
     config: { ...config, version: epoch, settings: { ...config.settings, replicaSetId: { $oid: id } } },
     startedAt: input.now,
-    members: members.map(({ name, index }) => ({ name, index, state: 'working', attempts: 0 })),
+    members: views.map((view) => {
+      const [{ name, index }, atOnce] = [view.member, turnLimit(views, view)];
+      return { name, index, state: 'working', attempts: 0, ...(atOnce !== undefined && { atOnce }) };
+    }),
   };
   return withRestore(endPreparation(input.state), { preparation, reserved: preparedDirectory(preparation) });
 }
@@ -87,20 +96,33 @@ export const endPreparation = (state: State): State =>
     { preparation: undefined },
   );
 
-const retryDelay = (attempts: number): Millis => Math.min(FIRST_RETRY * 2 ** (attempts - 1), MINUTE);
+function jobOf(
+  input: PlannerInput,
+  preparation: Preparation,
+  entry: PreparingMember,
+): JobState<RecoveryReport> {
+  const view = viewOf(input, entry);
+  const retry = retryOf(input.state, 'prepareData', entry.name);
+  const seen = { connected: view?.facts != null, report: reportOf(preparation, view), retry };
+  const limit = preparation.firstReadyAt === undefined ? SILENCE_LIMIT : SHORT_SILENCE_LIMIT;
+  return jobState(entry, seen, input.now, limit);
+}
 
-/** The job must be sent: for the first time, or because it was interrupted. The delay lets the agent report it. */
-function needsJob({ now }: PlannerInput, entry: PreparingMember, report?: RecoveryReport): boolean {
-  const { state, sentAt, attempts } = entry;
-  if (state !== 'working' || (report !== undefined && report.fault !== 'transient')) return false;
-  return sentAt === undefined || Math.abs(now - sentAt) >= retryDelay(attempts);
+/** Members that share the memory of a host begin in their order. */
+function awaitsTurn(input: PlannerInput, { members }: Preparation, entry: PreparingMember): boolean {
+  if (entry.atOnce === undefined || entry.attempts > 0) return false;
+  const host = viewOf(input, entry)?.member.host;
+  const ahead = members
+    .filter((other, i) => other.attempts > 0 || i < members.indexOf(entry))
+    .filter((other) => other.state === 'working' && viewOf(input, other)?.member.host === host);
+  return ahead.length >= entry.atOnce;
 }
 
 export const membersToStart = (input: PlannerInput, preparation: Preparation): readonly string[] =>
-  preparation.members.flatMap((entry) => {
-    const view = viewOf(input, entry);
-    return view?.facts != null && needsJob(input, entry, reportOf(preparation, view)) ? entry.name : [];
-  });
+  preparation.members
+    .filter((entry) => entry.state === 'working' && !awaitsTurn(input, preparation, entry))
+    .filter((entry) => jobOf(input, preparation, entry).kind === 'due')
+    .map(({ name }) => name);
 
 function followMember(
   input: PlannerInput,
@@ -110,27 +132,26 @@ function followMember(
   if (entry.state === 'leftOut') return entry;
   const { now } = input;
   const { startedAt, firstReadyAt } = preparation;
-  const { silentSince = now, position: _, ...known } = entry;
+  const { silentSince: _, position: __, ...known } = entry;
   const leftOut = (reason: string): PreparingMember => ({ ...known, state: 'leftOut', reason });
   const view = viewOf(input, entry);
   if (view === undefined || view.member.lost || view.member.stage === 'removing')
     return leftOut('it was removed or declared lost');
-  if (view.facts === null) {
+  const job = jobOf(input, preparation, entry);
+  if (job.kind === 'silent') {
     if (entry.state === 'ready') return entry;
-    const limit = firstReadyAt === undefined ? SILENCE_LIMIT : SHORT_SILENCE_LIMIT;
-    return now - silentSince >= limit ? leftOut('its agent is not connected') : { ...known, silentSince };
+    return job.overdue ? leftOut('its agent is not connected') : { ...known, silentSince: job.since };
   }
-  const report = reportOf(preparation, view);
-  if (report?.state === 'succeeded') return { ...known, state: 'ready', position: report.position ?? '' };
-  if (report?.state === 'failed' && report.fault !== 'transient') return leftOut(report.message);
-  const retry = retryOf(input.state, 'prepareData', entry.name);
-  if (retry?.refused !== undefined) return leftOut(retry.message);
-  if (entry.attempts >= ATTEMPTS && needsJob(input, entry, report))
-    return leftOut(
-      `${retry?.message ?? report?.message ?? 'no report'} (gave up after ${ATTEMPTS} attempts)`,
-    );
+  if (job.kind === 'succeeded') return { ...known, state: 'ready', position: job.report.position ?? '' };
+  if (job.kind === 'failed') {
+    const reason = reportOf(preparation, view)?.outOfMemory
+      ? withMemoryRemedy(input, view, job.reason)
+      : job.reason;
+    return { ...leftOut(reason), ...(job.fault === 'source' && { sourceFault: true }) };
+  }
   const limit = 3 * ((firstReadyAt ?? now) - startedAt) + STRAGGLER_MARGIN;
-  if (entry.state === 'working' && entry.attempts > 0 && now - startedAt > limit && !preparation.readyAt)
+  const elapsed = now - (entry.startedAt ?? startedAt);
+  if (entry.state === 'working' && entry.attempts > 0 && elapsed > limit && !preparation.readyAt)
     return leftOut(`it had not finished after ${formatDuration(limit)}`);
   return { ...known, state: 'working' };
 }
@@ -181,11 +202,14 @@ const leftOutReasons = ({ members }: Preparation): readonly string[] =>
     ),
   ].map(([reason, group]) => `${group.map(({ name }) => name).join(', ')}: ${reason}`);
 
-/** Null while any member may still succeed. */
-export const preparationFailure = (preparation: Preparation): string | null =>
-  preparation.members.every(({ state }) => state === 'leftOut')
-    ? leftOutReasons(preparation).join('; ')
-    : null;
+/** Null while any member may still succeed. One that is ready disproves a fault in the source. */
+export function preparationFailure(preparation: Preparation): string | null {
+  const { members } = preparation;
+  const hopeless =
+    members.every(({ state }) => state === 'leftOut') ||
+    (members.some(({ sourceFault }) => sourceFault) && !members.some(({ state }) => state === 'ready'));
+  return hopeless ? leftOutReasons(preparation).join('; ') : null;
+}
 
 /** The members that can open the prepared data now. */
 export const preparedMembers = (input: PlannerInput, preparation: Preparation): readonly MemberView[] =>
@@ -212,7 +236,7 @@ export function preparationWarnings(input: PlannerInput, preparation: Preparatio
   const others = input.all
     .filter((view) => view.member.stage !== 'removing' && !prepared.includes(view))
     .map(({ member }) => {
-      const { reason = 'it was unavailable or had too little disk space' } =
+      const { reason = 'it was unavailable or had too little disk space or memory' } =
         entryOf(preparation, member) ?? {};
       return `${member.name} joins by initial sync, because it could not prepare the data: ${reason}`;
     });
@@ -236,7 +260,7 @@ export function preparationProgress(
       ? -1
       : RECOVERY_STAGES.indexOf(report.stage) + report.doneBytes / (report.totalBytes + 1);
   const [slowest] = preparation.members
-    .filter(({ state }) => state === 'working')
+    .filter((entry) => entry.state === 'working' && !awaitsTurn(input, preparation, entry))
     .map((entry) => ({ entry, report: reportOf(preparation, viewOf(input, entry)) }))
     .sort((a, b) => rank(a.report) - rank(b.report));
   if (slowest === undefined) return null;
@@ -247,5 +271,10 @@ export function preparationProgress(
       ? (report?.message ?? retryOf(input.state, 'prepareData', entry.name)?.message ?? 'starting')
       : 'waiting for its agent';
   const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
-  return { message: `${entry.name}: ${doing}${bytes}`, doneBytes, totalBytes };
+  const queued = preparation.members.filter(
+    (each) => each.state === 'working' && awaitsTurn(input, preparation, each),
+  );
+  const next =
+    queued.length === 0 ? '' : `; waiting for memory: ${queued.map(({ name }) => name).join(', ')}`;
+  return { message: `${entry.name}: ${doing}${bytes}${next}`, doneBytes, totalBytes };
 }

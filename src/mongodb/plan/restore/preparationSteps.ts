@@ -1,5 +1,7 @@
 /** Starts the jobs that prepare a snapshot's data, and removes those that no restore needs. */
+
 import type { RecoveryReport } from '../../../protocol/recovery.ts';
+import { recoveryOf, withAttempt } from '../agentJob.ts';
 import { refuse } from '../guard.ts';
 import { type MemberView, views } from '../interpret.ts';
 import { backingOff, type PlannerInput } from '../planner.ts';
@@ -49,7 +51,9 @@ export const PREPARATION_STEPS: StepTable<PreparationStep> = {
       const preparation = state.restore?.preparation;
       if (preparation === undefined) return state;
       const members = preparation.members.map((entry) =>
-        entry.name === member ? { ...entry, attempts: entry.attempts + 1, sentAt: now } : entry,
+        entry.name === member
+          ? { ...(entry.atOnce !== undefined && { startedAt: now }), ...withAttempt(entry, now) }
+          : entry,
       );
       return withRestore(state, { preparation: { ...preparation, members } });
     },
@@ -59,7 +63,7 @@ export const PREPARATION_STEPS: StepTable<PreparationStep> = {
     guard: ({ member, requestId }, cluster) => {
       const input = { ...cluster, all: views(cluster.state, cluster.observed) };
       const view = input.all.find((each) => each.member.name === member);
-      const job = view?.facts?.recoveries?.find((each) => each.requestId === requestId);
+      const job = recoveryOf(view, requestId);
       return view && job && isUnwanted(input, view, job)
         ? null
         : refuse('Stale', 'the job is gone or needed');

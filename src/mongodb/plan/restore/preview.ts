@@ -11,6 +11,7 @@ import { hasPrimaries } from './members.ts';
 import { ALL_SHARDS, describeUndo, UNENCRYPTED } from './outcome.ts';
 import { describePreparation, PREPARING } from './preparation.ts';
 import { includesStage, stagesOf, unsavedOplogWarning } from './procedures.ts';
+import { preparationNotes } from './snapshotMethod.ts';
 import { STAGES } from './stages.ts';
 import { keptFor, withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
@@ -39,9 +40,13 @@ export function previewRestore(
   const later = stagesOf(done).filter(({ section, needed }) => section !== 'load' && needed(done, after));
   const { source, time, before = 'nothing' } = request;
   const data = source && describeSource(source, time);
+  const notes =
+    source === null || before === 'nothing'
+      ? []
+      : preparationNotes(input, { source, time }, before === 'check');
   const preparation = {
     verb: PREPARING,
-    detail: `${describePreparation(before === 'check')}: ${data}`,
+    detail: [`${describePreparation(before === 'check')}: ${data}`, ...notes].join('; '),
     impact: NO_IMPACT,
   } as const;
   return [

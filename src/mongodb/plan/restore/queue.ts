@@ -60,9 +60,10 @@ export function trackPreparation(input: PlannerInput): State {
   }
   const accepted = queue[0] && acceptRestore(input, queue[0]);
   if (!accepted?.ok || desired.deleting !== null || databaseObstacle(input) !== null) return state;
-  const { source, before = 'nothing' } = accepted.value;
+  const { source, time, before = 'nothing' } = accepted.value;
   if (source === null || before === 'nothing') return state;
-  const members = before === 'check' ? input.all.filter(canPrepare) : membersWithRoom(input, source);
+  const members =
+    before === 'check' ? input.all.filter(canPrepare) : membersWithRoom(input, { source, time });
   return startPreparation(input, accepted.value, members, before === 'check');
 }
 

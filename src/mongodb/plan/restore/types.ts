@@ -3,6 +3,7 @@
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
+import type { JobRecord } from '../agentJob.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
 import type { AppliedUser } from '../users/types.ts';
 
@@ -77,7 +78,7 @@ export interface AcceptedRestore extends RestoreRequest, RestoreMethod {
   readonly source: RestoreSource | null;
 }
 
-export interface PreparingMember {
+export interface PreparingMember extends JobRecord {
   readonly name: string;
   readonly index: number;
   readonly state: 'working' | 'ready' | 'leftOut';
@@ -85,9 +86,12 @@ export interface PreparingMember {
   readonly reason?: string;
   /** As in `RecoveryReport`. */
   readonly position?: string;
-  readonly attempts: number;
-  readonly sentAt?: Millis;
-  readonly silentSince?: Millis;
+  /** It found a fault that any member would find. */
+  readonly sourceFault?: boolean;
+  /** How many members on its host may work at the same time, if the memory is too small for all. */
+  readonly atOnce?: number;
+  /** With `atOnce`, when its turn came. */
+  readonly startedAt?: Millis;
 }
 
 /** The members' work on a snapshot, beside their current data. */

@@ -1,0 +1,65 @@
+/** The memory that this agent's processes can still use before the kernel kills one. */
+import { type Bytes, MIB } from '../../base/units.ts';
+import type { MemoryFacts } from '../../protocol/facts.ts';
+import { readKernelFile } from '../process/procfs.ts';
+
+type Read = typeof readKernelFile;
+
+const MIN_STEP: Bytes = 16 * MIB;
+const STEP_SHARE = 0.125;
+
+/** A line of `memory.stat`, `meminfo` or `status`, in bytes. */
+function field(text: string | null, name: string): Bytes | undefined {
+  const [, value, unit] = new RegExp(`^${name}:?\\s+(\\d+)( kB)?$`, 'm').exec(text ?? '') ?? [];
+  return value === undefined ? undefined : Number(value) * (unit ? 1024 : 1);
+}
+
+/** The directory of a process's memory cgroup, and those above it. */
+function groupsOf(pid: number | 'self', read: Read): readonly string[] {
+  const text = read(`/proc/${pid}/cgroup`) ?? '';
+  const v1 = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(text)?.[1];
+  const root = v1 === undefined ? '/sys/fs/cgroup' : '/sys/fs/cgroup/memory';
+  const names = (v1 ?? /^0::(.*)$/m.exec(text)?.[1] ?? '').split('/').filter(Boolean);
+  // A container may have its own cgroup mounted as the root, and none of the others.
+  return [...names.map((_, i) => [root, ...names.slice(0, names.length - i)].join('/')), root];
+}
+
+/** Null without a limit below `total`. The page cache does not count as used, because the kernel reclaims it. */
+function headroomOf(group: string, total: Bytes, read: Read): Omit<MemoryFacts, 'memberBytes'> | null {
+  const limit = read(`${group}/memory.max`);
+  if (limit !== null && !(Number(limit) < total)) return null;
+  const stat = read(`${group}/memory.stat`);
+  const sum = (...names: string[]): Bytes => names.reduce((all, name) => all + (field(stat, name) ?? 0), 0);
+  const limitBytes = limit === null ? (field(stat, 'hierarchical_memory_limit') ?? total) : Number(limit);
+  if (limitBytes >= total) return null;
+  const used =
+    limit === null
+      ? sum('total_rss', 'total_shmem')
+      : Number(read(`${group}/memory.current`)) - sum('active_file', 'inactive_file', 'slab_reclaimable');
+  return { limitBytes, availableBytes: Math.max(0, limitBytes - used) };
+}
+
+/** The tightest of the host's memory and the limits of the agent's cgroups. Null if the system does not tell. */
+export function readMemory(memberPid: number | null = null, read: Read = readKernelFile): MemoryFacts | null {
+  const meminfo = read('/proc/meminfo');
+  const [total, availableBytes] = [field(meminfo, 'MemTotal'), field(meminfo, 'MemAvailable')];
+  if (total === undefined || availableBytes === undefined) return null;
+  const own = memberPid === null ? 0 : (field(read(`/proc/${memberPid}/status`), 'RssAnon') ?? 0);
+  const shared = memberPid === null ? [] : groupsOf(memberPid, read);
+  return groupsOf('self', read).reduce<MemoryFacts>(
+    (tightest, group) => {
+      const found = headroomOf(group, total, read);
+      return found === null || found.availableBytes >= tightest.availableBytes
+        ? tightest
+        : { ...found, memberBytes: shared.includes(group) ? own : 0 };
+    },
+    { availableBytes, memberBytes: own },
+  );
+}
+
+/** Leaves small changes out, so that an idle member sends nothing. */
+export function steadyMemory(reported: MemoryFacts | null, now: MemoryFacts | null): MemoryFacts | null {
+  if (reported === null || now === null || reported.limitBytes !== now.limitBytes) return now;
+  const step = Math.max(MIN_STEP, now.availableBytes * STEP_SHARE);
+  return Math.abs(reported.availableBytes - now.availableBytes) < step ? reported : now;
+}
