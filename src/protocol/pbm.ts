@@ -2,7 +2,7 @@
 
 import type { Secret } from '../base/secret.ts';
 import type { Bytes, Millis } from '../base/units.ts';
-import type { ClusterSettings, DatabaseSettings } from './databaseSettings.ts';
+import type { ClusterSettings, DatabaseSettings } from '../model/kinds/databaseSettings.ts';
 import type { SnapshotJob, SnapshotMetadata, SnapshotProgress } from './snapshot.ts';
 import type { PbmStorage } from './storage.ts';
 

@@ -5,7 +5,7 @@
 
 import type { Secret } from '../base/secret.ts';
 import { type Bytes, HOUR, type Millis } from '../base/units.ts';
-import type { DatabaseSettings } from './databaseSettings.ts';
+import type { DatabaseSettings } from '../model/kinds/databaseSettings.ts';
 import type { PbmStorage } from './storage.ts';
 
 /** The longest time for which a member stays under `fsyncLock`. */
