@@ -9,7 +9,8 @@ import {
   startStack,
 } from '../support/longLived/database.ts';
 import {
-  cloneAtTime,
+  cloneWithCommand,
+  cloneWithSpec,
   drill,
   restoreBackup,
   restoreToTime,
@@ -48,8 +49,12 @@ test('a drill succeeds and leaves the source alone', async () => {
   expect(await drill(fixture)).toEqual({ output: expect.stringContaining('Succeeded'), differences: [] });
 });
 
-test('a clone equals the source', async () => {
-  expect(await cloneAtTime(fixture, 'copy', 1)).toEqual([]);
+test('a clone with the same spec equals the source', async () => {
+  expect(await cloneWithSpec(fixture, 'copy')).toEqual([]);
+});
+
+test('belay restore clone names what it does not copy', async () => {
+  expect(await cloneWithCommand(fixture, 'derived', 1)).toEqual([]);
 });
 
 test('a restore to a time equals the source, and so does its undo (core)', async () => {

@@ -1,7 +1,14 @@
 /** Snapshot restores of the long-lived replica set. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createLongLived, type LongLived, startStack } from '../support/longLived/database.ts';
-import { cloneAtTime, drill, memberDown, restoreToTime, undo } from '../support/longLived/restores.ts';
+import {
+  cloneWithCommand,
+  cloneWithSpec,
+  drill,
+  memberDown,
+  restoreToTime,
+  undo,
+} from '../support/longLived/restores.ts';
 import type { Stack } from '../support/stack.ts';
 
 let stack: Stack;
@@ -17,12 +24,12 @@ test('a drill succeeds and leaves the source alone', async () => {
   expect(await drill(fixture)).toEqual({ output: expect.stringContaining('Succeeded'), differences: [] });
 });
 
-test('a clone equals the source', async () => {
-  expect(await cloneAtTime(fixture, 'copy', 3)).toEqual([]);
+test('a clone with the same spec equals the source', async () => {
+  expect(await cloneWithSpec(fixture, 'copy')).toEqual([]);
 });
 
 test('a clone with one member resets the write concern that it cannot satisfy (core)', async () => {
-  expect(await cloneAtTime(fixture, 'single', 1)).toEqual([]);
+  expect(await cloneWithCommand(fixture, 'single', 1)).toEqual([]);
 });
 
 test('a restore to a time equals the source, and so does its undo (core)', async () => {

@@ -9,7 +9,8 @@ import {
   startStack,
 } from '../support/longLived/database.ts';
 import {
-  cloneAtTime,
+  cloneWithCommand,
+  cloneWithSpec,
   drill,
   memberDown,
   restoreBackup,
@@ -48,12 +49,12 @@ test('a drill succeeds and leaves the source alone', async () => {
   expect(await drill(fixture)).toEqual({ output: expect.stringContaining('Succeeded'), differences: [] });
 });
 
-test('a clone equals the source', async () => {
-  expect(await cloneAtTime(fixture, 'copy', 3)).toEqual([]);
+test('a clone with the same spec equals the source', async () => {
+  expect(await cloneWithSpec(fixture, 'copy')).toEqual([]);
 });
 
 test('a clone with one member resets the write concern that it cannot satisfy', async () => {
-  expect(await cloneAtTime(fixture, 'single', 1)).toEqual([]);
+  expect(await cloneWithCommand(fixture, 'single', 1)).toEqual([]);
 });
 
 test('a restore to a time equals the source, and so does its undo (core)', async () => {

@@ -54,13 +54,13 @@ export const ALLOWED: readonly Allowed[] = [
     when: bothExist,
   },
   {
-    reason: 'a replica set or cluster that was initiated again has new ids',
+    reason: 'restored data gets new ids, so that members with other data cannot replicate with it',
     keys: /^\w+ (replSetConfig settings\.replicaSetId|(admin\.system\.version document shardIdentity|config\.version document 1) clusterId)$/,
-    after: ['logical', 'clone'],
+    after: ['same', 'clone'],
     when: bothExist,
   },
   {
-    reason: 'and new keys to sign its cluster time',
+    reason: 'a replica set that was initiated again has new keys to sign its cluster time',
     keys: /^\w+ admin\.system\.keys document /,
     after: ['logical'],
   },

@@ -54,6 +54,7 @@ const BACKLOG = { jobs: 40, jobBytes: 2 ** 20 };
 
 export interface LongLived {
   readonly db: Database;
+  readonly topology: Topology;
   readonly method: Method;
   readonly backup: string;
   /** The state before the backup. Only the queue changed while it was taken. */
@@ -125,5 +126,5 @@ export async function createLongLived(stack: Stack, topology: Topology, method: 
   });
   const time = new Date(second).toISOString();
   await untilSaved(db, backup, time);
-  return { db, method, backup, atBackup, time, atTime };
+  return { db, topology, method, backup, atBackup, time, atTime };
 }

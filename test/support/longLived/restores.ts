@@ -8,7 +8,7 @@ import { killHost, startHost } from '../hosts.ts';
 import { untilRestore } from '../restores.ts';
 import { nextBackup } from '../snapshotRestores.ts';
 import { kill, type Stack } from '../stack.ts';
-import { dumpOf, type LongLived, type Method } from './database.ts';
+import { dumpOf, type LongLived, type Method, SPECS } from './database.ts';
 import { readQueue } from './history.ts';
 import { OPLOG } from './options.ts';
 
@@ -34,26 +34,6 @@ export async function runRestore(stack: Stack, name: string, ...args: readonly s
   return resultOf(stack, name, { plan: out + err });
 }
 
-/** Runs `belay restore clone`, passes the Ready clone to `work`, and deletes it. */
-async function withClone<T>(
-  source: Database,
-  name: string,
-  args: readonly string[],
-  work: (clone: Database, reports: Reports) => Promise<T>,
-): Promise<T> {
-  const { stack } = source;
-  await stack.run('restore', 'clone', source.name, name, ...args, '--no-wait');
-  try {
-    const uid = (await stack.object('mongodb', name))?.metadata.uid ?? '';
-    const reports = await resultOf(stack, `${name}-clone-${uid.slice(0, 8)}`);
-    const clone = new Database(stack, name, {});
-    await clone.ready();
-    return await work(clone, reports);
-  } finally {
-    await stack.run('delete', 'mongodb', name, '--yes');
-  }
-}
-
 /** Values that were set on the running members return to those of the spec. */
 export const RESET_TO_SPEC: readonly Announced[] = [
   { keys: / oplog sizeMB$/, become: String(OPLOG.sizeMB), namedAs: /oplog ?size/i },
@@ -64,6 +44,8 @@ export const RESET_TO_SPEC: readonly Announced[] = [
     namedAs: /transactionLifetimeLimitSeconds/,
   },
 ];
+
+const NOT_COPIED: readonly Announced[] = [];
 
 /** One member satisfies neither mode. */
 const WITH_ONE_MEMBER: readonly Announced[] = [
@@ -196,31 +178,69 @@ export async function undo(
   { name, before, reports }: Restored,
   outage?: Outage,
 ): Promise<readonly string[]> {
-  // A restart ends what was only set in memory, as the restore has said. The oplog's size is in the data files.
-  const announced = RESET_TO_SPEC.filter(({ keys }) => !keys.test(' oplog sizeMB'));
-  const comparison = { kinds: ['undo'], announced, reports } as const;
+  // These have the values of the spec since the restore, which has said so.
+  const comparison = { kinds: ['undo'], announced: RESET_TO_SPEC, reports } as const;
   return (await compared(db, `undo-${name}`, ['undo', name], before, comparison, outage)).differences;
 }
 
-/** Clones the fixture's time, and returns the differences from the source at that time. */
-export async function cloneAtTime(
+/** Waits for a clone that has been requested, dumps it and deletes it. */
+async function dumpClone(
+  stack: Stack,
+  name: string,
+  plan?: Reports,
+): Promise<{ actual: RecordedState; reports: Reports }> {
+  try {
+    const uid = (await stack.object('mongodb', name))?.metadata.uid ?? '';
+    const reports = await resultOf(stack, `${name}-clone-${uid.slice(0, 8)}`, plan);
+    const clone = new Database(stack, name, {});
+    await clone.ready();
+    return { actual: await dumpOf(clone), reports };
+  } finally {
+    await stack.run('delete', 'mongodb', name, '--yes');
+  }
+}
+
+/** Clones the fixture's time into a database with its spec, and returns the differences from the source at that time. */
+export async function cloneWithSpec(fixture: LongLived, name: string): Promise<readonly string[]> {
+  const { db, topology, method, backup, time, atTime } = fixture;
+  const document = new Database(db.stack, name, SPECS[topology]).document({
+    dataSource: { backup, pointInTime: time },
+  });
+  const { out, err } = await db.stack.belay(['plan', '-f', '-'], JSON.stringify(document));
+  await db.stack.apply(document);
+  const { actual, reports } = await dumpClone(db.stack, name, { plan: out + err });
+  return unexplained(atTime, actual, { kinds: [method, 'clone'], announced: RESET_TO_SPEC, reports });
+}
+
+/** The same with `belay restore clone`, which derives the spec from the backup. */
+export async function cloneWithCommand(
   fixture: LongLived,
   name: string,
   members: number,
 ): Promise<readonly string[]> {
   const { db, method, backup, time, atTime } = fixture;
-  const args = ['--backup', backup, '--time', time, '--members', String(members)];
-  return withClone(db, name, args, async (clone, reports) => {
-    const actual = await dumpOf(clone);
-    const isSmaller = `rs-${members} oplog sizeMB` in atTime;
-    // The command decides how many members and routers there are.
-    const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
-    const announced = [...RESET_TO_SPEC, ...(isSmaller ? WITH_ONE_MEMBER : [])];
-    return unexplained(without(atTime, others), without(actual, others), {
-      kinds: [method, 'clone'],
-      announced,
-      reports,
-    });
+  await db.stack.run(
+    'restore',
+    'clone',
+    db.name,
+    name,
+    '--backup',
+    backup,
+    '--time',
+    time,
+    '--members',
+    String(members),
+    '--no-wait',
+  );
+  const { actual, reports } = await dumpClone(db.stack, name);
+  const isSmaller = `rs-${members} oplog sizeMB` in atTime;
+  // The command decides how many members and routers there are.
+  const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
+  const announced = [...NOT_COPIED, ...(isSmaller ? WITH_ONE_MEMBER : [])];
+  return unexplained(without(atTime, others), without(actual, others), {
+    kinds: [method, 'clone'],
+    announced,
+    reports,
   });
 }
 
