@@ -1,7 +1,10 @@
 /** The only differences between two dumps that pass unannounced. A lost setting or document never belongs here. */
 
-/** How the data came back, and where: `logical` or `snapshot` into the `same` database or a `clone`, or by an `undo`. */
-export type RestoreKind = 'logical' | 'snapshot' | 'same' | 'clone' | 'undo';
+/**
+ * How the data came back, and where: `logical` or `snapshot` into the `same` database or a `clone`, or by an `undo`.
+ * A clone is `derived` if Belay wrote its spec.
+ */
+export type RestoreKind = 'logical' | 'snapshot' | 'same' | 'clone' | 'derived' | 'undo';
 
 interface Allowed {
   readonly reason: string;
@@ -88,9 +91,21 @@ export const ALLOWED: readonly Allowed[] = [
     when: isGone,
   },
   {
+    reason:
+      "the example query of a query setting has application values, so a backup's record omits it; the settings are compared",
+    keys: /^(cluster parameter|\w+ config\.clusterParameters document) querySettings settingsArray\.\d+\.representativeQuery\./,
+    after: ['logical'],
+    when: isGone,
+  },
+  {
     reason: 'a clone has its own ports and directories',
     keys: /^\w+-\d+ option (config|net\.port|security\.keyFile|storage\.dbPath|systemLog\.path)$/,
     after: ['clone'],
     when: bothExist,
+  },
+  {
+    reason: "the cache follows from a new database's own memory, and the profiler only affects its log",
+    keys: /^\w+-\d+ (option (storage\.wiredTiger\.engineConfig\.cacheSizeGB|operationProfiling\.\w+)|profiler slowms)$/,
+    after: ['derived'],
   },
 ];

@@ -45,7 +45,41 @@ export const RESET_TO_SPEC: readonly Announced[] = [
   },
 ];
 
-const NOT_COPIED: readonly Announced[] = [];
+/** An option that a clone lacks, and the keys that then show the server's default. */
+const lacking = (option: string, keys?: RegExp, become = ''): Announced[] => {
+  const namedAs = new RegExp(option);
+  return [
+    { keys: new RegExp(` option \\S*${option}$`), become: {}, namedAs },
+    ...(keys ? [{ keys, become, namedAs }] : []),
+  ];
+};
+
+/** `belay restore clone` copies the storage options that name no file, and the oplog's values in effect. */
+const NOT_COPIED: readonly Announced[] = [
+  ...Object.entries({
+    logicalSessionRefreshMillis: 300_000,
+    orphanCleanupDelaySecs: 900,
+    transactionLifetimeLimitSeconds: 60,
+    ttlMonitorSleepSecs: 60,
+  }).flatMap(([name, value]) => lacking(name, new RegExp(` parameter ${name}$`), String(value))),
+  { keys: /^cluster new session$/, become: {}, namedAs: /logicalSessionRefreshMillis/ },
+  ...lacking('configString'),
+  { keys: / replSetConfig priority$/, become: '1', namedAs: /priority/ },
+  { keys: / replSetConfig hidden$/, become: 'false', namedAs: /hidden/ },
+];
+
+/** The dump as if the oplog's values in effect were those of the configuration file. */
+const withEffectiveOplog = (state: RecordedState): RecordedState =>
+  Object.fromEntries(
+    Object.entries(state).map(([key, value]) => [
+      key,
+      state[
+        key
+          .replace(/option replication\.oplogSizeMB$/, 'oplog sizeMB')
+          .replace(/option storage\.oplogMinRetentionHours$/, 'oplog minRetentionHours')
+      ] ?? value,
+    ]),
+  );
 
 /** One member satisfies neither mode. */
 const WITH_ONE_MEMBER: readonly Announced[] = [
@@ -236,9 +270,13 @@ export async function cloneWithCommand(
   const isSmaller = `rs-${members} oplog sizeMB` in atTime;
   // The command decides how many members and routers there are.
   const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
-  const announced = [...NOT_COPIED, ...(isSmaller ? WITH_ONE_MEMBER : [])];
-  return unexplained(without(atTime, others), without(actual, others), {
-    kinds: [method, 'clone'],
+  const announced = [
+    ...NOT_COPIED,
+    ...(method === 'logical' ? lacking('configString', / split_pct$/, '90') : []),
+    ...(isSmaller ? WITH_ONE_MEMBER : []),
+  ];
+  return unexplained(without(withEffectiveOplog(atTime), others), without(actual, others), {
+    kinds: [method, 'clone', 'derived'],
     announced,
     reports,
   });
