@@ -243,10 +243,12 @@ const command = union<MemberCommand>('kind', {
   setDefaultConcerns: object({ as: login, concerns: z.record(text, z.unknown()) }),
   restoreConfigSettings: object({ config: opaque<ConfigSettings>(), absent: list(opaque<ConfigMember>()) }),
   restoreClusterSettings: object({
+    as: login.exactOptional(),
     cluster: clusterSettingsSchema,
     capacity: object({ members: number, modes: list(text) }),
   }),
   checkRestore: object({
+    as: login.exactOptional(),
     requestId: text,
     config: opaque<ConfigSettings>().exactOptional(),
     cluster: clusterSettingsSchema.exactOptional(),

@@ -1,4 +1,4 @@
-/** The commands with which a restore sets a database's settings again and checks its result. Both log in with the keyfile. */
+/** The commands with which a restore sets a database's settings again and checks its result. */
 import type { ClusterSettings, DatabaseSettings } from '../model/kinds/databaseSettings.ts';
 import type { ConfigMember } from './facts.ts';
 

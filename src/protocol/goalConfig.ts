@@ -86,7 +86,8 @@ export interface ManagedRole {
 
 /** Idempotent commands that an agent runs on its member over loopback. */
 export type DatabaseCommand =
-  | DatabaseSettingsCommand
+  /** `as` is only for a router, which accepts no keyfile login from a client. */
+  | (DatabaseSettingsCommand & { readonly as?: Login })
   | (CheckDataCommand & { readonly as: Login })
   | { readonly kind: 'initiate'; readonly config: ReplSetConfig }
   | { readonly kind: 'createFirstUser'; readonly user: ManagedUser }

@@ -2,14 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { DatabaseSettingsCommand, RestoreCheck } from '../../protocol/databaseSettings.ts';
-import type { CommandOutcome, MemberRole } from '../../protocol/goalConfig.ts';
+import type { RestoreCheck } from '../../protocol/databaseSettings.ts';
+import type { CommandOutcome, DatabaseCommand, MemberRole } from '../../protocol/goalConfig.ts';
 import { type CommandContext, done } from '../commands/context.ts';
 import { codeOf, dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
 import { clusterSettingsOf, describeValue, differingKeys, readClusterDocuments } from './cluster.ts';
 import { configDifferences } from './commands.ts';
 
-type Command = Extract<DatabaseSettingsCommand, { kind: 'checkRestore' }>;
+type Command = Extract<DatabaseCommand, { kind: 'checkRestore' }>;
 
 /** Below the time limit of a command. */
 const REPLY_WITHIN: Millis = 10 * SECOND;
@@ -105,7 +105,7 @@ export async function checkRestore(
   const key = `${member.clusterUid}/${member.member}`;
   let entry = running.get(key);
   if (entry?.requestId !== command.requestId) {
-    const client = openClient(endpointOf(member), internalLogin(member));
+    const client = openClient(endpointOf(member), command.as ?? internalLogin(member));
     const watchdog = setTimeout(() => dropClient(client), METADATA_LIMIT + MINUTE).unref();
     const result = check(client, member.role, command).finally(() => {
       clearTimeout(watchdog);

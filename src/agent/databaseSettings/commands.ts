@@ -2,7 +2,6 @@
 import { SECOND } from '../../base/units.ts';
 import {
   type ConfigSettings,
-  type DatabaseSettingsCommand,
   defaultWriteConcern,
   modesOf,
   type RestoredSettings,
@@ -10,7 +9,7 @@ import {
   writeConcernWarning,
 } from '../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
-import type { CommandOutcome } from '../../protocol/goalConfig.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done } from '../commands/context.ts';
 import { internalLogin, refusal } from '../database/mongo.ts';
 import {
@@ -23,7 +22,7 @@ import {
   setClusterSetting,
 } from './cluster.ts';
 
-type Of<K extends DatabaseSettingsCommand['kind']> = Extract<DatabaseSettingsCommand, { kind: K }>;
+type Of<K extends DatabaseCommand['kind']> = Extract<DatabaseCommand, { kind: K }>;
 
 export function configDifferences(
   { settings, ...fields }: ConfigSettings,
@@ -64,9 +63,9 @@ export async function restoreConfigSettings(
 
 export async function restoreClusterSettings(
   context: CommandContext,
-  { cluster, capacity }: Of<'restoreClusterSettings'>,
+  { as, cluster, capacity }: Of<'restoreClusterSettings'>,
 ): Promise<CommandOutcome> {
-  const { client } = admin(context, internalLogin(context.snapshot));
+  const { client } = admin(context, as ?? internalLogin(context.snapshot));
   const actual = clusterSettingsOf(await readClusterDocuments(client));
   const wanted = {
     ...Object.fromEntries(Object.entries(actual).filter(([key]) => !isRemovable(key))),

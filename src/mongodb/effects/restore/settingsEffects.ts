@@ -1,6 +1,7 @@
 /** The stages that set a database's settings after a restore, and that check its result. */
 import { z } from 'zod';
 import { defaultWriteConcern } from '../../../protocol/databaseSettings.ts';
+import type { CommandOutcome, MemberCommand } from '../../../protocol/goalConfig.ts';
 import { viewsOfSet } from '../../plan/cluster.ts';
 import { stateOf } from '../../plan/interpret.ts';
 import type { PlannerInput } from '../../plan/planner.ts';
@@ -16,7 +17,7 @@ import { jobId } from '../../plan/restore/stages.ts';
 import type { ActiveRestore } from '../../plan/restore/types.ts';
 import { groupsOf } from '../../plan/topology.ts';
 import type { Effect } from '../effect.ts';
-import { command, outcomeOf, run } from '../steps/commands.ts';
+import { command, outcomeOf, run, runAs } from '../steps/commands.ts';
 import { done, member, type Work } from '../steps/work.ts';
 import { setUsers } from './dataEffects.ts';
 
@@ -25,6 +26,16 @@ export const CHECK_FAILED = 'RestoreCheckFailed';
 const texts = z.array(z.string());
 const restoredSettings = z.object({ cluster: z.record(z.string(), z.string()), warnings: texts });
 const restoreCheck = z.object({ pending: z.boolean().optional(), differences: texts, warnings: texts });
+
+/** A router does not accept the keyfile's login. */
+const runOn = (
+  work: Work,
+  via: string,
+  what: Extract<MemberCommand, { kind: 'restoreClusterSettings' | 'checkRestore' }>,
+): Promise<CommandOutcome> =>
+  member(work, via).role === 'router'
+    ? runAs(work, via, 'backup', (as) => ({ ...what, as }))
+    : run(work, via, what);
 
 export async function restoreSettings(
   work: Work,
@@ -42,7 +53,7 @@ export async function restoreSettings(
     const configured = await command(work, via, { kind: 'restoreConfigSettings', config, absent });
     if (role !== 'replicaSet' || configured.outcome.kind !== 'done') return configured;
   }
-  const reply = await run(work, via, {
+  const reply = await runOn(work, via, {
     kind: 'restoreClusterSettings',
     cluster: wantedCluster(input, restore),
     capacity: writeCapacity(input, restore),
@@ -72,7 +83,7 @@ export async function checkResult(
   const writeConcern =
     defaultWriteConcern(cluster) ??
     (reportedConcerns(input)?.['defaultWriteConcern'] as Record<string, unknown> | undefined);
-  const reply = await run(work, via, {
+  const reply = await runOn(work, via, {
     kind: 'checkRestore',
     requestId: jobId(restore),
     namespaces,
