@@ -29,6 +29,7 @@ beforeAll(async () => {
   stack = await startWithDisk();
   db = await Database.create(stack, 'orders', {
     ...ONE_MEMBER,
+    version: process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version,
     memberConfig: [{ tags: { dc: 'a' } }],
     backup: { storage: 'disk' },
   });

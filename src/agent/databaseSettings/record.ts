@@ -16,7 +16,7 @@ import { seriesOf } from '../../model/series.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/serverOptions.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { codeOf } from '../database/mongo.ts';
+import { codeOf, refusal } from '../database/mongo.ts';
 import { type ClusterDocuments, clusterSettingsOf, readClusterDocuments } from './cluster.ts';
 import { changedSince, contentDifferences, readContents } from './contents.ts';
 
@@ -175,6 +175,10 @@ export async function readRecord({
     ),
   });
 }
+
+/** For `readRecord`. A backup without a record is better than none, as when an invalid view keeps the server from listing collections. */
+export const unlessRefused = (error: unknown): Promise<null> | null =>
+  codeOf(error) !== null && refusal(error).class === 'permanent' ? null : Promise.reject(error);
 
 export const recordedAt = ({ at }: SettingsRecord['contents'][string]): Timestamp =>
   new Timestamp(BigInt(at));

@@ -4,7 +4,7 @@ import type { MongoClient, Timestamp } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
 import { codeOf } from '../database/mongo.ts';
 import { setsOf, writeStoredRecord } from '../databaseSettings/logical.ts';
-import { readRecord, systemUserPrefixOf } from '../databaseSettings/record.ts';
+import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import type { Corrections } from '../oplog/corrections.ts';
 import { inspectRestore, isRefusal, refuseSkipped } from '../oplog/inspect.ts';
 import { RawDocument } from '../oplog/rawDocument.ts';
@@ -83,7 +83,8 @@ async function recordSettings(
     withMember: access.withPrimary,
     systemUserPrefix: systemUserPrefixOf(member.config()),
     at: meta.last_write_ts,
-  });
+  }).catch(unlessRefused);
+  if (record === null) return undefined;
   const settings = {
     ...record.settings,
     ...(meta.replsets.length > 1 && { balancer: meta.balancer !== 'off' }),

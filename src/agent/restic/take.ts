@@ -17,7 +17,7 @@ import {
   type SnapshotProgress,
 } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../clock.ts';
-import { readRecord, systemUserPrefixOf } from '../databaseSettings/record.ts';
+import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import { removeRecordFile, writeRecordFile } from '../databaseSettings/snapshot.ts';
 import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
 import type { StorageFiles } from '../storage/files.ts';
@@ -127,7 +127,7 @@ class Snapshot {
       replicaSet: this.#config.replicaSet,
       member: this.#config.member,
       source,
-      settings,
+      ...(settings && { settings }),
       addedBytes: first.addedBytes + second.addedBytes,
       startedAt: request.startedAt,
       finishedAt: Date.now(),
@@ -216,13 +216,14 @@ class Snapshot {
   }
 
   /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
-  async #recordSettings(path: string): Promise<DatabaseSettings> {
+  async #recordSettings(path: string): Promise<DatabaseSettings | undefined> {
     this.#report('reading the settings');
     const record = await readRecord({
       replicaSets: [this.#config.replicaSet],
       withMember: (_, work) => this.#server.withMember(work),
       systemUserPrefix: systemUserPrefixOf(this.#config),
-    });
+    }).catch(unlessRefused);
+    if (record === null) return undefined;
     await writeRecordFile(path, record).catch(() => removeRecordFile(path));
     return record.settings;
   }
