@@ -99,9 +99,15 @@ export const ALLOWED: readonly Allowed[] = [
   },
   {
     reason: 'a clone has its own ports and directories',
-    keys: /^\w+-\d+ option (config|net\.port|security\.keyFile|storage\.dbPath|systemLog\.path)$/,
+    keys: /^\w+-\d+ (option (config|net\.(port|tls\.(CAFile|certificateKeyFile))|security\.keyFile|storage\.dbPath|systemLog\.path)|parameter diagnosticDataCollectionDirectoryPath)$/,
     after: ['clone'],
     when: bothExist,
+  },
+  {
+    reason: 'with the default timers, the server takes up to five minutes to create the sessions collection',
+    keys: /^\w+ config\.((collections|chunks) document config\.)?system\.sessions /,
+    after: ['derived'],
+    when: isGone,
   },
   {
     reason: "the cache follows from a new database's own memory, and the profiler only affects its log",

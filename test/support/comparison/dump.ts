@@ -105,8 +105,14 @@ async function internalDatabase({ label, primary }: ReplicaSet, database: string
     const prefix = `${label} ${database}.${name}`;
     entries.push([`${prefix} options`, `${type} ${optionsText(options)}`]);
     if (type === 'view') continue;
-    for (const index of await db.collection(name).indexes())
-      entries.push([`${prefix} index ${index.name}`, optionsText(index)]);
+    // PBM's temporary collections come and go.
+    const indexes = await db
+      .collection(name)
+      .indexes()
+      .catch((error: MongoServerError) =>
+        error.codeName === 'NamespaceNotFound' ? [] : Promise.reject(error),
+      );
+    for (const index of indexes) entries.push([`${prefix} index ${index.name}`, optionsText(index)]);
     for await (const document of db.collection(name).find({}, { readConcern: { level: 'local' } })) {
       const { _id, ...rest } = document;
       const id = typeof _id === 'string' ? _id : text(_id);

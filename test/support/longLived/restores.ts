@@ -81,8 +81,10 @@ const withEffectiveOplog = (state: RecordedState): RecordedState =>
     ]),
   );
 
-/** One member satisfies neither mode. */
+/** One member does not get the tags of three, and so satisfies neither mode. */
 const WITH_ONE_MEMBER: readonly Announced[] = [
+  { keys: / replSetConfig tags\./, become: {}, namedAs: /tags/ },
+  { keys: / replSetConfig tags$/, become: '{}', namedAs: /tags/ },
   {
     keys: / (defaultRWConcern|ReadWriteConcernDefaults) defaultWriteConcern\.w$/,
     become: '"majority"',
