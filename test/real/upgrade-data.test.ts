@@ -1,11 +1,12 @@
 /** Opens everything that Belay 0.2.0 stores: the store, an agent's directory, backups and a state backup. The tests run in order. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { documentOf } from '../support/backups.ts';
+import type { BackupStorage } from '../../src/model/index.ts';
+import { documentOf, untilStatus } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { breaks } from '../support/interfaces.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
@@ -121,6 +122,17 @@ test('the new agent adopts the members, and outputs and metrics keep their field
   await expectUnchanged();
   expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
   await expect.poll(async () => breaks(labels, await metricLabels(stack)), { interval: 1000 }).toEqual([]);
+});
+
+test('its storage gets a marker from the host that sees the backups', async () => {
+  const { identity, missing } = await untilStatus<NonNullable<BackupStorage['status']>>(
+    stack,
+    'backupstorages',
+    'disk',
+    (status) => status.identity !== undefined,
+  );
+  expect([identity?.confirmed, missing]).toEqual([true, []]);
+  expect(readdirSync(at('backups'))).toContain(identity?.marker);
 });
 
 test('ca.pem verifies the databases', async () => {

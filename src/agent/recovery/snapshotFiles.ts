@@ -5,6 +5,7 @@ import { type Bytes, formatBytes } from '../../base/units.ts';
 import type { RecoverySource } from '../../protocol/recovery.ts';
 import { readSpace } from '../host/space.ts';
 import { ResticError, type ResticMessage, runRestic } from '../restic/cli.ts';
+import { MarkerMissing } from '../storage/marker.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { SPACE_RESERVE, WORKING_SPACE } from './limits.ts';
 import { dataPathOf } from './scratchMongod.ts';
@@ -16,6 +17,7 @@ const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too shor
 const SMALL_HEAP = { GOGC: '20', GOMAXPROCS: '1' };
 
 function classified(error: unknown): unknown {
+  if (error instanceof MarkerMissing) return new RecoveryFailure('member', error.message);
   if (!(error instanceof ResticError)) return error;
   const { kind, message } = error;
   if (kind === 'wrongPassword')

@@ -9,7 +9,13 @@ import type { Reconciler } from '../../engine/provider.ts';
 import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
 import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
-import { backupSpecOf, backupStatusOf, databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
+import {
+  backupSpecOf,
+  backupStatusOf,
+  databaseKeyOf,
+  storageNamesOf,
+} from '../../mongodb/effects/backup/objects.ts';
+import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
 import {
   DRILL_FAILURE_ANNOTATION,
   DRILL_FINALIZER,
@@ -83,6 +89,11 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
   const [first = drill] = objectsOf(deps, 'RestoreDrill', key).filter(
     (other) => !hasEnded(drillStatusOf(other)),
   );
+  // A restore that fails for lack of a mount would mark an intact backup.
+  const unmounted = (source === null ? [] : storageNamesOf(source)).flatMap((name) => {
+    const storage = engine.informer.get({ ...key, kind: 'BackupStorage', name });
+    return (storage && storageStatusOf(storage).hostsWithoutMarker) ?? [];
+  });
   const input: DrillInput = {
     ...lifecycleOf(drill),
     now: clock.now(),
@@ -98,7 +109,7 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
     })),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
-      connected && supports(facts, 'backups') ? facts : [],
+      connected && supports(facts, 'backups') && !unmounted.includes(facts.name) ? facts : [],
     ),
   };
   return { ...deps, drill, source, scratch, input, fence };

@@ -142,7 +142,7 @@ export class StorageChecks implements Reconciler {
         ...(unchecked.length === 0
           ? []
           : [
-              `${unchecked.length} of its backups cannot be checked, because no host of their database is connected and sees the storage`,
+              `${unchecked.length} of its backups cannot be checked, because no connected host of their database is known to see the storage`,
             ]),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
@@ -233,9 +233,9 @@ export class StorageChecks implements Reconciler {
           .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
           .catch(nullIfNoHost);
         const stored = folderIn(result);
-        // An older agent does not look for the marker, so an empty directory may only lack its mount.
+        // An older agent does not look for the marker, so a directory without backups may only lack its mount.
         const unsure =
-          stored === undefined &&
+          !stored?.backups.length &&
           'marker' in storage &&
           lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
         listing =
