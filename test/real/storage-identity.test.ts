@@ -128,11 +128,11 @@ describe.runIf(canMount())('one member and a spare host without the mount', () =
     await until(({ identity }) => identity !== undefined);
     await mounts.startHost('db3');
     await stack.run('backup', 'import', 'again');
-    expect(await until((status) => status.identity?.confirmed === true)).toMatchObject({
+    expect(await until(({ backups = 0 }) => backups > 2)).toMatchObject({
       phase: 'Ready',
       missing: [],
+      identity: { confirmed: true },
     });
-    expect((await until(() => true)).backups).toBeGreaterThan(2);
     expect(readdirSync(mounts.path).filter((name) => name.startsWith('.belay-storage-'))).toHaveLength(2);
   });
 });
