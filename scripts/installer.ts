@@ -1,9 +1,14 @@
-/** `belay install VERSION` without the rest of Belay, for the Dockerfile. */
+/** `belay install VERSION [--mongodb SERIES]` without the rest of Belay, for the Dockerfile. */
+import { parseArgs } from 'node:util';
 import { asBelayError } from '../src/base/error.ts';
 import { install } from '../src/cli/commands/install.ts';
 import { realIo } from '../src/cli/io.ts';
 
-await install(process.argv[2] ?? '', {}, realIo()).catch((failure: unknown) => {
+const { positionals, values } = parseArgs({
+  allowPositionals: true,
+  options: { mongodb: { type: 'string' } },
+});
+await install(positionals[0] ?? '', values, realIo()).catch((failure: unknown) => {
   const { message, fix } = asBelayError(failure);
   console.error(fix === undefined ? message : `${message}\nfix: ${fix}`);
   process.exitCode = 1;

@@ -12,7 +12,7 @@ function writeBuild(directory: string, version: string): void {
     writeFileSync(join(directory, name), `#!/bin/sh\necho '{"Version":"${version}"}'\n`, { mode: 0o755 });
 }
 
-test('a cached PBM gives way to the release for the MongoDB series, but one on PATH does not', async () => {
+test('a cached PBM gives way to the release for the MongoDB series, but one on PATH only if it is unsupported', async () => {
   const cache = mkdtempSync(join(tmpdir(), 'belay-pbm-'));
   onTestFinished(() => rmSync(cache, { recursive: true }));
   writeBuild(join(cache, '2.9.1'), '2.9.1');
@@ -36,4 +36,7 @@ test('a cached PBM gives way to the release for the MongoDB series, but one on P
   reachable = true;
   expect([await chosen('8.0.23'), await chosen('6.0.16')]).toEqual(['2.16.0', '2.10.0']);
   expect(await chosen('8.0.23', join(cache, '2.9.1'))).toBe('2.9.1');
+  // As in the image, whose default release does not support MongoDB 6.0.
+  expect(await chosen('6.0.16', join(cache, '2.16.0'))).toBe('2.10.0');
+  expect(await chosen('9.0.1', join(cache, '2.10.0'))).toBe('2.10.0');
 });

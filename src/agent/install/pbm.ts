@@ -123,8 +123,8 @@ export function findPbm(
 }
 
 /**
- * The build for a member. One in `searchPath` is the administrator's choice. A cached one gives way to a better release
- * as soon as a source offers it, so that a fallback does not become permanent.
+ * The build for a member. One in `searchPath` is the administrator's choice, unless only a cached one supports the MongoDB
+ * version. A cached one gives way to a better release as soon as a source offers it, so that a fallback does not become permanent.
  */
 export async function obtainPbm(
   installer: Installer,
@@ -133,8 +133,9 @@ export async function obtainPbm(
   progress: InstallJob['progress'],
 ): Promise<PbmBuild> {
   const chosen = await firstBuild(searchPath.split(delimiter));
-  if (chosen !== null) return chosen;
+  if (chosen !== null && pbmSupports(chosen.version, mongodb)) return chosen;
   const cached = await findPbm(installer, '', mongodb);
+  if (chosen !== null) return cached !== null && pbmSupports(cached.version, mongodb) ? cached : chosen;
   if (cached === null) return installPbm(installer, progress, mongodb);
   const beats = (others: readonly string[]): boolean =>
     bestFirst([cached.version, ...others], mongodb)[0] === cached.version;
