@@ -63,7 +63,7 @@ export const pbmJob = union<PbmJob>('kind', {
     resync: flag.exactOptional(),
     oplogOnly: object({ restart: flag, base: name.exactOptional() }).exactOptional(),
   }),
-  setPitr: object({ enabled: flag }),
+  setPitr: object({ enabled: flag, saveRest: flag.exactOptional() }),
   addProfile: object({ name, storage }),
   removeProfile: object({ name }),
   resync: object({ profile: name.exactOptional() }),

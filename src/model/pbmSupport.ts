@@ -10,6 +10,17 @@ const FALSE_SUCCESSES = [
 /** Whether the release lists, and therefore replays, the oplog files of a backup in random order. */
 export const listsUnordered = (pbm: string): boolean => compareVersions(pbm, '2.11.0') >= 0;
 
+/** Since PBM 2.13, this name means the main storage. */
+export const RESERVED_PROFILE = 'main';
+/** No BackupStorage has an underscore in its name. */
+const RENAMED_PROFILE = 'belay_main';
+
+/** The PBM profile of a BackupStorage. */
+export const profileName = (storage: string): string =>
+  storage === RESERVED_PROFILE ? RENAMED_PROFILE : storage;
+export const storageOfProfile = (profile: string): string =>
+  profile === RENAMED_PROFILE ? RESERVED_PROFILE : profile;
+
 const RESTORES: Readonly<Record<BackupKind, string>> = {
   logical: 'from a logical backup',
   physical: 'from a physical backup',

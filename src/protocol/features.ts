@@ -34,6 +34,8 @@ export const FEATURES = [
   'storageMarker',
   /** Sets a database's settings after a restore, and checks the result. */
   'restoreChecks',
+  /** Saves the rest of the oplog before a restore, also if PBM is not slicing. */
+  'saveOplog',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -63,7 +63,8 @@ export type PbmJob =
       };
     }
   /** Turning it off ends when oplog slicing has stopped. */
-  | { readonly kind: 'setPitr'; readonly enabled: boolean }
+  /** `saveRest` also saves the oplog after the last chunk, once slicing has stopped. */
+  | { readonly kind: 'setPitr'; readonly enabled: boolean; readonly saveRest?: boolean }
   /** Adds or replaces a profile and reads its backups. */
   | { readonly kind: 'addProfile'; readonly name: string; readonly storage: PbmStorage }
   | { readonly kind: 'removeProfile'; readonly name: string }

@@ -8,7 +8,7 @@ import type { PbmBuild } from '../../src/agent/install/pbm.ts';
 const FAULTS = { none: [0, 1, 2], skip: [0, 2], reorder: [0, 2, 1] };
 export type Fault = keyof typeof FAULTS;
 
-/** Writes the executables to `directory`, for PATH. The oplog must be on a filesystem, and smaller than one frame. */
+/** Writes the executables to `directory`, for PATH. The oplog must be on a filesystem. */
 export function faultyPbm(real: PbmBuild, directory: string): (fault: Fault, storage: string) => void {
   mkdirSync(directory, { recursive: true });
   symlinkSync(join(real.directory, 'pbm-agent'), join(directory, 'pbm-agent'));

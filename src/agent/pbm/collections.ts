@@ -50,6 +50,14 @@ function locationOf(config: Config | undefined): string | null {
   return storage ? storageLocation(storage) : null;
 }
 
+/** PBM's choice of the agents that slice the oplog. */
+export interface Nomination {
+  readonly round: number;
+  /** The primary's agent is waiting for the others to become ready. */
+  readonly open: boolean;
+  readonly ready: readonly string[];
+}
+
 /** Another name for the same files, because PBM builds their paths from the name. */
 export const aliasOf = (backup: string): string => `./${backup}`;
 const ALIAS = /^\.\//;
@@ -180,6 +188,35 @@ export class PbmCollections {
 
   async hasProfile(name: string): Promise<boolean> {
     return (await this.#configs()).some((config) => config.profile && config.name === name);
+  }
+
+  /** Removes a profile and the records of its backups, like `pbm profile remove`. */
+  async deleteProfile(name: string): Promise<void> {
+    const admin = this.#primary().db('admin');
+    await admin.collection('pbmBackups').deleteMany({ 'store.profile': true, 'store.name': name }, MAJORITY);
+    await admin.collection('pbmConfig').deleteOne({ profile: true, name }, MAJORITY);
+  }
+
+  /** Null unless slicing is enabled and PBM is doing nothing. */
+  async nomination(): Promise<Nomination | null> {
+    const enabled = (await this.#configs()).some(({ profile, pitr }) => !profile && pitr?.enabled);
+    if (!enabled || (await this.locks()).some(({ stale }) => !stale)) return null;
+    const [meta] = await this.#find<{ start_ts?: number; status?: string; replsets?: { node: string }[] }>(
+      'pbmPITR',
+    );
+    return {
+      round: Number(meta?.start_ts ?? 0),
+      open: meta?.status === 'ready',
+      ready: meta?.replsets?.map(({ node }) => node) ?? [],
+    };
+  }
+
+  /** As PBM does when a nomination times out. Otherwise a new pbm-agent would join the abandoned one. */
+  async closeNomination(): Promise<void> {
+    await this.#primary()
+      .db('admin')
+      .collection('pbmPITR')
+      .updateOne({ status: 'ready' }, { $set: { status: '', replsets: [] } }, MAJORITY);
   }
 
   /** The replica set names of the shards. */

@@ -44,14 +44,21 @@ unset TMPDIR
 exec chroot "$here/root" setpriv --bounding-set=-all --inh-caps=-all --no-new-privs -- "$@"
 `;
 
-const run = ([program = '', ...args]: readonly string[]): Promise<unknown> =>
+const run = ([program = '', ...args]: readonly string[]): Promise<{ stdout: string }> =>
   promisify(execFile)(program, args, { env: processEnvironment({}), timeout: MINUTE });
+
+async function identityOf(path: string): Promise<string> {
+  const { dev, ino } = await stat(path, { bigint: true });
+  return `${dev} ${ino}`;
+}
 
 export class Confinement {
   readonly #service: string;
   readonly #directory: string;
   readonly #root: string;
   readonly #busy = new Set<string>();
+  /** The identities of the storages at the last start. Another start would not change how the process sees them. */
+  readonly #atStart = new Map<string, string>();
 
   /** `directory` is PBM's, inside the member's service directory. */
   constructor(directory: string) {
@@ -98,23 +105,31 @@ export class Confinement {
       if (killed) throw new Error('timed out while confining pbm-agent');
       return stderr?.trim().split('\n')[0] || `cannot run unshare (${code})`;
     }
-    const available: string[] = [];
-    await this.#setStorages(storages, async (path) => available.push(path));
-    this.#writeTable('storages', available);
+    this.#atStart.clear();
+    await this.#setStorages(storages, async (path) => this.#atStart.set(path, await identityOf(path)));
+    this.#writeTable('storages', [...this.#atStart.keys()]);
     return null;
   }
 
-  /** Changes the storages of the running process. Also follows a directory that was recreated or remounted. */
-  async update(pid: number, storages: readonly string[]): Promise<void> {
+  /**
+   * Changes the storages of the running process. Also follows a directory that was recreated or remounted. Returns false if
+   * the process needs a restart: where mounts are not shared, it does not get those that were made after its start.
+   */
+  async update(pid: number, storages: readonly string[]): Promise<boolean> {
+    let complete = true;
     await this.#setStorages(storages, async (path) => {
-      const outside = await stat(path);
-      const inside = await stat(`/proc/${pid}/root${path}`).catch(() => null);
-      if (inside?.dev === outside.dev && inside.ino === outside.ino) return;
+      const identity = await identityOf(path);
+      if ((await identityOf(`/proc/${pid}/root${path}`).catch(() => null)) === identity) return;
       this.#unmount(path);
       this.#addMountPoint(path, true);
       const enter = ['nsenter', `--target=${pid}`, '--user', '--mount', '--preserve-credentials'];
-      await run([...enter, 'mount', '-n', '--rbind', path, join(this.#root, path)]);
+      // A path that leads elsewhere in the process's namespace, such as to the directory below a mount, must stay unwritable.
+      const seen = await run([...enter, 'sh', '-c', 'stat -L -c "%d %i" "$0" || test $? = 1', path]);
+      if (seen.stdout.trim() === identity)
+        await run([...enter, 'mount', '-n', '--rbind', path, join(this.#root, path)]);
+      else if (this.#atStart.get(path) !== identity) complete = false;
     });
+    return complete;
   }
 
   /** A storage that cannot be mounted stays unwritable, which PBM reports. The next update tries again. */

@@ -1,11 +1,13 @@
 /** PBM jobs that are safe to repeat after an interruption. */
 import { mkdir } from 'node:fs/promises';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { profileName, RESERVED_PROFILE } from '../../model/pbmSupport.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { SnapshotJob } from '../../protocol/snapshot.ts';
 import { requireMarker } from '../storage/marker.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
+import { saveRestOfOplog } from './oplogEnd.ts';
 import { continuesSavedOplog, startOplogRange } from './oplogStart.ts';
 import { storageConfig } from './storageConfig.ts';
 
@@ -20,8 +22,10 @@ export async function runRepeatable(
       return configure(context, job);
     case 'setPitr':
       await send(context, ['config', `--set=pitr.enabled=${job.enabled}`]);
-      return job.enabled || slicingStopped(context);
+      if (!job.enabled) await slicingStopped(context);
+      return job.saveRest && saveRestOfOplog(context);
     case 'addProfile':
+      if (job.name === profileName(RESERVED_PROFILE)) await removeProfile(context, RESERVED_PROFILE);
       await removeProfile(context, job.name);
       await send(context, ['profile', 'add', job.name], { storage: await prepare(context, job.storage) });
       return send(context, ['profile', 'sync', job.name]);
@@ -77,7 +81,10 @@ async function prepare({ process }: JobContext, storage: PbmStorage): Promise<ob
 }
 
 async function removeProfile(context: JobContext, name: string): Promise<void> {
-  if (await context.collections.hasProfile(name)) await send(context, ['profile', 'remove', name]);
+  if (!(await context.collections.hasProfile(name))) return;
+  // An earlier Belay created it, and a newer PBM does not accept its name.
+  if (name === RESERVED_PROFILE) await context.collections.deleteProfile(name);
+  else await send(context, ['profile', 'remove', name]);
 }
 
 async function deleteBackup(context: JobContext, name: string): Promise<void> {

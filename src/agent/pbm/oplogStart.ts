@@ -18,6 +18,10 @@ export async function continuesSavedOplog({ collections, replicaSet }: JobContex
 const stamp = ({ t, i }: Timestamp): string =>
   `${new Date(t * SECOND).toISOString().replace(/\D/g, '').slice(0, 14)}-${i}`;
 
+/** Without the suffix of a compression. */
+export const chunkKey = (rs: string, start: Timestamp, end: Timestamp): string =>
+  `pbmPitr/${rs}/${stamp(start).slice(0, 8)}/${stamp(start)}.${stamp(end)}.oplog`;
+
 /** Slicing must be stopped. */
 export async function startOplogRange(context: JobContext, { restart, base }: OplogOnly): Promise<void> {
   const { collections, access, replicaSet: rs } = context;
@@ -27,7 +31,7 @@ export async function startOplogRange(context: JobContext, { restart, base }: Op
   const entries = (await collections.oplogEntries(end, 2)).toReversed();
   const start = entries[0] && new Timestamp(new RawDocument(entries[0]).uint64('ts'));
   if (start === undefined) throw new Error('the oplog is empty');
-  const fname = `pbmPitr/${rs}/${stamp(start).slice(0, 8)}/${stamp(start)}.${stamp(end)}.oplog`;
+  const fname = chunkKey(rs, start, end);
   const data = Buffer.concat(entries);
   await access.withStorage((files) => files.write(fname, data));
   await collections.addChunk({

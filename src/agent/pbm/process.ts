@@ -128,8 +128,8 @@ export class PbmProcess {
     } else if (Date.now() - this.#run.since > START_TIMEOUT) signal(this.#process.pid, 'SIGKILL');
   }
 
-  /** Takes one step towards a listening pbm-agent with these settings. */
-  async converge(settings: Settings): Promise<void> {
+  /** Takes one step towards a listening pbm-agent with these settings. A restart for a new mount waits for `mayRestart`. */
+  async converge(settings: Settings, mayRestart: () => Promise<boolean>): Promise<void> {
     this.#mongodVersion = settings.mongodVersion;
     const { storagePaths } = settings;
     const hash = createHash('sha256')
@@ -139,10 +139,12 @@ export class PbmProcess {
       .digest('hex');
     if (this.#process !== null && this.#run?.hash === hash) {
       if (!this.#run.listening) return;
-      if (storagePaths && this.#run.unconfined === undefined)
-        await this.#confinement.update(this.#process.pid, storagePaths);
-      this.status = { agent: 'running', message: '' };
-      return;
+      const confined = storagePaths && this.#run.unconfined === undefined;
+      const hasMounts = !confined || (await this.#confinement.update(this.#process.pid, storagePaths));
+      if (hasMounts || !(await mayRestart())) {
+        this.status = { agent: 'running', message: '' };
+        return;
+      }
     }
     if (this.#process !== null) {
       this.status = { agent: 'starting', message: '' };

@@ -64,6 +64,10 @@ export class PbmQueue {
     return running.length > 0;
   }
 
+  get idle(): boolean {
+    return this.#options.journal.entries.every(({ job }) => job === null);
+  }
+
   /** Rejects if the journal cannot be written; the next call resumes. */
   async run(replicaSet: string): Promise<void> {
     if (this.#running) return;

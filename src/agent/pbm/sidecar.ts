@@ -9,6 +9,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { PbmFacts, PbmGoal, PbmInventory, StorageMarker } from '../../protocol/pbm.ts';
+import { bounded, systemClock } from '../clock.ts';
 import {
   clientCertificate,
   codeOf,
@@ -26,10 +27,12 @@ import { PbmProcess, type PbmProcessOptions } from './process.ts';
 import { PbmQueue } from './queue.ts';
 import { RangeCheck } from './rangeCheck.ts';
 import { Redactor } from './redact.ts';
+import { type Role, SlicingWatch } from './slicingWatch.ts';
 
 const TICK: Millis = SECOND;
 const STARTING_TICK: Millis = 100;
 const INVENTORY_INTERVAL: Millis = 2 * SECOND;
+const WATCH_TIMEOUT: Millis = 5 * SECOND;
 const AUTHENTICATION_FAILED = 18;
 
 export interface SidecarOptions extends PbmProcessOptions {
@@ -58,6 +61,8 @@ export class Sidecar {
   readonly #access: PbmAccess;
   readonly #markers = new MarkerWatch();
   #unmounted: readonly StorageMarker[] = [];
+  readonly #slicing: SlicingWatch;
+  #role: Role | null = null;
   #rangeCheck: RangeCheck | null = null;
   #goal: PbmGoal;
   #acknowledged = 0;
@@ -81,6 +86,7 @@ export class Sidecar {
     this.#journal = new PbmJournal(join(options.directory, 'requests'));
     this.#process = new PbmProcess(options, redactor, signal);
     this.#collections = new PbmCollections(() => this.#client(), redactor);
+    this.#slicing = new SlicingWatch(this.#collections);
     this.#access = pbmAccess({
       collections: this.#collections,
       signal,
@@ -176,19 +182,55 @@ export class Sidecar {
       const login = await this.#login(goal, endpoint);
       this.#abort.signal.throwIfAborted();
       const mongodVersion = this.#options.mongodVersion() ?? config.version;
-      await process.converge({
-        endpoint,
-        login,
-        storageCaPem: goal.storageCaPem ?? '',
-        mongodVersion,
-        host: config.certificateName,
-        storagePaths: goal.storagePaths?.filter((path) => !unmounted.some((marker) => marker.path === path)),
-      });
+      await process.converge(
+        {
+          endpoint,
+          login,
+          storageCaPem: goal.storageCaPem ?? '',
+          mongodVersion,
+          host: config.certificateName,
+          storagePaths: goal.storagePaths?.filter(
+            (path) => !unmounted.some((marker) => marker.path === path),
+          ),
+        },
+        () => this.#isIdle(),
+      );
+      if (process.ready && database.primary !== null) await this.#resumeSlicing(config, database.primary);
       if (process.ready) this.#acknowledged = goal.version;
     } else if (!process.ready) {
       // A running pbm-agent is left alone: it reconnects by itself, or it has stopped mongod for a physical restore.
       process.status = { agent: 'starting', message: 'waiting for mongod to become primary or secondary' };
     }
+  }
+
+  /** Oplog slicing does not count, because it continues after a restart. */
+  #isIdle(): Promise<boolean> {
+    return this.#collections.locks().then(
+      (locks) => locks.every(({ type, stale }) => stale || type === 'pitr'),
+      () => false,
+    );
+  }
+
+  /** The next tick starts pbm-agent again. */
+  async #resumeSlicing(config: MemberGoalConfig, primary: string): Promise<void> {
+    if (config.role === 'shardServer' || this.#goal.physicalRestore || !this.queue.idle) return;
+    const stuck = this.#roleUnder(config, primary).then((role) => this.#slicing.isStuck(role, Date.now()));
+    if (!(await bounded(systemClock, stuck, WATCH_TIMEOUT).catch(() => false)) || !this.queue.idle) return;
+    this.#options.log.info('restarting pbm-agent to resume oplog slicing');
+    this.#process.status = { agent: 'starting', message: '' };
+    await this.#process.stop(SECOND);
+  }
+
+  /** Only mongod knows the name of this member in the replica set. */
+  async #roleUnder(config: MemberGoalConfig, primary: string): Promise<Role> {
+    if (this.#role?.primary === primary) return this.#role;
+    const client = openClient(endpointOf(config), null);
+    const { me } = await client
+      .db('admin')
+      .command({ hello: 1 }, { timeoutMS: WATCH_TIMEOUT })
+      .finally(() => dropClient(client));
+    this.#role = { self: String(me), primary };
+    return this.#role;
   }
 
   async #login({ login, nextLogin }: PbmGoal, endpoint: Endpoint): Promise<Login> {

@@ -1,6 +1,7 @@
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { ObjectChange, StoredObject } from '../../../engine/store.ts';
+import { profileName } from '../../../model/pbmSupport.ts';
 import { type PbmGoal, type PbmJob, storageLocation } from '../../../protocol/pbm.ts';
 import { discoveredBackups } from '../../plan/backup/discovery.ts';
 import { backupState } from '../../plan/backup/state.ts';
@@ -69,7 +70,7 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
     case 'addProfile':
       return {
         kind: 'addProfile',
-        name: task.name,
+        name: profileName(task.name),
         storage: usableOn(
           desired.platform,
           await storages.resolve(desired.namespace, task.name, state.backupPrefix),
@@ -90,7 +91,7 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
         kind: 'backup',
         type: task.type === 'physical' ? task.type : 'logical',
         compression: task.compression,
-        ...(task.profile ? { profile: task.storage } : {}),
+        ...(task.profile ? { profile: profileName(task.storage) } : {}),
       };
     default:
       return task;

@@ -91,8 +91,6 @@ const suspendUsers = stage(async (work, via, restore) => {
   return effect;
 });
 
-const stopPitr = job(() => ({ kind: 'setPitr', enabled: false }));
-
 export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   ...DATA_EFFECTS,
   queueClone,
@@ -101,7 +99,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   freezeWrites: setWriteBlock(true),
   takeSafetyBackup: stage(createSafetyBackup),
   verifySafetyBackup: stage(verifySafetyBackup),
-  saveOplog: stopPitr,
+  saveOplog: job(() => ({ kind: 'setPitr', enabled: false, saveRest: true })),
   initiateSets: stage((work, via, restore) =>
     command(work, via, {
       kind: 'initiate',
@@ -127,7 +125,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     );
     return setUsers(work, via, { users: [{ ...backup, user }] });
   }),
-  stopPitr,
+  stopPitr: job(() => ({ kind: 'setPitr', enabled: false })),
   // PBM reads the oplog only from its main storage, so a profile would not do.
   attachStorage: job(async (work, restore) => ({
     kind: 'configure',

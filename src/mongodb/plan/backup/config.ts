@@ -1,6 +1,7 @@
 /** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
 import { equalValues } from '../../../base/equal.ts';
 import { MINUTE } from '../../../base/units.ts';
+import { profileName, storageOfProfile } from '../../../model/pbmSupport.ts';
 import type { PlannerInput } from '../planner.ts';
 import { retryOf } from '../state.ts';
 import { backupsOf, hasBase, mainBackups, storageOf } from './catalog.ts';
@@ -30,7 +31,8 @@ export function configTask(input: PlannerInput): PbmTask | null {
   const storage = storageOf(input, policy?.storage);
   const inventory = inventoryOf(input);
   if (policy === undefined || storage === undefined || inventory === null) return null;
-  if (inventory.profiles.includes(policy.storage)) return { kind: 'removeProfile', name: policy.storage };
+  const profile = inventory.profiles.find((name) => storageOfProfile(name) === policy.storage);
+  if (profile !== undefined) return { kind: 'removeProfile', name: profile };
   const oplogOnly = savesOplogOnly(input);
   const config: PbmConfig = {
     storage: policy.storage,
@@ -90,7 +92,8 @@ export function profileTask(input: PlannerInput, name: string): PbmTask | null {
   const revision = storageOf(input, name)?.revision;
   if (revision === undefined || name === policyOf(input)?.storage) return null;
   const current =
-    backupState(input.state).profiles[name] === revision && inventoryOf(input)?.profiles.includes(name);
+    backupState(input.state).profiles[name] === revision &&
+    inventoryOf(input)?.profiles.includes(profileName(name));
   return current ? null : { kind: 'addProfile', name, revision };
 }
 

@@ -1,6 +1,7 @@
 /** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
 
 import { timingOf } from '../../../model/kinds/timing.ts';
+import { storageOfProfile } from '../../../model/pbmSupport.ts';
 import type { Plan, Step } from '../decisions.ts';
 import { BALANCER_PROPAGATION } from '../limits.ts';
 import { backingOff, type PlannerInput, soon } from '../planner.ts';
@@ -87,7 +88,7 @@ function backupSteps(input: PlannerInput, busy: string | null): readonly BackupS
     ...(unknownBackups(input) ?? []).slice(0, 1).map(
       (backup): BackupStep => ({
         kind: 'adoptBackup',
-        storage: backup.profile ?? input.desired.backup?.storage ?? '',
+        storage: storageOfProfile(backup.profile ?? input.desired.backup?.storage ?? ''),
         backup,
       }),
     ),

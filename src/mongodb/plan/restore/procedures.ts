@@ -1,5 +1,5 @@
 /** The order of the stages for each method of restoring. `stages.ts` defines what a stage does. */
-import { lacks } from '../../../protocol/features.ts';
+import { lacks, supports } from '../../../protocol/features.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
 import { stateOf } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
@@ -60,7 +60,7 @@ const isPitrOn: Condition = (_, input) => {
 const canSaveOplog: Condition = (restore, input) =>
   restore.failure === undefined &&
   hasPrimaries(input) &&
-  pbmLeader(input)?.facts?.pbm?.agent === 'running' &&
+  ['running', 'starting'].includes(pbmLeader(input)?.facts?.pbm?.agent ?? '') &&
   isPitrOn(restore, input);
 
 /** A pbm-agent that stopped reporting may still be writing. Switching directories also stops it. */
@@ -312,11 +312,11 @@ function isSlicing(input: PlannerInput): boolean {
   );
 }
 
-/** Warns if point-in-time recovery is on, and PBM cannot upload the last writes before the switch. */
+/** Warns if point-in-time recovery is on, and the last writes cannot be saved before the switch. */
 export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore): string | null =>
   input.desired.backup?.pitr &&
   restore.switches &&
   restore.failure === undefined &&
-  !(canSaveOplog(restore, input) && isSlicing(input))
+  !(canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
     ? 'the latest writes before the restore may be missing from the saved oplog'
     : null;
