@@ -137,9 +137,10 @@ test('A11.2 a backup goes to S3 with a custom CA and is found there without the 
     mongodbVersion: MONGODB_8,
     replicaSets: [{ name: 'orders', configServer: false }],
   });
+  const { settings: _, ...listed } = backup!;
   expect(pbm()?.inventory).toMatchObject({
     storage: `${s3.endpointUrl}/backups/team/orders`,
-    backups: [backup],
+    backups: [listed],
   });
   expect(await onHost({ kind: 'list', storage: s3.storage('team') })).toMatchObject({
     found: [
