@@ -8,6 +8,7 @@ import type { Millis } from '../base/units.ts';
 import { hideSnapshot, type MemberItem, revealSnapshot } from '../channel/index.ts';
 import { seriesOf } from '../model/index.ts';
 import { DEFAULT_TIMING } from '../model/kinds/timing.ts';
+import type { SetExpiryCommand } from '../protocol/expiry.ts';
 import type { MemberFacts, MemoryFacts } from '../protocol/facts.ts';
 import type { Feature } from '../protocol/features.ts';
 import type {
@@ -18,6 +19,7 @@ import type {
 } from '../protocol/goalConfig.ts';
 import { isPbmCommand } from '../protocol/pbm.ts';
 import { isRecoveryCommand } from '../protocol/recovery.ts';
+import { done } from './commands/context.ts';
 import { refusedHere, refuseIfPrimary } from './commands/localRefusals.ts';
 import { CommandQueue } from './commands/queue.ts';
 import { isRepairCommand, runRepair } from './commands/repair.ts';
@@ -51,6 +53,7 @@ import { rotateLog } from './process/logRotation.ts';
 import { isSuspended, listenerFor, portHolder } from './process/procfs.ts';
 import { type Goal, type RunPlan, Supervisor } from './process/supervisor.ts';
 import { Recoveries } from './recovery/jobs.ts';
+import { MemberExpiry } from './settings/memberExpiry.ts';
 import { MemberSettings } from './settings/memberSettings.ts';
 
 export interface MemberOptions {
@@ -84,6 +87,7 @@ export class Member {
   readonly #pbm: MemberPbm;
   readonly #data: MemberData;
   readonly #settings: MemberSettings;
+  readonly #expiry: MemberExpiry;
   readonly #recoveries: Recoveries;
   readonly #certificate: MemberCertificate;
   readonly #volume: MemberVolume;
@@ -143,6 +147,14 @@ export class Member {
         return config && !this.#data.mustSwitch(config) && this.#ownsPort(config) ? config : null;
       },
       publish: (config) => this.publish(config),
+    });
+    this.#expiry = new MemberExpiry({
+      clock,
+      clients: this.#clients,
+      pid: () => this.pid,
+      config: () => this.#snapshot,
+      ownsPort: (config) => this.#ownsPort(config),
+      changed: () => this.#report(),
     });
     this.#pbm = new MemberPbm({
       directory: `${paths.folder}/pbm`,
@@ -242,6 +254,7 @@ export class Member {
       commands: ['applySettings', 'switchover'],
       ...this.#assigned,
       ...this.#pbm.facts,
+      ...this.#expiry.facts,
       ...this.#supervisor.killed,
       data: this.#data.facts,
       recoveries: this.#recoveries.reports,
@@ -311,6 +324,7 @@ export class Member {
     // The certificates may have changed, so a repeated step must load them again.
     if (fresh) this.#commands.forget('rotateCertificates');
     this.reload(fresh);
+    if (fresh) void this.#expiry.apply();
   }
 
   /**
@@ -447,6 +461,7 @@ export class Member {
     const snapshot = this.#snapshot;
     if (database?.kind === 'reachable') this.#noteRun(database.binaryVersion);
     if (database?.kind === 'reachable') this.#inspect();
+    if (database?.kind === 'reachable') void this.#expiry.apply();
     if (database?.kind === 'reachable' && database.setName !== null && snapshot) {
       if (database.setName !== snapshot.replicaSet) {
         this.#refuseData(`the data directory belongs to another replica set (${database.setName})`);
@@ -519,6 +534,7 @@ export class Member {
     if (isRecoveryCommand(command)) return this.#recoveries.run(command);
     if (command.kind === 'discardData')
       return this.#data.discard(command, this.#snapshot).finally(() => this.#report());
+    if (command.kind === 'setExpiry') return this.#setExpiry(command);
     if (command.kind === 'applySettings')
       return this.#commands.run(options.stepId, command.kind, () =>
         this.#settings.apply(command, options.signal),
@@ -540,6 +556,15 @@ export class Member {
     return this.#commands.run(options.stepId, command.kind, () =>
       this.#runNow(command, options).finally(() => this.#observer.poke()),
     );
+  }
+
+  async #setExpiry({ expiry }: SetExpiryCommand): Promise<CommandOutcome> {
+    if (this.#snapshot === null)
+      return refusedHere('MemberNotRunning', 'the member has no configuration', 'transient');
+    this.publish({ ...this.#snapshot, expiry });
+    await this.#expiry.apply();
+    this.#report();
+    return done();
   }
 
   async #runNow(
@@ -564,7 +589,10 @@ export class Member {
     void this.#stopIfSuperseded();
     this.#volume.refresh();
     if (this.#refreshMemory()) this.#report();
-    if (this.#observer.facts?.kind === 'reachable') void this.#settings.profileNewDatabases();
+    if (this.#observer.facts?.kind === 'reachable') {
+      void this.#settings.profileNewDatabases();
+      void this.#expiry.apply();
+    }
     const { pid } = this.#supervisor;
     if (pid !== null) rotateLog(this.#options.paths.log, () => signal(pid, 'SIGUSR1'));
   }

@@ -137,6 +137,7 @@ const member = object({
     setAside: list(number),
     kept: list(keptNote).exactOptional(),
   }).exactOptional(),
+  expiry: object({ paused: flag, at: number.min(0).max(8e15), applied: flag }).exactOptional(),
   exposure: object({
     listensPublicly: flag,
     route: object({

@@ -135,6 +135,7 @@ const user = object({
 });
 const config = object({ _id: text, version: number, members: list(opaque<ConfigMember>(), 50) });
 
+const expiryGoal = object({ paused: flag, at: z.number() });
 const snapshotInputs = object({
   configVersion: number,
   clusterUid: text,
@@ -168,6 +169,7 @@ const snapshotInputs = object({
     generation: z.int(),
     kept: list(keptNote).exactOptional(),
   }).exactOptional(),
+  expiry: expiryGoal.exactOptional(),
 });
 const snapshot = snapshotInputs.extend({
   port,
@@ -258,6 +260,7 @@ const command = union<MemberCommand>('kind', {
   }),
   clearPbmConfig: object({}),
   reopenReplicaSet: object({ remove: list(text), epoch: z.int() }),
+  setExpiry: object({ expiry: expiryGoal }),
   discardData: object({ epoch: z.int(), directories: list(z.int()) }),
   startRecovery: object({ requestId: text, job: recoveryJob }),
   cancelRecovery: object({ requestId: text }),

@@ -45,6 +45,7 @@ const NAME_VERBS: Readonly<Record<string, string>> = {
   users: 'mongodb',
   tls: 'mongodb',
   'raise-fcv': 'mongodb',
+  'resume-expiry': 'mongodb',
   suspend: 'mongodb',
   resume: 'mongodb',
   on: 'mongodb',

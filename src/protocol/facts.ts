@@ -6,6 +6,7 @@
 import type { Bytes, Millis } from '../base/units.ts';
 import type { TlsMode } from '../model/index.ts';
 import type { DataFacts } from './dataDirectory.ts';
+import type { ExpiryFacts } from './expiry.ts';
 import type { ExposureFacts, Horizons } from './exposure.ts';
 import type { PbmFacts } from './pbm.ts';
 import type { RecoveryReport } from './recovery.ts';
@@ -241,6 +242,7 @@ export interface MemberFacts {
   readonly pbm?: PbmFacts;
   /** Absent for older agents, which cannot switch data directories. */
   readonly data?: DataFacts;
+  readonly expiry?: ExpiryFacts;
   /** Absent for older agents, which cannot restore snapshots. */
   readonly recoveries?: readonly RecoveryReport[];
   readonly exposure?: ExposureFacts;

@@ -22,6 +22,8 @@ export const FEATURES = [
   'dataDirectories',
   /** Runs the jobs that restore a snapshot or a collection. */
   'recoveryJobs',
+  /** Keeps the TTL monitor off. */
+  'pauseExpiry',
   /** Accepts a keyfile with two keys. */
   'twoKeys',
   /** Connects to the members of an external replica set. */

@@ -9,6 +9,7 @@ import type { TlsMode } from '../model/index.ts';
 import type { DatabaseSettingsCommand } from './databaseSettings.ts';
 import type { CheckDataCommand } from './dataCheck.ts';
 import type { DataGoal, DiscardDataCommand } from './dataDirectory.ts';
+import type { ExpiryGoal, SetExpiryCommand } from './expiry.ts';
 import type { OwnerMarker, ReplSetConfig } from './facts.ts';
 import type { PbmCommand } from './pbm.ts';
 import type { RecoveryCommand } from './recovery.ts';
@@ -63,6 +64,7 @@ export interface MemberGoalConfig {
   /** Absent for the default. It applies to the restart that this config causes. */
   readonly shutdownTimeoutMillis?: number;
   readonly data?: DataGoal;
+  readonly expiry?: ExpiryGoal;
 }
 
 /** A database user that Belay manages. Its password is sent only within the command. */
@@ -191,6 +193,7 @@ export type MemberCommand =
   | RepairCommand
   | PbmCommand
   | ApplySettingsCommand
+  | SetExpiryCommand
   | DiscardDataCommand
   | RecoveryCommand;
 

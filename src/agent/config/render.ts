@@ -27,7 +27,9 @@ export function renderConfig(
   const config =
     snapshot.product === 'mongos'
       ? merge(user, managedRouter(snapshot, paths))
-      : merge(merge(defaults(snapshot, user), user), managed(snapshot, paths, dataPath));
+      : [defaults(snapshot, user), user, pausedExpiry(snapshot), managed(snapshot, paths, dataPath)].reduce(
+          merge,
+        );
   return stringify(config, { lineWidth: 0 });
 }
 
@@ -42,6 +44,9 @@ function startupFcv({ data, version, product }: ConfigInputs): Tree {
   if (data?.fcv === undefined || product === 'mongos' || version.startsWith(`${data.fcv}.`)) return {};
   return { setParameter: { defaultStartupFCV: data.fcv } };
 }
+
+const pausedExpiry = ({ expiry }: ConfigInputs): Tree =>
+  expiry?.paused ? { setParameter: { ttlMonitorEnabled: false } } : {};
 
 function defaults(snapshot: ConfigInputs, user: Tree): Tree {
   // mongod aborts when it is given both cache sizes.

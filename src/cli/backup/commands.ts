@@ -169,13 +169,14 @@ async function undoRestore(
 }
 
 async function runRestore(context: Context, database: string, options: Options, spec: Loose): Promise<void> {
-  const { keepFor, startWithin, skipChecks } = options;
+  const { keepFor, startWithin, skipChecks, pauseExpiry } = options;
   const previousData = text(options, 'previousData')?.replace(/^./, (first) => first.toUpperCase());
   const document = jobDocument(context, 'Restore', database, options, {
     ...spec,
     previousData,
     keepFor,
     skipChecks,
+    pauseExpiry,
     startWithin,
   });
   if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
@@ -194,7 +195,9 @@ async function clone(
     { type, status: backup.status },
     options['members'] as number | undefined,
     (await findDatabase(context, source))?.spec,
-    { dataSource: { backup: backup.name, pointInTime: options['time'] } },
+    {
+      dataSource: { backup: backup.name, pointInTime: options['time'], pauseExpiry: options['pauseExpiry'] },
+    },
   );
   const database = await create(context, {
     apiVersion: API_VERSION,

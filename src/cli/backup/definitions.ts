@@ -98,6 +98,9 @@ export function backupCommands(program: Command, add: MakeVerb): void {
   );
 }
 
+const pauseExpiry = (): Option =>
+  new Option('--pause-expiry', 'keep TTL indexes from deleting restored documents until belay resume-expiry');
+
 const replacing = (command: Command): Command =>
   waiting(command)
     .addOption(
@@ -107,6 +110,7 @@ const replacing = (command: Command): Command =>
       ).choices(['keep', 'backup', 'discard']),
     )
     .option('--skip-checks', 'restore without checks or corrections; the result may differ from the source')
+    .addOption(pauseExpiry())
     .option('--keep-for <duration>', 'how long it can be undone (default: 24h)')
     .option('--start-within <duration>', 'fail if it has not started after this time (default: 30m)')
     .option('--name <name>', 'name of the Restore (default: generated)')
@@ -144,6 +148,7 @@ export function restoreCommands(program: Command, add: MakeVerb): void {
     )
       .option('--backup <name>', 'backup to restore (default: the newest)')
       .addOption(time())
+      .addOption(pauseExpiry())
       .option(
         '--members <number>',
         'members of each replica set (default: 3, or fewer like a sharded source)',

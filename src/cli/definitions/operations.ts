@@ -98,6 +98,12 @@ function databaseVerbs(program: Command, operation: MakeOperation): void {
     type: 'RaiseFCV',
     ...given('version', text(o, 'to')),
   })).option('--to <version>', 'target version as X.Y (default: the running release series)');
+  operation(
+    program,
+    'resume-expiry <name>',
+    'let TTL indexes delete documents again after a restore with --pause-expiry',
+    () => ({ type: 'ResumeExpiry' }),
+  );
   examples(
     operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
       type: 'ForceReconfig',

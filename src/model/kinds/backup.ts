@@ -13,7 +13,7 @@ import {
 } from '../fields.ts';
 import { commonStatus, envelope } from '../meta.ts';
 import { databaseSettingsSchema } from './databaseSettings.ts';
-import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS } from './mongodbParts.ts';
+import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS, pauseExpiryField } from './mongodbParts.ts';
 
 const bucket = checkedText('belay-backups', (text) =>
   /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(text)
@@ -304,6 +304,7 @@ const restoreSpec = z.strictObject({
     .describe(
       'Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.',
     ),
+  pauseExpiry: pauseExpiryField,
   keepFor: durationWithin({ least: 0, most: 365 * DAY, text: 'must be at most 365d' })
     .optional()
     .describe(

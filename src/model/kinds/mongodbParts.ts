@@ -155,6 +155,13 @@ export const backupSchema = z.strictObject({
 });
 export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;
 
+export const pauseExpiryField = z
+  .boolean()
+  .optional()
+  .describe(
+    'Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.',
+  );
+
 /** The backup a new cluster is filled from. */
 export const dataSourceSchema = z.strictObject({
   backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
@@ -162,6 +169,7 @@ export const dataSourceSchema = z.strictObject({
     .optional()
     .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
   pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
+  pauseExpiry: pauseExpiryField,
 });
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;
 

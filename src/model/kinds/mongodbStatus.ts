@@ -225,6 +225,10 @@ export const mongodbStatusSchema = z.strictObject({
   primary: z.string().optional().describe('Name of the primary of a replica set.'),
   members: z.array(memberStatusSchema).default([]).describe('Status of each mongod and mongos process.'),
   replicaSets: z.array(replicaSetStatusSchema).default([]).describe('Status of each replica set.'),
+  expiryPaused: z
+    .boolean()
+    .optional()
+    .describe('A restore has turned the TTL monitor off, until a ResumeExpiry operation.'),
   balancer: z.enum(['on', 'off']).optional().describe('Current state of the balancer.'),
   balancerBefore: z
     .enum(['on', 'off'])

@@ -113,6 +113,7 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('FinishAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('AbortAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('ResumeAdoption').describe(TYPE_TEXT), ...target }),
+  z.strictObject({ type: z.literal('ResumeExpiry').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('StartBalancer').describe(TYPE_TEXT), ...target }),
   z.strictObject({
     type: z.literal('StopBalancer').describe(TYPE_TEXT),
@@ -142,6 +143,7 @@ export const KUBERNETES_OPERATIONS = [
   'OverrideWindows',
   'StartBalancer',
   'StopBalancer',
+  'ResumeExpiry',
 ] as const satisfies readonly OperationType[];
 
 /** On Kubernetes, cancelling is an operation too, because scheduled backups have no resource to delete. */

@@ -1,6 +1,7 @@
 /** The form of `spec.dataSource` that finds its backup in a storage. The operator resolves it to a Backup. */
 import { z } from 'zod';
 import { type DeepReadonly, nameText, someText, timestampText } from '../fields.ts';
+import { pauseExpiryField } from './mongodbParts.ts';
 
 export const storageSourceSchema = z.strictObject({
   storage: nameText('main').describe('BackupStorage that is searched for the backup.'),
@@ -14,5 +15,6 @@ export const storageSourceSchema = z.strictObject({
     .optional()
     .describe('A name in status.contents of the storage. Defaults to the newest, with the oplog after it.'),
   pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
+  pauseExpiry: pauseExpiryField,
 });
 export type StorageSource = DeepReadonly<z.output<typeof storageSourceSchema>>;

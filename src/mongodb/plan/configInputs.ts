@@ -6,6 +6,7 @@ import type { ConfigInputs } from '../../protocol/goalConfig.ts';
 import { formatConfigHash, stable } from './configHash.ts';
 import { fingerprintKeys, keysOf } from './keyIds.ts';
 import { agentCredentialPhase } from './operations/rotateUsers.ts';
+import { expiryGoal } from './restore/state.ts';
 import {
   type ComponentKey,
   componentOf,
@@ -190,6 +191,7 @@ export function configInputs(
 ): ConfigInputs {
   const goal = state.goal ?? goalOf(state, desired);
   const component = componentOf(desired, member) ?? desired;
+  const expiry = expiryGoal(state, member);
   const servers = member.role === 'router' ? configServerList(state) : null;
   return {
     configVersion,
@@ -214,5 +216,6 @@ export function configInputs(
     certificatesOnline: false,
     ...(desired.timing && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
     ...(member.data === undefined ? {} : { data: member.data }),
+    ...(expiry && { expiry }),
   };
 }

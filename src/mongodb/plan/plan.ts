@@ -38,6 +38,7 @@ import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
 import { planDataDirectories, planExpiry } from './restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './restore/planner.ts';
+import { planTtlExpiry } from './restore/ttlExpiry.ts';
 import { planFcv } from './rollout/fcv.ts';
 import { planOplog } from './rollout/oplog.ts';
 import { planRollout } from './rollout/rollout.ts';
@@ -61,6 +62,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['backup cleanup', planBackupCleanup],
   ['routes', planRoutes],
   ['deletion', planDeletion],
+  ['TTL expiry', planTtlExpiry],
   ['data directories', planDataDirectories],
   ['urgent renewals', planUrgentRenewals],
   ['restore', planActiveRestore],

@@ -33,6 +33,7 @@ import { keptDataWarnings } from './restore/keptRecovery.ts';
 import { holdOf } from './restore/planner.ts';
 import { awaitsClone } from './restore/state.ts';
 import { restorePhase } from './restore/status.ts';
+import { expiryWarnings } from './restore/ttlExpiry.ts';
 import { isPlannedOutage } from './resume.ts';
 import { workingRouter } from './sharding/routers.ts';
 import { overcommitWarnings, spaceOf } from './space.ts';
@@ -90,6 +91,7 @@ export function status(input: StatusInput): MongoDBStatus {
     phase,
     message: messageOf(input, phase, all),
     conditions: conditions(input, phase, all),
+    ...(state.restore?.expiry?.paused && { expiryPaused: true }),
     warnings: [
       ...new Set([...input.warnings, ...unappliedFields(desired, state, all)]),
       ...adoptionWarnings(input),
@@ -99,6 +101,7 @@ export function status(input: StatusInput): MongoDBStatus {
       ...memoryStatusWarnings(desired, state, input.observed),
       ...cleanupWarnings(input),
       ...keptDataWarnings(input),
+      ...expiryWarnings({ state, desired, all }),
       ...pbmVersionWarnings({ desired, all }),
       ...dataAccessWarnings(state),
     ],

@@ -390,6 +390,7 @@ export type OperationWork =
   /** A Restart of frozen members, with their process ids. */
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
+  | { readonly kind: 'ResumeExpiry' }
   /** The progress is in `State.adoption`. */
   | { readonly kind: 'Adoption' }
   /** `sentAt`: when the last attempt began. */

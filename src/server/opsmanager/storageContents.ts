@@ -130,7 +130,7 @@ async function resolveDataSource(call: ProjectCall): Promise<Json> {
   const { backup, pointInTime } = chosen.value;
   audit.changed = (await importAll(deps, [backup.entry])).length > 0;
   audit.target = `Backup/${backup.name}`;
-  return { dataSource: { backup: backup.name, pointInTime } };
+  return { dataSource: { backup: backup.name, pointInTime, pauseExpiry: wanted.pauseExpiry } };
 }
 
 /** Imports a backup that so far is only listed in one of the project's storages. */

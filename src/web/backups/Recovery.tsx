@@ -1,5 +1,5 @@
 /** The timeline of what can be restored, and the choice of a moment on it. */
-import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
+import { Button, Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { formatMoment, MINUTE } from '../../base/units.ts';
@@ -32,6 +32,8 @@ export function Recovery({
   const { operate, edit } = useRights(database);
   const [choice, choose] = useState<Choice>({});
   const [previousData, setPreviousData] = useState('Keep');
+  const [paused, setPaused] = useState(false);
+  const pauseExpiry = paused || undefined;
   const [job, setJob] = useState<Job>();
   const points = backups.flatMap(({ metadata, spec, status }) =>
     status?.state === 'Succeeded' && status.restoreTo && metadata.namespace === namespace
@@ -53,7 +55,7 @@ export function Recovery({
   const clone = (): void => {
     const spec = specForBackup(chosen!, undefined, database.spec, {
       storage: database.spec.storage,
-      dataSource: source,
+      dataSource: { ...source, ...(pauseExpiry && { pauseExpiry }) },
     });
     navigate('/new', { state: { clone: documentOf('MongoDB', { name: `${name}-clone`, namespace }, spec) } });
   };
@@ -172,7 +174,7 @@ export function Recovery({
               setJob({
                 title: `Restore ${namespace}/${name}`,
                 kind: 'Restore',
-                spec: { ...source, previousData },
+                spec: { ...source, previousData, pauseExpiry },
               })
             }
           >
@@ -180,6 +182,14 @@ export function Recovery({
           </Button>
         )}
       </Group>
+      {(operate || edit) && (
+        <Checkbox
+          label="Pause expiry"
+          description="TTL indexes delete no documents until you choose Resume expiry under Actions."
+          checked={paused}
+          onChange={({ target }) => setPaused(target.checked)}
+        />
+      )}
       {operate && points.some(({ type }) => type === 'snapshot') && (
         <CollectionForm
           source={snapshot?.ok ? { ...source, backup: snapshot.value.name } : undefined}

@@ -34,6 +34,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
           {item('RotateKeyfile', 'Rotate the keyfile')}
           {status?.balancer === 'on' && item('StopBalancer', 'Stop the balancer')}
           {status?.balancer === 'off' && item('StartBalancer', 'Start the balancer')}
+          {status?.expiryPaused && item('ResumeExpiry', 'Resume expiry')}
           {edit && (
             <>
               {item('RotateTLS', 'Rotate certificates')}

@@ -19,6 +19,7 @@ import { PREPARATION_EFFECTS } from './preparationEffects.ts';
 export const DATA_EFFECTS: EffectTable<DataStep> = {
   ...PREPARATION_EFFECTS,
   recreateRestore,
+  setExpiry: (work, { member: name, expiry }) => command(work, name, { kind: 'setExpiry', expiry }),
   startMember: async (work, { member: name, configVersion }) => {
     const target = member(work, name);
     const settings = currentSettings(work.state, target);

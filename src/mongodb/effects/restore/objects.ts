@@ -28,12 +28,16 @@ export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey => ({
 });
 
 /** The spec of the Restore that fills a clone. */
-export const cloneSpec = (name: string, { backup, namespace, pointInTime }: DataSource): Spec => ({
+export const cloneSpec = (
+  name: string,
+  { backup, namespace, pointInTime, pauseExpiry }: DataSource,
+): Spec => ({
   mongodbResourceRef: { name },
   backup,
   namespaces: [],
   ...(namespace === undefined ? {} : { backupNamespace: namespace }),
   ...(pointInTime === undefined ? {} : { pointInTime }),
+  ...(pauseExpiry && { pauseExpiry }),
 });
 
 export function restoreRequest(
@@ -61,6 +65,7 @@ export function restoreRequest(
     time,
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
+    ...(spec.pauseExpiry && { pauseExpiry: true }),
     ...(spec.skipChecks && { skipChecks: true }),
     ...(spec.previousData && { previousData: spec.previousData }),
     ...(storage && {

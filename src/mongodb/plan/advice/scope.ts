@@ -15,6 +15,13 @@ export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): Rem
 export const commandText = (desired: Desired, action: 'RaiseFCV' | 'RestartMembers'): string =>
   remedyCommand({ action, description: '' }, scopeOf(desired)) ?? '';
 
+export function resumeExpiryText(desired: Desired): string {
+  const { namespace, name, kubernetesNamespace } = scopeOf(desired);
+  return kubernetesNamespace === undefined
+    ? belay(namespace, 'resume-expiry', name)
+    : kubectlCreate(kubernetesNamespace, name, 'Operation', { type: 'ResumeExpiry' });
+}
+
 /** The command that ends a suspension. */
 export function resumeText(desired: Desired): string {
   const { namespace, name, kubernetesNamespace } = scopeOf(desired);

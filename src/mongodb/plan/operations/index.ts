@@ -12,6 +12,7 @@ import { isHealthy, views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { REPLACE_VOLUME } from '../pods/replace.ts';
 import { exclusiveRestore } from '../restore/state.ts';
+import { RESUME_EXPIRY } from '../restore/ttlExpiry.ts';
 import { restartBlock } from '../rollout/availability.ts';
 import { needOf } from '../rollout/rollout.ts';
 import { groupsOf } from '../topology.ts';
@@ -59,6 +60,7 @@ const RULES: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   FinishAdoption: FINISH_ADOPTION,
   AbortAdoption: ABORT_ADOPTION,
   ResumeAdoption: RESUME_ADOPTION,
+  ResumeExpiry: RESUME_EXPIRY,
   StartBalancer: START_BALANCER,
   StopBalancer: STOP_BALANCER,
 };

@@ -11,7 +11,7 @@ import type { RestoreRequest, RestoreSource } from './types.ts';
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;
 
 export interface RestoreProblem {
-  readonly field: 'undo' | 'previousData' | 'backup' | 'pointInTime' | 'namespaces';
+  readonly field: 'undo' | 'previousData' | 'pauseExpiry' | 'backup' | 'pointInTime' | 'namespaces';
   readonly message: string;
 }
 

@@ -170,6 +170,14 @@ export const DATA_STEPS: StepTable<DataStep> = {
     },
     predict: unchanged,
   },
+  setExpiry: {
+    ...COMMON,
+    target: memberTarget,
+    guard: ({ expiry }, { state }) =>
+      state.restore?.expiry?.at === expiry.at ? null : refuse('Stale', 'expiry was paused or resumed since'),
+    predict: (model, { member, expiry }) =>
+      updateFacts(model, member, () => ({ expiry: { ...expiry, applied: true } })),
+  },
   recreateRestore: {
     ...COMMON,
     target: ({ name }) => name,

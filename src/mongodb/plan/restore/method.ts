@@ -15,6 +15,7 @@ import { safetySource, setWithoutCopy } from './kept.ts';
 import { hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
 import { awaitsClone, damageOf, keptFor } from './state.ts';
+import { expiryProblem } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
 /** A restore writes the data, its indexes and its oplog. */
@@ -30,6 +31,8 @@ export function acceptRestore(
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
   const adopting = adoptionObstacle(input.state, input.desired);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
+  const cannotPause = expiryProblem(input, request);
+  if (cannotPause !== null) return err([cannotPause]);
   const resolved = resolveUndo(input, request);
   const { source } = resolved;
   const problems = restoreProblems(resolved, input.desired, input.state);

@@ -3,7 +3,8 @@ import { DAY, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, State } from '../types.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
-import { awaitsClone, keptBy, keptFor, withActive, withKept, withRestore } from './state.ts';
+import { contentNotes } from './contents.ts';
+import { awaitsClone, keptBy, keptFor, withActive, withExpiry, withKept, withRestore } from './state.ts';
 import type {
   ActiveRestore,
   EndedRestore,
@@ -138,10 +139,15 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
     return inUse ? [] : [{ ...each, expired: true }];
   });
   const own = unwanted ? undefined : keptBy(state, uid);
-  const notes = succeeded ? undoNotes(state, restore, own, until) : [];
+  const notes = succeeded ? [...undoNotes(state, restore, own, until), ...contentNotes(state, restore)] : [];
+  const unpauses = state.restore?.expiry?.by === uid && (!touched || outcome.rolledBack);
   const retries = state.retries.filter(({ action }) => action !== restore.stage);
   const next = withRestore(
-    { ...state, retries, members: state.members.map(withoutStartupFcv) },
+    {
+      ...(unpauses ? withExpiry(state, false, outcome.at) : state),
+      retries,
+      members: state.members.map(withoutStartupFcv),
+    },
     {
       active: undefined,
       kept,

@@ -47,6 +47,7 @@ import { settingsNotes } from './settings.ts';
 import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
+import { trackExpiry } from './ttlExpiry.ts';
 import type { ActiveRestore, RestoreOutcome, RestoreStage } from './types.ts';
 
 export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
@@ -57,7 +58,7 @@ export function trackRestores(before: State, desired: Desired, observed: Observe
     now,
     all: views(state, observed),
   });
-  let next = adoptNewerData(inputOf(before));
+  let next = trackExpiry(inputOf(adoptNewerData(inputOf(before))));
   if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
   next = markClone(forgetReported(next, observed), desired);
   for (const update of [

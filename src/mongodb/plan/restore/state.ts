@@ -1,5 +1,7 @@
 /** Queries and updates of `state.restore`. */
-import type { State } from '../types.ts';
+import type { Millis } from '../../../base/units.ts';
+import type { ExpiryGoal } from '../../../protocol/expiry.ts';
+import type { MemberState, State } from '../types.ts';
 import type { ActiveRestore, KeptData, RestoreHold, RestoreStage, RestoreState } from './types.ts';
 
 /** Fields set to undefined are removed, so that the state equals its stored JSON. */
@@ -24,6 +26,20 @@ export const exclusiveRestore = ({ restore }: State): string | null =>
 /** The hold, if it is known that the data is incomplete. */
 export const damageOf = ({ restore }: State): RestoreHold | undefined =>
   restore?.hold?.reason === 'LegacyRestoreUnproven' ? undefined : restore?.hold;
+
+/** Config servers have no TTL collections of applications, and routers no data. */
+export function expiryGoal({ restore }: State, { role }: MemberState): ExpiryGoal | undefined {
+  const { expiry } = restore ?? {};
+  return expiry && (role === 'replicaSet' || role === 'shardServer')
+    ? { paused: expiry.paused, at: expiry.at }
+    : undefined;
+}
+
+/** The decision is later than the previous one, whatever the clock says. */
+export function withExpiry(state: State, paused: boolean, now: Millis, by?: string): State {
+  const at = Math.max(now, (state.restore?.expiry?.at ?? 0) + 1);
+  return withRestore(state, { expiry: { paused, at, ...(by !== undefined && { by }) } });
+}
 
 export const keptBy = ({ restore }: State, uid: string): KeptData | undefined =>
   restore?.kept?.find((kept) => kept.uid === uid);

@@ -2,6 +2,7 @@
 
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../protocol/databaseSettings.ts';
+import type { ExpiryGoal } from '../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { JobRecord } from '../agentJob.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
@@ -51,6 +52,7 @@ export interface RestoreRequest {
   /** `encrypted`: it has a password, which applies only to snapshots. */
   readonly sourceStorage?: { readonly readOnly: boolean; readonly encrypted: boolean };
   readonly skipChecks?: boolean;
+  readonly pauseExpiry?: boolean;
   readonly createdAt?: Millis;
   readonly startWithinMillis?: Millis;
 }
@@ -274,6 +276,8 @@ export interface RestoreState {
   readonly kept?: readonly KeptData[];
   /** Replica sets on kept or prepared directories, which have old passwords and PBM settings, and list the `gone` hosts. */
   readonly reopening?: readonly { readonly name: string; readonly gone: readonly string[] }[] | undefined;
+  /** `by`: the uid of the Restore that paused it. */
+  readonly expiry?: ExpiryGoal & { readonly by?: string };
   /** After the store went back in time, no kept data is deleted until then. */
   readonly keepAllUntil?: Millis;
   readonly active?: ActiveRestore | undefined;
@@ -318,6 +322,7 @@ export type PreparationStep =
 /** Steps that can outlast a restore, because their member or primary is unavailable. */
 export type DataStep =
   | PreparationStep
+  | { readonly kind: 'setExpiry'; readonly member: string; readonly expiry: ExpiryGoal }
   | { readonly kind: 'recreateRestore'; readonly uid: string; readonly name: string }
   | { readonly kind: 'startMember'; readonly member: string; readonly configVersion: number }
   | {

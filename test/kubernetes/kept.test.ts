@@ -1,0 +1,65 @@
+/** The data that a restore keeps outlasts the control plane's volume. */
+import { expect, onTestFinished, test } from 'vitest';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { Installation, mongodb } from '../support/kubernetes/installation.ts';
+import { until } from '../support/kubernetes/kubectl.ts';
+import { startS3 } from '../support/s3.ts';
+
+const NODE_ADDRESS = '10.244.0.1';
+const mongodbResourceRef = { name: 'orders' };
+
+const resource = (kind: string, name: string, spec: object) => ({
+  apiVersion: 'belay.dev/v1',
+  kind,
+  metadata: { name },
+  spec,
+});
+
+test.runIf(ownCluster())(
+  'a restore is undone after a recovery from the record',
+  { timeout: 1_500_000 },
+  async () => {
+    const s3 = await startS3({ address: NODE_ADDRESS });
+    onTestFinished(() => s3.close());
+    const belay = await Installation.create('kept');
+    onTestFinished(() => belay.remove());
+    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
+    const stringData = { accessKeyId, secretAccessKey, password: 'correct horse battery staple' };
+    await belay.apply(
+      { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'keys' }, stringData },
+      resource('BackupStorage', 'main', {
+        type: 'S3',
+        bucket,
+        endpointUrl,
+        credentialsSecretRef: { name: 'keys' },
+        encryption: { passwordSecretKeyRef: { name: 'keys' } },
+      }),
+      mongodb('orders', { members: 1, backup: { storage: 'main' } }),
+    );
+    await belay.phase('mdb/orders', 'Running');
+    const user = await belay.addUser('orders');
+    const items = async () => (await belay.connect(user)).db('shop').collection('items');
+    const run = async (kind: string, name: string, spec: object): Promise<void> => {
+      await belay.apply(resource(kind, name, { mongodbResourceRef, ...spec }));
+      await belay.phase(`${kind.toLowerCase()}s.belay.dev/${name}`, 'Succeeded');
+      await belay.phase('mdb/orders', 'Running');
+    };
+    await (await items()).insertOne({ written: 'before' });
+    await run('Backup', 'first', { type: 'snapshot' });
+    await (await items()).insertOne({ written: 'later' });
+    await run('Restore', 'back', { backup: 'first', pauseExpiry: true });
+    expect(await (await items()).distinct('written')).toEqual(['before']);
+
+    // This changes the record once more, so that it is known to be newer than the restore.
+    const version = async () => (await belay.secret('orders-recovery-record'))['version'];
+    const before = await version();
+    await run('Operation', 'resume', { type: 'ResumeExpiry' });
+    await until('a new record', async () => (await version()) !== before);
+    await belay.kubectl('delete', 'pvc/data-belay-server-0', 'pod/belay-server-0');
+    const ready = () => belay.cli('get', 'mongodb', 'orders', '-n', belay.namespace).catch(String);
+    await expect.poll(ready, { timeout: 400_000, interval: 3_000 }).toMatch(/orders .* Ready/);
+
+    await run('Restore', 'undo', { undo: 'back' });
+    expect(await (await items()).distinct('written')).toEqual(['before', 'later']);
+  },
+);
