@@ -2,6 +2,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../support/database.ts';
+import { user } from '../support/documents.ts';
 import { clone, ONE_MEMBER } from '../support/restores.ts';
 import { startWithPassword } from '../support/snapshotRestores.ts';
 import type { Stack } from '../support/stack.ts';
@@ -49,15 +50,29 @@ beforeAll(async () => {
     await collection.createIndex({ at: 1 }, { expireAfterSeconds: 60 });
     await collection.insertMany([{ at: new Date(0) }, { at: new Date(0) }]);
   });
+  await stack.apply(user('orders', 'former'));
+  await stack.untilPhase('orders-former', 'Ready', 'default', 'mongodbusers');
   for (const type of ['logical', 'snapshot'])
     await stack.run('backup', 'create', 'orders', '--name', type, '--type', type);
+  await stack.run('delete', 'mongodbusers', 'orders-former');
   await db.command({ setParameter: 1, ttlMonitorEnabled: true });
-  await expect.poll(() => sessions(db), { timeout: stack.patience }).toBe(0);
+  await stack.until(async () => (await sessions(db)) === 0, 'the documents expired');
 });
 afterAll(() => stack?.stop());
 
+test.each(['logical', 'snapshot'])(
+  'the plan for the %s backup names the TTL collection and the deleted user',
+  async (type) => {
+    const { out, err } = await stack.belay(['restore', 'create', 'orders', '--backup', type, '--plan']);
+    expect(out + err).toMatch(/shop\.sessions.*--pause-expiry/);
+    expect(out + err).toMatch(/deleted since: \w+\.former$/m);
+  },
+);
+
 test('the documents of a snapshot stay, also after a crash, until expiry is resumed', async () => {
-  await stack.run('restore', 'create', 'orders', '--backup', 'snapshot', '--pause-expiry', '--yes');
+  expect(
+    await stack.run('restore', 'create', 'orders', '--backup', 'snapshot', '--pause-expiry', '--yes'),
+  ).toMatch(/expiry is paused.*shop\.sessions.*\.former/s);
   await expectPaused(db);
   await db.crash(await db.member({}));
   await expect.poll(() => sessions(db).catch(String), { timeout: stack.patience }).toBe(2);

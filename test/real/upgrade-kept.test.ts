@@ -4,13 +4,14 @@ import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { documentOf } from '../support/backups.ts';
+import { Backups, documentOf } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { breaks } from '../support/interfaces.ts';
 import { printedFields } from '../support/outputs.ts';
 import { pbmEnvironment } from '../support/pbm.ts';
 import { installRelease } from '../support/release.ts';
 import { contents, insert, ONE_MEMBER, restore, untilRestore } from '../support/restores.ts';
+import { nextBackup } from '../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../support/snapshots.ts';
 import { BELAY, Stack } from '../support/stack.ts';
 
@@ -60,7 +61,9 @@ beforeAll(async () => {
   await stack.run('backup', 'create', 'orders', '--name', 'first', '--type', 'snapshot');
   await insert(db, 'shop.items', [2]);
   await backUpState('old.db');
+  const since = Date.now();
   await restore(db, 'released', { backup: 'first' });
+  await nextBackup(db, since);
 });
 afterAll(() => stack?.stop());
 
@@ -73,9 +76,7 @@ test('the upgrade restarts no member, and keeps the outputs and the kept data', 
   await terminate(stack.agents.get('local'));
   await stack.startAgent('local');
   await db.change({});
-  const printed = await printedFields(stack, COMMANDS);
-  // A base backup runs for a while after a restore.
-  expect(breaks(fields, printed).filter((line) => !/backup\.(running|member)/.test(line))).toEqual([]);
+  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
   expect([stack.mongods(), setAside().length]).toEqual([pids, 1]);
 });
 
@@ -86,6 +87,8 @@ test("with a state backup from before that release's restore, the data gets a Re
 });
 
 test('with a state backup from before a restore, that restore is undone by its name', async () => {
+  await stack.run('backup', 'create', 'orders');
+  await new Backups(db).untilSummary(({ running }) => running === undefined);
   await backUpState('new.db');
   await restore(db, 'current', { backup: 'first', keepFor: '7d' });
   const { undoUntil = '' } = await untilRestore(stack, 'current');

@@ -4,6 +4,7 @@ import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { cloneSpec } from '../../mongodb/effects/restore/objects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
+import { contentNotes } from '../../mongodb/plan/restore/contents.ts';
 import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/restore/settings.ts';
 import { withRestore } from '../../mongodb/plan/restore/state.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -20,9 +21,16 @@ export async function restoreSettingsWarnings(
     restore: Restore['spec'],
     path: string,
   ): Promise<readonly Warning[]> => {
-    const { source, namespaces } = await requestOf(deps, key, restore);
+    const request = await requestOf(deps, key, restore);
+    const { source, namespaces } = request;
     if (source === null || 'unavailable' in source) return [];
-    return plannedSettingsNotes(input, { source, namespaces }).map((message) => ({ path, message }));
+    // A collection that is restored under another name has no TTL.
+    const contents =
+      restore.restoreAs === undefined ? contentNotes(input.state, { ...request, source }, true) : [];
+    return [...contents, ...plannedSettingsNotes(input, { source, namespaces })].map((message) => ({
+      path,
+      message,
+    }));
   };
   if (key.kind === 'Restore') {
     const cluster = await deps.store.get(restoreTarget(key.namespace, spec as Restore['spec']));

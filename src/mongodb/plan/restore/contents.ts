@@ -1,7 +1,58 @@
-/** What the restored data holds that can surprise. */
+/** What a backup brings back that can surprise: documents that expire at once, and users that were deleted. */
+import { SYSTEM_USERNAMES } from '../../../model/kinds/user.ts';
+import { systemPrefix } from '../adoption/state.ts';
 import type { State } from '../types.ts';
+import { selects } from './checks.ts';
+import { awaitsClone } from './state.ts';
 import type { AcceptedRestore } from './types.ts';
 
-export function contentNotes(state: State, { pauseExpiry }: AcceptedRestore): readonly string[] {
-  return pauseExpiry || state.restore?.expiry?.paused ? ['expiry is paused until you resume it'] : [];
+type Request = Pick<AcceptedRestore, 'source' | 'namespaces' | 'pauseExpiry' | 'undo'>;
+
+const SHOWN = 10;
+
+/** `unlisted`: the backup has further names that it did not record. */
+function listed(names: readonly string[], unlisted: boolean): string {
+  const more = names.length > SHOWN || unlisted;
+  return `${names.slice(0, SHOWN).join(', ')}${more ? ' and possibly others' : ''}`;
 }
+
+function ttlNotes(
+  state: State,
+  { source, namespaces, pauseExpiry }: Request,
+  planned: boolean,
+): readonly string[] {
+  const { ttlCollections = [], ttlCollectionCount = 0 } = source?.settings ?? {};
+  const names = ttlCollections.filter((name) => selects(namespaces, name));
+  const collections = listed(names, ttlCollectionCount > ttlCollections.length);
+  if (pauseExpiry || state.restore?.expiry?.paused)
+    return [
+      `expiry is paused until you resume it${names.length === 0 ? '' : `; the TTL collections are ${collections}`}`,
+    ];
+  if (names.length === 0) return [];
+  const offer = planned ? '; to prevent that, set pauseExpiry (--pause-expiry)' : '';
+  return [
+    `the restored documents of ${collections} are deleted within a minute if their TTL has passed${offer}`,
+  ];
+}
+
+/** A MongoDBUser sets its user's current password and roles again. A clone is meant to get its source's users. */
+function userNotes(state: State, { source, namespaces, undo }: Request): readonly string[] {
+  if (namespaces.length > 0 || undo !== undefined || awaitsClone(state)) return [];
+  const { users = [], userCount = 0 } = source?.settings ?? {};
+  const managed = new Set([
+    ...state.users.map(({ db, username }) => `${db}.${username}`),
+    ...SYSTEM_USERNAMES.map((user) => `admin.${systemPrefix(state)}${user}`),
+  ]);
+  const names = users.filter((user) => !managed.has(user));
+  return names.length === 0
+    ? []
+    : [
+        `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since: ${listed(names, userCount > users.length)}`,
+      ];
+}
+
+/** `planned`: for the plan, and not for the result. */
+export const contentNotes = (state: State, request: Request, planned = false): readonly string[] => [
+  ...ttlNotes(state, request, planned),
+  ...userNotes(state, request),
+];
