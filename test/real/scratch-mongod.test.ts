@@ -1,10 +1,10 @@
-/** A temporary mongod ends its job whatever its client is waiting for. */
+/** The temporary mongod of a recovery job: its size, and that every wait for it ends. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import type { RecoveryContext } from '../../src/agent/recovery/context.ts';
 import { withMongod } from '../../src/agent/recovery/scratchMongod.ts';
-import { MONGODB_8, MONGODB_DIR } from '../support/mongodb.ts';
+import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../support/mongodb.ts';
 
 const NEVER = new Promise<never>(() => {});
 
@@ -51,3 +51,14 @@ test('work that never ends is given up when mongod dies', async () => {
   });
   await expect(stuck).rejects.toThrow('SIGKILL');
 });
+
+test.each([MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3])(
+  'MongoDB %s accepts the small cache',
+  async (version) => {
+    const context = { ...contextOf(), mongod: `${MONGODB_DIR}/${version}/bin/mongod` };
+    const { wiredTiger } = await withMongod(context, {}, (client) =>
+      client.db('admin').command({ serverStatus: 1 }),
+    );
+    expect(wiredTiger.cache['maximum bytes configured']).toBe(48 * 2 ** 20);
+  },
+);

@@ -28,10 +28,16 @@ const leave = (bytes: number): void =>
   writeFileSync(`${GROUP}/memory.limit_in_bytes`, String(read('memory.stat', 'total_rss') + bytes));
 const restore = (...args: readonly string[]) =>
   stack.belay(['restore', 'create', 'orders', '--time', time, ...args]);
-const plan = (...args: readonly string[]) =>
-  expect.poll(() => restore('--plan', ...args).then(({ out, err }) => out + err), {
-    timeout: stack.patience,
-  });
+/** The processes' memory varies, so the limit follows it until the plan is as expected. */
+const plan = (available: number, ...args: readonly string[]) =>
+  expect.poll(
+    async () => {
+      leave(available);
+      const { out, err } = await restore('--plan', ...args);
+      return out + err;
+    },
+    { timeout: stack.patience },
+  );
 const scratchPid = (): number | undefined =>
   readFileSync(`${GROUP}/cgroup.procs`, 'utf8')
     .split('\n')
@@ -86,8 +92,7 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
 
   test('the agent ends its job before the kernel would kill the member', async () => {
     const { pid } = await db.command({ serverStatus: 1 });
-    leave(JOB_MEMORY.small + 60 * MIB);
-    await plan().toContain('smaller buffers');
+    await plan(JOB_MEMORY.small + 60 * MIB).toContain('smaller buffers');
     await stack.apply(restoreDocument(db, 'squeezed', { backup: base, pointInTime: time }));
     await expect.poll(scratchPid, { timeout: stack.patience, interval: 20 }).toBeDefined();
     leave(50 * MIB);
@@ -102,8 +107,7 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   });
 
   test('the least memory that is accepted is enough', async () => {
-    leave(JOB_MEMORY.small + 16 * MIB);
-    await plan().toContain('smaller buffers');
+    await plan(JOB_MEMORY.small + 16 * MIB).toContain('smaller buffers');
     const result = await restore('--yes');
     expect(result, result.out + result.err).toMatchObject({ code: 0 });
     await expectRestored();
@@ -112,17 +116,29 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
   test('with less, it is refused, and the way that the message names works', async () => {
     // Fills the member's cache, which deleting its data frees.
     leave(1024 * MIB);
+    await nextBackup(db, Date.parse(time));
     await client
       .db('shop')
       .collection('items')
       .updateMany({}, { $set: { other: 1 } });
-    leave(JOB_MEMORY.small - 20 * MIB);
-    await plan().toMatch(
+    await plan(JOB_MEMORY.small - 40 * MIB).toMatch(
       /of memory available and needs about .*raise the memory limit.*--previous-data discard/,
     );
-    await plan('--previous-data', 'discard').toContain('the current data is deleted first');
+    await plan(JOB_MEMORY.small - 40 * MIB, '--previous-data', 'discard').toContain(
+      'the current data is deleted first',
+    );
     const result = await restore('--previous-data', 'discard', '--yes');
     expect(result, result.out + result.err).toMatchObject({ code: 0 });
     await expectRestored();
+  });
+
+  test('a member that the kernel kills for lack of memory is reported as such', async () => {
+    leave(20 * MIB);
+    const everything = [{ $group: { _id: null, all: { $push: '$text' }, distinct: { $addToSet: '$text' } } }];
+    await expect(client.db('shop').collection('items').aggregate(everything).toArray()).rejects.toThrow();
+    leave(1024 * MIB);
+    await expect
+      .poll(() => stack.run('events'), { timeout: stack.patience })
+      .toContain('SIGKILL after memory ran out');
   });
 });

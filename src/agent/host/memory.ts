@@ -57,6 +57,14 @@ export function readMemory(memberPid: number | null = null, read: Read = readKer
   );
 }
 
+/** How many processes of the agent's cgroup the kernel has killed for lack of memory. */
+export function oomKills(read: Read = readKernelFile): number {
+  const counts = groupsOf('self', read).map((group) =>
+    field(read(`${group}/memory.events.local`) ?? read(`${group}/memory.oom_control`), 'oom_kill'),
+  );
+  return counts.find((count) => count !== undefined) ?? 0;
+}
+
 /** Leaves small changes out, so that an idle member sends nothing. */
 export function steadyMemory(reported: MemoryFacts | null, now: MemoryFacts | null): MemoryFacts | null {
   if (reported === null || now === null || reported.limitBytes !== now.limitBytes) return now;

@@ -4,6 +4,8 @@ import { MESSAGE_LENGTH } from '../limits.ts';
 export interface Exit {
   readonly code: number | null;
   readonly signal: string | null;
+  /** The kernel has killed a process of its cgroup since it started. */
+  readonly outOfMemory?: boolean;
 }
 /** Of a server that cannot open its port. */
 export const EXIT_PORT = 48;
@@ -75,7 +77,7 @@ export function judgeExit(
         message:
           exit.signal === null
             ? say('it exited with an unknown status')
-            : say(`it was terminated by ${exit.signal}`),
+            : say(`it was terminated by ${exit.signal}${exit.outOfMemory ? ' after memory ran out' : ''}`),
         rejectsConfig: false,
         retry: true,
       };

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from '../files.ts';
+import { oomKills } from '../host/memory.ts';
 import type { ServicePaths } from '../layout.ts';
 import { LOG_TAIL } from '../limits.ts';
 import { launch, signal } from './launch.ts';
@@ -16,10 +17,17 @@ export function localProcess(serviceId: string, paths: ServicePaths): ProcessCon
     removeRecord: () => removeQuietly(run),
     launch: (executable, { environment, limits }, on) => {
       const unit = `belay-member-${serviceId}`;
+      const kills = oomKills();
       const child = launch({ executable, args: ['--config', config], output, environment, limits, unit });
       child.once('error', on.error);
       if (child.pid === undefined) return null;
-      child.once('exit', (code, name) => on.exit({ code, signal: name }));
+      child.once('exit', (code, name) =>
+        on.exit({
+          code,
+          signal: name,
+          ...(name === 'SIGKILL' && oomKills() > kills && { outOfMemory: true }),
+        }),
+      );
       return identify(child.pid) ?? { pid: child.pid, startTicks: '', bootId: '' };
     },
     isAlive,

@@ -213,7 +213,7 @@ export class Recoveries {
         'transient',
       );
     if (state === 'succeeded' && directory !== undefined && config()?.data?.directory !== directory) {
-      await discardDirectory(this.#volume, directory);
+      await bounded(systemClock, discardDirectory(this.#volume, directory), REMOVAL_LIMIT);
       data.refresh();
     }
     this.#forget(key);

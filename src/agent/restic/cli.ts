@@ -1,4 +1,5 @@
 /** Runs restic. The repository, its password and the storage's keys travel in the environment. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -8,6 +9,7 @@ import { createInterface } from 'node:readline';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
+import { abortable } from '../clock.ts';
 import type { ResticBuild } from '../install/restic.ts';
 import { Redactor } from '../pbm/redact.ts';
 import { processEnvironment } from '../process/launch.ts';
@@ -145,7 +147,8 @@ export async function runRestic(
     setTimeout(() => child.kill('SIGKILL'), INTERRUPT_GRACE).unref();
   };
   signal.addEventListener('abort', stop);
-  const [code, killedBy] = await once(child, 'close').finally(() =>
+  // A process that waits for a hung mount survives SIGKILL.
+  const [code, killedBy] = await abortable(once(child, 'close'), signal, 2 * INTERRUPT_GRACE).finally(() =>
     signal.removeEventListener('abort', stop),
   );
   signal.throwIfAborted();
