@@ -2,21 +2,16 @@
  * Follows a job that an agent runs in the background. Its owner stores a `JobRecord`, sends the job when it is due, and
  * decides what a failure means for the whole task.
  */
+
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { RecoveryFault, RecoveryReport } from '../../protocol/recovery.ts';
 import type { MemberView } from './interpret.ts';
+import type { JobRecord } from './jobRecord.ts';
 import type { RetryState } from './types.ts';
 
 /** With the delays between them, the attempts outlast a storage outage of three minutes. */
 const ATTEMPTS = 8;
 const FIRST_RETRY: Millis = 3 * SECOND;
-
-export interface JobRecord {
-  /** How often the job was sent, and when last. */
-  readonly attempts: number;
-  readonly sentAt?: Millis;
-  readonly silentSince?: Millis | undefined;
-}
 
 interface Report {
   readonly state: string;

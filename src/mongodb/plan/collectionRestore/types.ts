@@ -1,7 +1,7 @@
 /** A Restore with `spec.restoreAs`. It adds one collection to the running database, so it takes no lock and keeps no data. */
 
 import type { Millis } from '../../../base/units.ts';
-import type { JobRecord } from '../agentJob.ts';
+import type { JobRecord } from '../jobRecord.ts';
 import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
 
 export interface CollectionRequest extends RestoreRequest {

@@ -4,8 +4,8 @@ import type { Bytes, Millis } from '../../../base/units.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
-import type { JobRecord } from '../agentJob.ts';
 import type { ReplicaSetState } from '../bootstrap/types.ts';
+import type { JobRecord } from '../jobRecord.ts';
 import type { AppliedUser } from '../users/types.ts';
 
 /** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
