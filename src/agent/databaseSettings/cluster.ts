@@ -113,8 +113,7 @@ export async function setClusterSetting(
   else if (kind === 'querySettings') await run({ setQuerySettings: name, settings: value });
   else if (kind === 'zones') {
     for (const zone of value) await run({ addShardToZone: name, zone });
-    for (const zone of old)
-      if (!value.includes(zone)) await run({ removeShardFromZone: name, zone });
+    for (const zone of old) if (!value.includes(zone)) await run({ removeShardFromZone: name, zone });
   } else if (kind === 'sharding') {
     const removed = Object.keys(old).filter((field) => !(field in value));
     const update = { $set: value, $unset: Object.fromEntries(removed.map((field) => [field, '' as const])) };
