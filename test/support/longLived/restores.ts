@@ -10,7 +10,7 @@ import { nextBackup } from '../snapshotRestores.ts';
 import { kill, type Stack } from '../stack.ts';
 import { dumpOf, type LongLived, type Method, SPECS } from './database.ts';
 import { readQueue } from './history.ts';
-import { OPLOG } from './options.ts';
+import { MEMBERS, OPLOG } from './options.ts';
 
 export type Reports = Readonly<Record<string, string>>;
 
@@ -81,8 +81,8 @@ const withEffectiveOplog = (state: RecordedState): RecordedState =>
     ]),
   );
 
-/** One member does not get the tags of three, and so satisfies neither mode. */
-const WITH_ONE_MEMBER: readonly Announced[] = [
+/** Members without the source's tags satisfy neither mode. */
+const WITHOUT_TAGS: readonly Announced[] = [
   { keys: / replSetConfig tags\./, become: {}, namedAs: /tags/ },
   { keys: / replSetConfig tags$/, become: '{}', namedAs: /tags/ },
   {
@@ -254,7 +254,7 @@ export async function cloneWithCommand(
   name: string,
   members: number,
 ): Promise<readonly string[]> {
-  const { db, method, backup, time, atTime } = fixture;
+  const { db, topology, method, backup, time, atTime } = fixture;
   await db.stack.run(
     'restore',
     'clone',
@@ -269,13 +269,13 @@ export async function cloneWithCommand(
     '--no-wait',
   );
   const { actual, reports } = await dumpClone(db.stack, name);
-  const isSmaller = `rs-${members} oplog sizeMB` in atTime;
+  const copiesTags = topology === 'ReplicaSet' && members === MEMBERS.length;
   // The command decides how many members and routers there are.
   const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
   const announced = [
     ...NOT_COPIED,
     ...(method === 'logical' ? lacking('configString', / split_pct$/, '90') : []),
-    ...(isSmaller ? WITH_ONE_MEMBER : []),
+    ...(copiesTags ? [] : WITHOUT_TAGS),
   ];
   return unexplained(without(withEffectiveOplog(atTime), others), without(actual, others), {
     kinds: [method, 'clone', 'derived'],
