@@ -54,3 +54,21 @@ test('B1.3 supplied certificates, client certificates and the memory limit take 
   expect((await serverStatus({ cert, key }))['wiredTiger'].cache['maximum bytes configured']).toBe(2 ** 29);
   await expect(serverStatus({ serverSelectionTimeoutMS: 3_000 })).rejects.toThrow();
 });
+
+test('the output of belay convert uses the certificate Secrets if they exist, and works without them', async () => {
+  const ca = await makeCertificate('converted-ca');
+  const { 'ca.crt': caPem, ...files } = await tlsFiles(ca);
+  await stack.apply(secretOf('converted-ca', { 'ca-pem': caPem }));
+  await stack.apply(secretOf('mdb-supplied-cert', files));
+  const usesOwnCa = async (name: string): Promise<boolean> => {
+    const security = { certsSecretPrefix: 'mdb', tls: { ca: 'converted-ca' } };
+    const spec = { type: 'Standalone', version: MONGODB_8, security };
+    const resource = { apiVersion: 'mongodb.com/v1', kind: 'MongoDB', metadata: { name }, spec };
+    const { out } = await stack.belay(['convert', '-f', '-'], JSON.stringify(resource));
+    expect(await stack.belay(['apply', '-f', '-', '--wait'], out)).toMatchObject({ code: 0 });
+    const database = new Database(stack, name, {});
+    expect(await database.command({ ping: 1 })).toMatchObject({ ok: 1 });
+    return (await database.login()).caPem?.includes(ca.cert.trim()) === true;
+  };
+  expect(await Promise.all(['supplied', 'issued'].map(usesOwnCa))).toEqual([true, false]);
+});
