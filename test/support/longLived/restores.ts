@@ -63,7 +63,6 @@ const NOT_COPIED: readonly Announced[] = [
     ttlMonitorSleepSecs: 60,
   }).flatMap(([name, value]) => lacking(name, new RegExp(` parameter ${name}$`), String(value))),
   { keys: /^cluster new session$/, become: {}, namedAs: /logicalSessionRefreshMillis/ },
-  ...lacking('configString'),
   { keys: / replSetConfig priority$/, become: '1', namedAs: /priority/ },
   { keys: / replSetConfig hidden$/, become: 'false', namedAs: /hidden/ },
 ];
@@ -274,7 +273,12 @@ export async function cloneWithCommand(
   const others = new RegExp(`^(rs-[${members}-9]|mongos-[1-9]) `);
   const announced = [
     ...NOT_COPIED,
-    ...(method === 'logical' ? lacking('configString', / split_pct$/, '90') : []),
+    // The tables of a snapshot keep their options, so only those that the clone creates differ.
+    ...lacking(
+      'configString',
+      method === 'logical' ? / split_pct$/ : / (local\.oplog\.rs|index cents_1) split_pct$/,
+      '90',
+    ),
     ...(copiesTags ? [] : WITHOUT_TAGS),
   ];
   return unexplained(without(withEffectiveOplog(atTime), others), without(actual, others), {
