@@ -2,9 +2,9 @@
 
 /**
  * How the data came back, and where: `logical` or `snapshot` into the `same` database or a `clone`, or by an `undo`.
- * A clone is `derived` if Belay wrote its spec.
+ * A clone is `derived` if Belay wrote its spec. A member that missed the restore joins by `initialSync`.
  */
-export type RestoreKind = 'logical' | 'snapshot' | 'same' | 'clone' | 'derived' | 'undo';
+export type RestoreKind = 'logical' | 'snapshot' | 'same' | 'clone' | 'derived' | 'undo' | 'initialSync';
 
 interface Allowed {
   readonly reason: string;
@@ -71,6 +71,12 @@ export const ALLOWED: readonly Allowed[] = [
     reason: 'history that only change streams on the old oplog read',
     keys: /^\w+ config\.(system\.preimages|placementHistory) document /,
     after: ['logical'],
+  },
+  {
+    reason: 'an initial sync copies neither that oplog nor its pre-images',
+    keys: /^\w+ config\.system\.preimages document /,
+    after: ['initialSync'],
+    when: isGone,
   },
   {
     reason: 'counters with which shards wait for the replication of a migration or DDL command',

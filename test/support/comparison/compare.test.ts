@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type Announced, unexplained } from './compare.ts';
 
 const SAME = { kinds: ['logical', 'same'] } as const;
-const KINDS = ['logical', 'snapshot', 'same', 'clone', 'undo'] as const;
+const KINDS = ['logical', 'snapshot', 'same', 'clone', 'undo', 'initialSync'] as const;
 
 describe('a difference', () => {
   test.each([

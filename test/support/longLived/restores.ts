@@ -182,7 +182,10 @@ async function compared(
     return reports;
   };
   const reports = await (outage ? outage(restore) : restore());
-  differences.push(...unexplained(expected, await dumpAfterRestore(db, name), { reports, ...comparison }));
+  const kinds = outage ? ([...comparison.kinds, 'initialSync'] as const) : comparison.kinds;
+  differences.push(
+    ...unexplained(expected, await dumpAfterRestore(db, name), { reports, ...comparison, kinds }),
+  );
   return { reports, differences };
 }
 
