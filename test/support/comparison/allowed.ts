@@ -57,6 +57,12 @@ export const ALLOWED: readonly Allowed[] = [
     when: bothExist,
   },
   {
+    reason: 'PBM does not replace the user that it is logged in as',
+    keys: /^\w+ admin\.system\.users document admin\.backup userId$/,
+    after: ['logical'],
+    when: bothExist,
+  },
+  {
     reason: 'restored data gets new ids, so that members with other data cannot replicate with it',
     keys: /^\w+ (replSetConfig settings\.replicaSetId|(admin\.system\.version document shardIdentity|config\.version document 1) clusterId)$/,
     after: ['same', 'clone'],

@@ -115,8 +115,10 @@ async function internalDatabase({ label, primary }: ReplicaSet, database: string
     for (const index of indexes) entries.push([`${prefix} index ${index.name}`, optionsText(index)]);
     for await (const document of db.collection(name).find({}, { readConcern: { level: 'local' } })) {
       const { _id, ...rest } = document;
-      // A shard's zones are a set.
+      // A shard's zones and an account's roles are sets.
       if (name === 'shards') rest['tags']?.sort();
+      if (name.startsWith('system.'))
+        rest['roles']?.sort((a: Document, b: Document) => text(a).localeCompare(text(b)));
       const id = typeof _id === 'string' ? _id : text(_id);
       const owner = name === 'chunks' && (await db.collection('collections').findOne({ uuid: rest['uuid'] }));
       // A chunk's _id says nothing about it.
