@@ -41,7 +41,7 @@ test('the settings follow the oplog, whose writes to them PBM does not get', () 
     defaultWriteConcern: '{"w":2,"wtimeout":9}',
     'clusterParameter.defaultMaxTimeMS': '{"readOperations":5}',
   });
-  expect(withheld).toEqual([true, true, true, false, false, true, false]);
+  expect(withheld).toEqual([true, true, true, true, false, true, false]);
 });
 
 test.each([

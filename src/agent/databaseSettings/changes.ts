@@ -1,6 +1,7 @@
 /** Follows the settings of a database through the oplog that a logical restore replays. */
 import { BSON, type Document } from 'mongodb';
 import type { Operation } from '../oplog/operation.ts';
+import type { RawDocument } from '../oplog/rawDocument.ts';
 import { CLUSTER_COLLECTIONS, type ClusterDocuments } from './cluster.ts';
 import { changedBy } from './contents.ts';
 
@@ -34,6 +35,11 @@ function withWrite(documents: readonly Document[], { op, id, body }: Write): rea
   return old === undefined ? others : [...others, withDiff(old, body['diff']) as Document];
 }
 
+/** Every sharded backup has such entries, because PBM stops the balancer. */
+export const writesBalancerSettings = (entry: RawDocument): boolean =>
+  entry.text('ns') === 'config.settings' &&
+  ['balancer', 'automerge'].includes(entry.document(entry.text('op') === 'u' ? 'o2' : 'o').text('_id'));
+
 export class SettingsChanges {
   /** The keys of the recorded contents that change after the backup. */
   readonly changed = new Set<string>();
@@ -51,8 +57,8 @@ export class SettingsChanges {
       BSON.deserialize(entry.document(field).bytes, { promoteValues: false });
     const id: unknown = read(op === 'u' ? 'o2' : 'o')['_id'];
     this.#writes.push({ op, collection, id, body: read('o'), duringBackup });
-    // PBM skips the other entries by itself, and every sharded backup has some.
-    return collection !== 'clusterParameters' && id !== 'balancer' && id !== 'automerge';
+    // PBM skips the cluster parameters by itself.
+    return collection !== 'clusterParameters';
   }
 
   /** `documents` are those at the end of the backup or, with `dumped`, those of some moment during it. */

@@ -72,19 +72,19 @@ export async function settingsAfter(
 /**
  * PBM restores the default write concern with the data, and its later commands then wait for it. They fail or hang on a
  * clone with other members, or with a member down. So while PBM runs, the list of the dump's collections omits
- * `config.settings`. No restore by Belay depends on that entry, in case it is not put back.
+ * `config.settings`. No restore by Belay depends on that entry, in case it is not put back. Returns whether it is omitted.
  */
 export async function withholdWriteConcern(
   files: StorageFiles,
   meta: BackupMetadata,
   withheld: boolean,
-): Promise<void> {
+): Promise<boolean> {
   const defaults = (await dumped(files, meta, 'settings')).find(({ _id }) => _id === CONCERNS_ID);
-  if (['majority', '1'].includes(String(defaults?.['defaultWriteConcern']?.w ?? 1))) return;
+  if (['majority', '1'].includes(String(defaults?.['defaultWriteConcern']?.w ?? 1))) return false;
   const { key, index } = await readDumpIndex(files, meta.name, setsOf(meta)[0] ?? '');
   const entryKey = `${meta.name}/belay-withheld.json`;
   const listed = index.namespaces.find(({ db, collection }) => db === 'config' && collection === 'settings');
-  if (withheld === (listed === undefined)) return;
+  if (withheld === (listed === undefined)) return withheld;
   if (listed !== undefined) await files.write(entryKey, BSON.EJSON.stringify(listed, EXACT));
   const added = withheld
     ? null
@@ -104,4 +104,5 @@ export async function withholdWriteConcern(
       ...manifest,
       sizes: { ...manifest.sizes, [name]: Buffer.byteLength(text) },
     });
+  return withheld;
 }

@@ -4,7 +4,7 @@
  */
 
 import { type Document, Timestamp, UUID } from 'mongodb';
-import { SettingsChanges } from '../databaseSettings/changes.ts';
+import { SettingsChanges, writesBalancerSettings } from '../databaseSettings/changes.ts';
 import { SupersededBuckets } from './buckets.ts';
 import type { Catalog, Collection } from './catalog.ts';
 import {
@@ -83,7 +83,8 @@ export class Corrections {
   /** Returns the entries that PBM should replay in place of this one. */
   correct(entry: RawDocument, duringBackup: boolean): readonly RawDocument[] {
     const entries = this.#correct(entry, { ts: entry.uint64('ts'), duringBackup, uncommitted: false });
-    this.needed ||= entries.length !== 1 || entries[0] !== entry;
+    // PBM can replay those, unless `config.settings` is withheld from it.
+    this.needed ||= (entries.length !== 1 || entries[0] !== entry) && !writesBalancerSettings(entry);
     return entries;
   }
 

@@ -106,11 +106,14 @@ const hasCappedData = ({ target, sets }: Inspection): boolean =>
 
 async function prepare(context: JobContext, { target, sets }: Inspection, directory: string): Promise<void> {
   const { name, replsets } = target.meta;
-  const corrected = sets.size === replsets.length && [...sets.values()].some((set) => set.corrections.needed);
+  const needed = [...sets.values()].some((set) => set.corrections.needed);
   await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
-      if (sets.size > 0 && !target.namespaces?.length) await withholdWriteConcern(files, target.meta, true);
+      const withheld =
+        sets.size > 0 && !target.namespaces?.length && (await withholdWriteConcern(files, target.meta, true));
+      // PBM fails on a write to the balancer's settings if it has not restored their collection.
+      const corrected = sets.size === replsets.length && (needed || (withheld && replsets.length > 1));
       const own = await Promise.all(
         replsets.map(async ({ name: set }) => ({ set, chain: await ownOplogFiles(files, name, set) })),
       );
