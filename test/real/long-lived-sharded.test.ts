@@ -65,7 +65,7 @@ test('a restore to a time equals the source, and so does its undo (core)', async
 });
 
 test('a restore brings back a shard whose only member has lost its data', async () => {
-  const restored = await restoreToTime(fixture, 'shard-lost', volumeLost(fixture.db, 's1-0'));
+  const restored = await restoreToTime(fixture, 'shard-lost', volumeLost(fixture.db, 's1-0'), 's1');
   expect(restored.differences).toEqual([]);
 });
 

@@ -198,11 +198,18 @@ export interface Restored {
 }
 
 /** Restores the fixture's time in place, and compares the result with the source at that time. */
-export async function restoreToTime(fixture: LongLived, name: string, outage?: Outage): Promise<Restored> {
+export async function restoreToTime(
+  fixture: LongLived,
+  name: string,
+  outage?: Outage,
+  lostSet?: string,
+): Promise<Restored> {
   const { db, method, backup, time, atTime } = fixture;
   const before = await dumpOf(db);
   const args = ['create', db.name, '--backup', backup, '--time', time];
-  const announced = [...RESET_TO_SPEC, ...keptSettings(method, before)];
+  // A replica set without a running member cannot report its settings, and gets the backup's.
+  const current = { ...atTime, ...without(before, new RegExp(`^${lostSet} `)) };
+  const announced = [...RESET_TO_SPEC, ...keptSettings(method, lostSet ? current : before)];
   return {
     name,
     before,
