@@ -6,7 +6,7 @@ import { selects } from './checks.ts';
 import { awaitsClone } from './state.ts';
 import type { AcceptedRestore } from './types.ts';
 
-type Request = Pick<AcceptedRestore, 'source' | 'namespaces' | 'pauseExpiry' | 'undo'>;
+type Request = Pick<AcceptedRestore, 'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'undo'>;
 
 const SHOWN = 10;
 
@@ -36,7 +36,7 @@ function ttlNotes(
 }
 
 /** A MongoDBUser sets its user's current password and roles again. A clone is meant to get its source's users. */
-function userNotes(state: State, { source, namespaces, undo }: Request): readonly string[] {
+function userNotes(state: State, { source, time, namespaces, undo }: Request): readonly string[] {
   if (namespaces.length > 0 || undo !== undefined || awaitsClone(state)) return [];
   const { users = [], userCount = 0 } = source?.settings ?? {};
   const managed = new Set([
@@ -44,11 +44,14 @@ function userNotes(state: State, { source, namespaces, undo }: Request): readonl
     ...SYSTEM_USERNAMES.map((user) => `admin.${systemPrefix(state)}${user}`),
   ]);
   const names = users.filter((user) => !managed.has(user));
-  return names.length === 0
-    ? []
-    : [
-        `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since: ${listed(names, userCount > users.length)}`,
-      ];
+  if (names.length === 0) return [];
+  const list = listed(names, userCount > users.length);
+  // The record is that of the backup, and the oplog may create or drop users before the target time.
+  return [
+    time === null
+      ? `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since: ${list}`
+      : `users without a MongoDBUser return as they were at that time, even if they were deleted since; when the backup was taken, they were ${list}`,
+  ];
 }
 
 /** `planned`: for the plan, and not for the result. */
