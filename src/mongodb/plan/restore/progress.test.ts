@@ -67,3 +67,35 @@ test('a stalled oplog without an error from PBM says where to look', () => {
     message: expect.stringContaining('pbm-agent logs'),
   });
 });
+
+test('a restore waits one minute for a backup whose agent has gone silent', () => {
+  const f = new BackupFixture();
+  f.configure();
+  f.add('running', 'Waiting');
+  f.perform();
+  const source = {
+    namespace: 'default',
+    name: 'old',
+    pbmName: 'old',
+    physical: false,
+    storage: 's3',
+    prefix: 'p',
+    database: 'orders',
+    replicaSets: [{ name: 'orders', shardIndex: null }],
+    version: '8.0.23',
+    fcv: '8.0',
+    restoreTo: 0,
+    restorableUntil: null,
+  };
+  f.observed = { restores: [{ ...REQUEST, source, previousData: 'Discard' }] };
+  f.requests = [];
+  expect(f.scene().state.backup?.job?.task.kind).toBe('backup');
+  f.now += MINUTE;
+  f.scene();
+  expect(f.scene().state.backup).toMatchObject({
+    job: null,
+    ended: [
+      { status: { state: 'Failed', message: expect.stringContaining('restore back replaces its data') } },
+    ],
+  });
+});

@@ -106,17 +106,20 @@ export function waitReason(input: PlannerInput, request: RestoreRequest): string
   return accepted.ok ? restoreObstacle(input, accepted.value) : (accepted.error[0]?.message ?? null);
 }
 
-/** A PBM job cannot finish without a primary, and takes minutes to time out. */
+/** A PBM job cannot finish without a primary or without its agent, and takes minutes to time out. */
 export function abandonBackup(input: PlannerInput): State {
   const { state, now } = input;
   const [request] = queuedRestores(input);
   const job = state.backup?.job;
-  if (job == null || request === undefined || hasPrimaries(input)) return state;
+  if (job == null || request === undefined) return state;
+  const silent = now - (job.silentSince ?? now) >= DISCONNECT_LIMIT;
+  if (hasPrimaries(input) && !silent) return state;
   const idle = withBackup(state, { job: null, applied: null });
   const accepted = acceptRestore(input, request);
   if (!accepted.ok || restoreObstacle({ ...input, state: idle }, accepted.value) !== null) return state;
   if (job.task.kind !== 'backup') return idle;
-  const message = `the database has no primary, and restore ${request.name} replaces its data`;
+  const cause = silent ? `the agent of ${job.via} does not report it` : 'the database has no primary';
+  const message = `${cause}, and restore ${request.name} replaces its data`;
   return withResult(idle, job.task.uid, { ...startedStatus(job, job.task), state: 'Failed', message }, now);
 }
 
