@@ -82,7 +82,8 @@ test.each(['succeeded', 'failed'] as const)(
     const run = await new RestoreRun(5).setUp();
     run.pbm.result = result;
     for (const machine of machines(run).slice(1)) machine.crash();
-    await run.restored();
+    const message = (await run.restored())?.message ?? '';
+    expect(message.includes('did not take part')).toBe(result === 'succeeded');
     for (const machine of machines(run)) machine.boot();
     await run.ready();
     expect(run.status?.readyMembers).toBe(3);

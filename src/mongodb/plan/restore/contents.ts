@@ -18,12 +18,13 @@ function listed(names: readonly string[], unlisted: boolean): string {
 
 function ttlNotes(
   state: State,
-  { source, namespaces, pauseExpiry }: Request,
+  { source, time, namespaces, pauseExpiry }: Request,
   planned: boolean,
 ): readonly string[] {
   const { ttlCollections = [], ttlCollectionCount = 0 } = source?.settings ?? {};
   const names = ttlCollections.filter((name) => selects(namespaces, name));
-  const collections = listed(names, ttlCollectionCount > ttlCollections.length);
+  // The oplog may create TTL indexes before the target time.
+  const collections = listed(names, ttlCollectionCount > ttlCollections.length || time !== null);
   if (pauseExpiry || state.restore?.expiry?.paused)
     return [
       `expiry is paused until you resume it${names.length === 0 ? '' : `; the TTL collections are ${collections}`}`,

@@ -55,6 +55,17 @@ export const participants = ({ all }: PlannerInput, { leftOut = [] }: ActiveRest
 export const hasStarted = ({ state }: PlannerInput, view: MemberView): boolean =>
   !view.member.awaitsStart && runsAssignedConfig(view) && pendingOf(state, view.member.name) === null;
 
+/** Names the members that have missed the switch to other data. */
+export function absenceNotes(input: PlannerInput, restore: ActiveRestore): readonly string[] {
+  const names = participants(input, { ...restore, leftOut: [] })
+    .filter(
+      (view) =>
+        restore.leftOut?.includes(view.member.name) || view.member.awaitsStart || view.database === null,
+    )
+    .map(({ member }) => member.name);
+  return names.length === 0 ? [] : [`${names.join(', ')} did not take part, and must still rejoin`];
+}
+
 function keepsFailing({ member, facts }: MemberView): boolean {
   if (facts?.process.kind !== 'exited' || facts.data?.epoch !== member.data?.epoch) return false;
   return facts.process.nextStartAt === null || facts.process.failures >= FAILED_STARTS;

@@ -9,6 +9,7 @@ import type { Desired, Observed, State } from '../types.ts';
 import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
 import { linkRestores } from './keptRecovery.ts';
 import {
+  absenceNotes,
   awaitsLostHosts,
   hasStarted,
   openingFailure,
@@ -295,12 +296,15 @@ function nextStage(
 /** How the restored data differs from the backup, and whether it went unchecked. */
 function resultNotes(input: PlannerInput, restore: ActiveRestore): readonly string[] {
   const { source, stage, failure, unverified } = restore;
-  if (source === null || failure !== undefined) return [];
+  if (failure !== undefined) return [];
+  // The preparation of a snapshot has named its own.
+  const absent = restore.switches && !source?.snapshot ? absenceNotes(input, restore) : [];
+  if (source === null) return absent;
   const unchecked = wantsCheck(restore) && stage !== 'checkResult' && unverified === undefined;
   const why = source.physical
     ? 'the result of a physical restore is not checked'
     : "an agent needs an upgrade to restore the backup's settings and to check the result";
-  return [...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
+  return [...absent, ...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
 }
 
 /** The state update with which a stage begins. */
