@@ -125,6 +125,8 @@ export function withStarted(model: Model, name: string): Model {
     configVersion,
     configError: null,
     enforced: { authenticationModes: true, resourceLimits: true },
+    // It has started with its keyfile, which during an adoption has two keys.
+    features: ['twoKeys'],
     process: { kind: 'running', pid: 1, since: model.observed.at, adopted: false },
     database: resumed ? initiatedDatabase(model, name, true) : { ...UNINITIATED, binaryVersion },
     certificate: null,
