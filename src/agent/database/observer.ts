@@ -178,6 +178,7 @@ export class Observer {
     this.#fcvAt = 0;
     this.#loginAt = 0;
     this.#loginWait = LOGIN_RETRY_FIRST;
+    this.#replication.invalidate();
     void this.#refresh(this.#round);
   }
 
