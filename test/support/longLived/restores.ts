@@ -134,7 +134,10 @@ export const memberDown =
   (db: Database, index: number): Outage =>
   async (work) => {
     const name = `${db.name}-${index}`;
-    const { hostName = '' } = await db.member({ name });
+    const member = await db.member({ name });
+    const { hostName = '' } = member;
+    // A crash resets the estimated counts to the last checkpoint, which an undo would then return to.
+    await db.commandOn(member, { fsync: 1 });
     await killHost(db.stack, hostName);
     try {
       await db.stack.until(
