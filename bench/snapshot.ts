@@ -10,7 +10,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Collection } from 'mongodb';
 import { MIB, MINUTE, SECOND } from '../src/base/units.ts';
-import type { BackupStatus } from '../src/mongodb/plan/backup/types.ts';
+import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { killChild } from '../test/support/hosts.ts';

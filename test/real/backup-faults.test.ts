@@ -6,7 +6,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { runStorageCommand } from '../../src/agent/storage/run.ts';
 import { objectPath } from '../../src/cli/connection/client.ts';
-import type { BackupStatus } from '../../src/mongodb/plan/backup/types.ts';
+import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import { applyKeys, applyS3Storage, Backups, documentOf } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { pbmEnvironment } from '../support/pbm.ts';

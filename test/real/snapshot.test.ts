@@ -10,7 +10,7 @@ import { parseOplogFiles } from '../../src/agent/storage/layout.ts';
 import { openStorage } from '../../src/agent/storage/run.ts';
 import { MIB } from '../../src/base/units.ts';
 import { objectPath } from '../../src/cli/connection/client.ts';
-import type { BackupStatus } from '../../src/mongodb/plan/backup/types.ts';
+import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import { applyS3Storage, Backups } from '../support/backups.ts';
 import { Database } from '../support/database.ts';
 import { pbmEnvironment } from '../support/pbm.ts';

@@ -1,7 +1,7 @@
 /** Backups of a stack's databases, driven through the API. */
 import { objectPath } from '../../src/cli/connection/client.ts';
 import type { Condition, MongoDBStatus } from '../../src/model/index.ts';
-import type { BackupStatus } from '../../src/mongodb/plan/backup/types.ts';
+import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import type { Database, Fields } from './database.ts';
 import type { TestS3 } from './s3.ts';
 import { commandOf, type Stack } from './stack.ts';

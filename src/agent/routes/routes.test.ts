@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { owner, spec } from '../../../test/support/agent/service.ts';
 import { freePort } from '../../../test/support/engine/freePort.ts';
-import { UNINITIATED } from '../../mongodb/plan/preview/routers.ts';
+import { UNINITIATED } from '../../mongodb/plan/core/prediction/routers.ts';
 import { Inventory, type ServiceRecord } from '../host/inventory.ts';
 import { openLayout } from '../layout.ts';
 import { Reservations } from './reservations.ts';

@@ -11,7 +11,7 @@ import { SECOND } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { BACKUP_FINALIZER } from '../../mongodb/effects/names.ts';
-import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 
 let cli: CliRig;
 const run = (line: string, options?: RunOptions): Promise<Ran> => cli.belay(line.split(' '), options);

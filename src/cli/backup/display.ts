@@ -10,7 +10,7 @@ import {
 } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
-import { rangeNote } from '../../mongodb/plan/backup/selection.ts';
+import { rangeNote } from '../../mongodb/plan/protection/backup/selection.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { age } from '../display/output.ts';
 

@@ -9,7 +9,7 @@ import { BelayError } from '../../base/error.ts';
 import { editable, sameDocument } from '../../model/editable.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { parseDocuments } from '../../model/yaml.ts';
-import { NO_IMPACT } from '../../mongodb/plan/stepDefinition.ts';
+import { NO_IMPACT } from '../../mongodb/plan/core/stepDefinition.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';

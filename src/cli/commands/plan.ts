@@ -1,6 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
-import { stepName } from '../../mongodb/plan/stepNames.ts';
+import { stepName } from '../../mongodb/plan/core/stepNames.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';

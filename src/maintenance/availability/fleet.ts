@@ -3,7 +3,7 @@
  * their unavailable parts, so the cost of a check depends only on the components that it touches.
  */
 import type { Millis } from '../../base/units.ts';
-import { NO_FAULTS } from '../../mongodb/plan/availability/check.ts';
+import { NO_FAULTS } from '../../mongodb/plan/core/availability/check.ts';
 import type { Erasure, FleetSpec, NodeLimit, NodeSpec, NodeState } from './fleetSpec.ts';
 import {
   type LimitSet,

@@ -1,6 +1,10 @@
 /** The components of YDB topologies and MongoDB databases, and their health, as plain data. */
 import type { Millis } from '../../base/units.ts';
-import type { DefaultWriteConcern, MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
+import type {
+  DefaultWriteConcern,
+  MemberTraits,
+  SetMember,
+} from '../../mongodb/plan/core/availability/check.ts';
 
 /** An `unknown` node counts as unavailable, but is not assumed to be stopped. */
 export type NodeState = 'up' | 'down' | 'unknown';

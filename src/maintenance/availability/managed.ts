@@ -1,7 +1,7 @@
 /** Converts the spec and status of a managed database to a part of the fleet. */
 
 import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
-import type { MemberTraits, SetMember } from '../../mongodb/plan/availability/check.ts';
+import type { MemberTraits, SetMember } from '../../mongodb/plan/core/availability/check.ts';
 import { replicaSetKey } from '../../mongodb/plan/nameClash.ts';
 import { memberKey } from './admit.ts';
 import { withExternalMembers } from './adopted.ts';

@@ -1,4 +1,4 @@
-import { checkAvailability } from '../../mongodb/plan/availability/check.ts';
+import { checkAvailability } from '../../mongodb/plan/core/availability/check.ts';
 import type { Fleet } from './fleet.ts';
 import { modelOf } from './rules/sets.ts';
 import type { Entry, Mode, Pending } from './types.ts';

@@ -1,7 +1,7 @@
 /** Effects that start and remove the agent's job for a collection restore. */
 import { BelayError } from '../../base/error.ts';
-import { requestIdOf, sourceOf } from '../plan/collectionRestore/checks.ts';
-import type { CollectionRestoreStep } from '../plan/collectionRestore/types.ts';
+import { requestIdOf, sourceOf } from '../plan/protection/collectionRestore/checks.ts';
+import type { CollectionRestoreStep } from '../plan/protection/collectionRestore/types.ts';
 import { recoverySource } from './restore/preparationEffects.ts';
 import { command } from './steps/commands.ts';
 import type { EffectTable } from './steps/work.ts';

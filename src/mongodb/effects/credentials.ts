@@ -14,6 +14,8 @@ import { parseKeyfile, renderKeyfile } from '../../model/keyfile.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { CaInfo } from '../../protocol/trust.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
+import { requiredNames } from '../plan/changes/tls/names.ts';
+import { IMPORTED_KEY, ORIGINAL_KEY } from '../plan/core/keyIds.ts';
 import {
   type AssignedCertificate,
   type Desired,
@@ -22,8 +24,6 @@ import {
   type OwnerMarker,
   serviceHostname,
 } from '../plan/index.ts';
-import { IMPORTED_KEY, ORIGINAL_KEY } from '../plan/keyIds.ts';
-import { requiredNames } from '../plan/tls/names.ts';
 import type { DatabaseCas } from './databaseCas.ts';
 import {
   clusterSecrets,

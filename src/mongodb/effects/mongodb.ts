@@ -9,9 +9,6 @@ import { memberKey } from '../../maintenance/availability/index.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
-import { withoutBackupSteps } from '../plan/backup/plan.ts';
-import { backupEvents, backupStatuses, backupWarnings } from '../plan/backup/status.ts';
-import { drillSummary } from '../plan/drill/summary.ts';
 import {
   advance,
   applyOutcome,
@@ -40,7 +37,10 @@ import {
   underWay,
   views,
 } from '../plan/index.ts';
-import { failureEvents } from '../plan/provisioning/failureEvents.ts';
+import { failureEvents } from '../plan/lifecycle/provisioning/failureEvents.ts';
+import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
+import { backupEvents, backupStatuses, backupWarnings } from '../plan/protection/backup/status.ts';
+import { drillSummary } from '../plan/protection/drill/summary.ts';
 import { perform } from './effects.ts';
 import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
 import { cachedInputs, type Observation, type ObserveDeps, observe, reconnectDeadline } from './observe.ts';

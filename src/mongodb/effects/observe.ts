@@ -11,7 +11,8 @@ import type { StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
-import { isAdopting } from '../plan/adoption/state.ts';
+import { preflightsNeeded } from '../plan/changes/rollout/preflight.ts';
+import { isAdopting } from '../plan/external/adoption/state.ts';
 import {
   activeOverride,
   type Desired,
@@ -22,7 +23,6 @@ import {
   type State,
   type StepDownRequest,
 } from '../plan/index.ts';
-import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import { externalLocks } from './adoption/locks.ts';
 import { observeAdoption } from './adoption/observe.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';

@@ -2,8 +2,8 @@
 
 import type { Clock } from '../../base/clock.ts';
 import type { Agents } from '../../channel/agents.ts';
+import { preflightsNeeded } from '../plan/changes/rollout/preflight.ts';
 import type { Desired, Observed, OperationFacts, State } from '../plan/index.ts';
-import { preflightsNeeded } from '../plan/rollout/preflight.ts';
 import { OBSERVATION_LIMIT, within } from './within.ts';
 
 /** An unanswered request is `unknown`, which holds the rollout. */

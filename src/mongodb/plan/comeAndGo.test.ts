@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import { desired, markerOf, ref, requested, serviceOf } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { ConfigMember, ServiceFacts } from '../../protocol/facts.ts';
+import { memberOf, withMember } from './core/state.ts';
+import { memberHost } from './core/topology.ts';
+import type { State } from './core/types.ts';
 import { plan } from './plan.ts';
-import { memberOf, withMember } from './state.ts';
 import { applyOutcome, cancelStep, disruptionsOf, guard, startStep } from './steps.ts';
-import { memberHost } from './topology.ts';
-import type { State } from './types.ts';
 import { advance } from './updateState.ts';
 
 const hidden = { votes: 1, priority: 0, hidden: true, secondaryDelaySecs: 0, tags: {} } as const;

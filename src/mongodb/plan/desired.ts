@@ -17,10 +17,10 @@ import { timingFrom } from '../../model/kinds/timing.ts';
 import { withMechanisms } from '../../model/mechanisms.ts';
 import { isMap, type Loose } from '../../model/paths.ts';
 import { hasCurrentRevision } from '../../model/specRevision.ts';
-import { desiredBackup, keepsBackups } from './backup/desired.ts';
-import { desiredExposure } from './exposure/desired.ts';
+import { desiredExposure } from './changes/exposure/desired.ts';
+import type { Desired, DesiredComponent, DesiredMember, DesiredShards, DesiredWindow } from './core/types.ts';
+import { desiredBackup, keepsBackups } from './protection/backup/desired.ts';
 import { earlierRevisionWarnings } from './specWarnings.ts';
-import type { Desired, DesiredComponent, DesiredMember, DesiredShards, DesiredWindow } from './types.ts';
 
 export interface DesiredSource {
   readonly metadata: {

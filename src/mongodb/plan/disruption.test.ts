@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { desired, observed, running, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import type { Step } from './decisions.ts';
+import type { Step } from './core/decisions.ts';
+import { withMember } from './core/state.ts';
+import type { Desired, State } from './core/types.ts';
 import { plan } from './plan.ts';
-import { withMember } from './state.ts';
 import { disruptionsOf, startStep, underWay } from './steps.ts';
-import type { Desired, State } from './types.ts';
 
 /** What the whole of a replacement asks the maintenance service for, in order. */
 function askedFor(members: number): readonly string[] {

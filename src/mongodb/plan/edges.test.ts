@@ -5,20 +5,20 @@ import { desired, host, observed, ref, requested, sharded } from '../../../test/
 import { Play } from '../../../test/support/plan/play.ts';
 import { DAY, GIB } from '../../base/units.ts';
 import type { ProcessFacts } from '../../protocol/facts.ts';
-import type { Step } from './decisions.ts';
-import { views } from './interpret.ts';
-import { RETRY_CAP } from './limits.ts';
+import { notOfSeries } from './changes/rollout/fcv.ts';
+import type { DesiredUser } from './changes/users/types.ts';
+import type { Step } from './core/decisions.ts';
+import { views } from './core/interpret.ts';
+import { RETRY_CAP } from './core/limits.ts';
+import { isDue } from './core/planner.ts';
+import { initialState, retryOf, withFailure, withMember } from './core/state.ts';
+import type { Desired, DesiredWindow, MemberState, Observed } from './core/types.ts';
+import { type WindowState, windowAt } from './core/windows.ts';
 import { plan } from './plan.ts';
-import { isDue } from './planner.ts';
 import { detailedPreview } from './preview/preview.ts';
-import { notOfSeries } from './rollout/fcv.ts';
-import { spaceOf } from './space.ts';
-import { initialState, retryOf, withFailure, withMember } from './state.ts';
+import { spaceOf } from './status/space.ts';
 import { applyOutcome, startStep } from './steps.ts';
-import type { Desired, DesiredWindow, MemberState, Observed } from './types.ts';
 import { advance } from './updateState.ts';
-import type { DesiredUser } from './users/types.ts';
-import { type WindowState, windowAt } from './windows.ts';
 
 const steps = (set: Play, state = set.state): readonly Step[] =>
   plan(set.reading(), set.desired, state, set.now).act?.steps ?? [];

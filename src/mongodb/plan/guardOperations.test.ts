@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, running, seen, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import type { Step } from './decisions.ts';
-import type { Refusal } from './guard.ts';
+import type { Step } from './core/decisions.ts';
+import type { Refusal } from './core/guard.ts';
+import { initialState, withMember } from './core/state.ts';
+import type { Desired, Observed, OperationRequest, RunningOperation, State } from './core/types.ts';
 import { plan } from './plan.ts';
 import { detailedPreview } from './preview/preview.ts';
-import { initialState, withMember } from './state.ts';
 import { guard, startStep } from './steps.ts';
-import type { Desired, Observed, OperationRequest, RunningOperation, State } from './types.ts';
 import { advance } from './updateState.ts';
 
 const d = desired();

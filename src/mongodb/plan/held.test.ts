@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, ref, requested, sharded } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
-import type { Step } from './decisions.ts';
+import type { Step } from './core/decisions.ts';
+import { initialState, withMember } from './core/state.ts';
+import type { Desired, DesiredMember, Observed } from './core/types.ts';
+import { shardAddress } from './lifecycle/sharding/sharding.ts';
 import { plan } from './plan.ts';
 import { detailedPreview } from './preview/preview.ts';
-import { shardAddress } from './sharding/sharding.ts';
-import { initialState, withMember } from './state.ts';
 import { applyOutcome, startStep } from './steps.ts';
-import type { Desired, DesiredMember, Observed } from './types.ts';
 import { advance } from './updateState.ts';
 
 const slow = (ms: number, generation = 2): Partial<Desired> => ({

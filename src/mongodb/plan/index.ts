@@ -4,7 +4,11 @@ export * from '../../protocol/facts.ts';
 export type * from '../../protocol/goalConfig.ts';
 export type { ConfigInputs } from '../../protocol/goalConfig.ts';
 export { type CaRotationPhase, trustOf } from '../../protocol/trust.ts';
-export type { ReplicaSetState } from './bootstrap/types.ts';
+export { type CertificateHolder, holdersOf, outdatedHolders } from './changes/tls/caRotation.ts';
+export { certificateNeed, supportsOnlineRotation } from './changes/tls/certificates.ts';
+export { enablesMechanism } from './changes/users/mechanisms.ts';
+export type { AppliedUser, DesiredUser } from './changes/users/types.ts';
+export { oldestVersion, systemUsersHash, userHash } from './changes/users/users.ts';
 export {
   assignedConfig,
   cacheGb,
@@ -12,15 +16,21 @@ export {
   configInputs,
   goalOf,
   nextTlsMode,
-} from './configInputs.ts';
-export type * from './decisions.ts';
+} from './core/configInputs.ts';
+export type * from './core/decisions.ts';
+export { type FreshHealth, freshHealth } from './core/freshHealth.ts';
+export type { Refusal } from './core/guard.ts';
+export { stateOf, views } from './core/interpret.ts';
+export * from './core/limits.ts';
+export { taskText } from './core/maintenanceLocks.ts';
+export { everyMember, initialState, isInfrastructure, memberOf } from './core/state.ts';
+export type { Disruption } from './core/stepDefinition.ts';
+export * from './core/topology.ts';
+export type * from './core/types.ts';
+export { activeOverride } from './core/windows.ts';
 export { type DesiredSource, desiredFrom } from './desired.ts';
-export { type EventDraft, eventsFor } from './events.ts';
-export { type FreshHealth, freshHealth } from './freshHealth.ts';
-export type { Refusal } from './guard.ts';
-export { stateOf, views } from './interpret.ts';
-export * from './limits.ts';
-export { taskText } from './maintenanceLocks.ts';
+export type { ReplicaSetState } from './lifecycle/bootstrap/types.ts';
+export type { Placement } from './lifecycle/provisioning/types.ts';
 export { migrateState } from './migrateState.ts';
 export { clusterOfGroup, groupNames, type NamedSpec, nameClash } from './nameClash.ts';
 export { OPERATION_TYPES, operationIdle, operationRefusal, operationWait } from './operations/index.ts';
@@ -34,11 +44,9 @@ export {
   type PreviewStep,
   preview,
 } from './preview/preview.ts';
-export type { Placement } from './provisioning/types.ts';
 export { fieldChangeWarnings, fieldWarnings } from './specWarnings.ts';
-export { everyMember, initialState, isInfrastructure, memberOf } from './state.ts';
-export { knownStatus, plannedDisruptions, type StatusInput, status } from './status.ts';
-export type { Disruption } from './stepDefinition.ts';
+export { type EventDraft, eventsFor } from './status/events.ts';
+export { knownStatus, plannedDisruptions, type StatusInput, status } from './status/status.ts';
 export {
   applyOutcome,
   cancelStep,
@@ -49,12 +57,4 @@ export {
   targetOf,
   underWay,
 } from './steps.ts';
-export { type CertificateHolder, holdersOf, outdatedHolders } from './tls/caRotation.ts';
-export { certificateNeed, supportsOnlineRotation } from './tls/certificates.ts';
-export * from './topology.ts';
-export type * from './types.ts';
 export { advance } from './updateState.ts';
-export { enablesMechanism } from './users/mechanisms.ts';
-export type { AppliedUser, DesiredUser } from './users/types.ts';
-export { oldestVersion, systemUsersHash, userHash } from './users/users.ts';
-export { activeOverride } from './windows.ts';

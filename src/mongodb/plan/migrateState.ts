@@ -1,7 +1,7 @@
 /** Migrates cluster state written by older versions. */
 
-import type { ReplicaSetState } from './bootstrap/types.ts';
-import type { AssignedConfig, MemberState, State } from './types.ts';
+import type { AssignedConfig, MemberState, State } from './core/types.ts';
+import type { ReplicaSetState } from './lifecycle/bootstrap/types.ts';
 
 /** The format before operations, sharded clusters and recorded certificates. */
 interface OlderState {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { validate } from '../../model/index.ts';
+import { groupsOf } from './core/topology.ts';
 import { desiredFrom } from './desired.ts';
 import { groupNames } from './nameClash.ts';
-import { groupsOf } from './topology.ts';
 
 test('A6.5 VAL-12 the names that are compared are those that the groups get', () => {
   const document = {

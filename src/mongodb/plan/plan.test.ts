@@ -3,13 +3,13 @@ import { expect, test } from 'vitest';
 import { desired, host, observed, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { backoff } from '../../base/backoff.ts';
 import type { TlsMode } from '../../model/index.ts';
-import { withBackup } from './backup/state.ts';
+import { initialState } from './core/state.ts';
+import { connectionString } from './core/topology.ts';
+import type { Desired, Observed, State } from './core/types.ts';
 import { plan } from './plan.ts';
 import { preview } from './preview/preview.ts';
-import { initialState } from './state.ts';
+import { withBackup } from './protection/backup/state.ts';
 import { applyOutcome, guard, startStep } from './steps.ts';
-import { connectionString } from './topology.ts';
-import type { Desired, Observed, State } from './types.ts';
 import { advance } from './updateState.ts';
 
 const transcript = (o: Observed, d: Desired, s: State): string =>

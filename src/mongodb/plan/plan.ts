@@ -2,25 +2,27 @@
 
 import type { Millis } from '../../base/units.ts';
 import { editSpec } from '../../model/remedy.ts';
-import { planAdoptionChecks, planTakeover } from './adoption/planner.ts';
-import { explain } from './advice/explain.ts';
-import { planBackupCleanup } from './backup/cleanup.ts';
-import { planBackups } from './backup/plan.ts';
-import { planFirstUser, planIdentity, planInitiate } from './bootstrap/bootstrap.ts';
-import { planChangedBeforeBootstrap } from './bootstrap/changes.ts';
-import { planCollectionRestores } from './collectionRestore/steps.ts';
-import type { Decision, Plan } from './decisions.ts';
-import { planHorizons } from './exposure/planHorizons.ts';
-import { planExposureObstacles, planRoutes } from './exposure/routes.ts';
-import { planHealth } from './health.ts';
-import { views } from './interpret.ts';
-import { asMaintenance } from './maintenanceLocks.ts';
-import { planMembership, planRepairsDuringBootstrap } from './membership/membership.ts';
-import { planForcedReconfig } from './membership/quorum.ts';
-import { planRetirement, planUnusedRuntimes } from './membership/retirement.ts';
-import { planSuspension } from './operations/suspension.ts';
-import { planSwitchover } from './operations/switchover.ts';
-import { blocked, type Planner, type PlannerInput } from './planner.ts';
+import { planHorizons } from './changes/exposure/planHorizons.ts';
+import { planExposureObstacles, planRoutes } from './changes/exposure/routes.ts';
+import { planFcv } from './changes/rollout/fcv.ts';
+import { planOplog } from './changes/rollout/oplog.ts';
+import { planRollout } from './changes/rollout/rollout.ts';
+import { planSettings } from './changes/rollout/settings.ts';
+import { planStepDown } from './changes/rollout/stepDown.ts';
+import { planSuppliedCertificates } from './changes/tls/suppliedPlanner.ts';
+import { planPasswordRotation } from './changes/users/passwordRotation.ts';
+import { planSystemUsers, planUsers, userWork } from './changes/users/users.ts';
+import type { Decision, Plan } from './core/decisions.ts';
+import { views } from './core/interpret.ts';
+import { asMaintenance } from './core/maintenanceLocks.ts';
+import { blocked, type Planner, type PlannerInput } from './core/planner.ts';
+import type { Desired, Observed, State } from './core/types.ts';
+import { planAdoptionChecks, planTakeover } from './external/adoption/planner.ts';
+import { planFirstUser, planIdentity, planInitiate } from './lifecycle/bootstrap/bootstrap.ts';
+import { planChangedBeforeBootstrap } from './lifecycle/bootstrap/changes.ts';
+import { planMembership, planRepairsDuringBootstrap } from './lifecycle/membership/membership.ts';
+import { planForcedReconfig } from './lifecycle/membership/quorum.ts';
+import { planRetirement, planUnusedRuntimes } from './lifecycle/membership/retirement.ts';
 import {
   planCredentials,
   planDeploy,
@@ -29,26 +31,24 @@ import {
   planPending,
   planProvisioning,
   planStarting,
-} from './provisioning/infrastructure.ts';
-import { planOwnership } from './provisioning/ownership.ts';
-import { planResources } from './provisioning/runtimes.ts';
-import { planVolumes } from './provisioning/volumes.ts';
-import { planDeletion, planSuspend } from './removal/removal.ts';
+} from './lifecycle/provisioning/infrastructure.ts';
+import { planOwnership } from './lifecycle/provisioning/ownership.ts';
+import { planResources } from './lifecycle/provisioning/runtimes.ts';
+import { planVolumes } from './lifecycle/provisioning/volumes.ts';
+import { planDeletion, planSuspend } from './lifecycle/removal/removal.ts';
+import { planBalancer, planShards } from './lifecycle/sharding/sharding.ts';
+import { planSuspension } from './operations/suspension.ts';
+import { planSwitchover } from './operations/switchover.ts';
+import { planBackupCleanup } from './protection/backup/cleanup.ts';
+import { planBackups } from './protection/backup/plan.ts';
+import { planCollectionRestores } from './protection/collectionRestore/steps.ts';
+import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
+import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
+import { planTtlExpiry } from './protection/restore/ttlExpiry.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
-import { planDataDirectories, planExpiry } from './restore/dataSteps.ts';
-import { planActiveRestore, planClone, planQueuedRestore } from './restore/planner.ts';
-import { planTtlExpiry } from './restore/ttlExpiry.ts';
-import { planFcv } from './rollout/fcv.ts';
-import { planOplog } from './rollout/oplog.ts';
-import { planRollout } from './rollout/rollout.ts';
-import { planSettings } from './rollout/settings.ts';
-import { planStepDown } from './rollout/stepDown.ts';
-import { planBalancer, planShards } from './sharding/sharding.ts';
-import { planSuppliedCertificates } from './tls/suppliedPlanner.ts';
-import type { Desired, Observed, State } from './types.ts';
-import { planPasswordRotation } from './users/passwordRotation.ts';
-import { planSystemUsers, planUsers, userWork } from './users/users.ts';
+import { planHealth } from './repair/unhealthyMembers.ts';
+import { explain } from './status/advice/explain.ts';
 
 /** Runs last, whatever the barriers. It adds steps beside the others' action, or makes that action wait. */
 interface ConcurrentPlanner {

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import type { Plan, Step, StepOutcome } from './decisions.ts';
+import type { Plan, Step, StepOutcome } from './core/decisions.ts';
+import type { Desired, Observed, State } from './core/types.ts';
 import { plan } from './plan.ts';
 import { applyOutcome } from './steps.ts';
-import type { Desired, Observed, State } from './types.ts';
 import { advance } from './updateState.ts';
 
 const want = desired();

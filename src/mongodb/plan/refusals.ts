@@ -5,9 +5,9 @@
 
 import { hash } from '../../base/rng.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
-import { stable } from './configInputs.ts';
-import { pruneSettingsRetries } from './rollout/settingsNeed.ts';
-import type { Desired, Observed, ObservedMember, RetryState, State } from './types.ts';
+import { pruneSettingsRetries } from './changes/rollout/settingsNeed.ts';
+import { stable } from './core/configInputs.ts';
+import type { Desired, Observed, ObservedMember, RetryState, State } from './core/types.ts';
 
 /** Records the current fingerprint on new rejections, and makes a retry due when its fingerprint has changed. */
 export function updateRefusals(given: State, desired: Desired, observed: Observed): State {

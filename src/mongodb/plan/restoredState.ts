@@ -1,10 +1,10 @@
 /** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
 import { type Millis, SECOND } from '../../base/units.ts';
-import { isOutsideSet, type MemberView, views } from './interpret.ts';
-import { keysIn, keysOf } from './keyIds.ts';
-import { withKept } from './restore/state.ts';
-import { pendingOf, withMember } from './state.ts';
-import type { MemberState, Observed, State } from './types.ts';
+import { isOutsideSet, type MemberView, views } from './core/interpret.ts';
+import { keysIn, keysOf } from './core/keyIds.ts';
+import { pendingOf, withMember } from './core/state.ts';
+import type { MemberState, Observed, State } from './core/types.ts';
+import { withKept } from './protection/restore/state.ts';
 
 /** Agents refuse a config version older than theirs. Versions grow more slowly than the clock, so the time is newer. */
 export function markRestored(state: State, now: Millis): State {

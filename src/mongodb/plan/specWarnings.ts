@@ -3,7 +3,7 @@
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import { capabilitiesOf } from '../../model/platforms.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../model/specRevision.ts';
-import { stable } from './configInputs.ts';
+import { stable } from './core/configInputs.ts';
 
 const MODES = 'spec.security.authentication.modes';
 const NO_CLASSES = 'has no effect on hosts, which have no storage classes';

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { desired, placed, running, sharded } from '../../../test/support/plan/fixtures.ts';
-import type { Step } from './decisions.ts';
-import { retryOf, withMember } from './state.ts';
+import type { Step } from './core/decisions.ts';
+import { retryOf, withMember } from './core/state.ts';
+import { memberHost } from './core/topology.ts';
+import type { AssignedConfig, State } from './core/types.ts';
 import { applyOutcome, cancelStep, startStep } from './steps.ts';
-import { memberHost } from './topology.ts';
-import type { AssignedConfig, State } from './types.ts';
 
 const d = desired();
 const failed = { kind: 'failed', code: 'X', message: 'no', retry: 'later' } as const;

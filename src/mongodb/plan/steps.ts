@@ -1,26 +1,26 @@
 /** The table of all step kinds, and the rules that apply to every step. */
 
 import type { Millis } from '../../base/units.ts';
-import { ADOPTION_STEPS } from './adoption/steps.ts';
-import { BACKUP_STEPS } from './backup/steps.ts';
-import { BOOTSTRAP_STEPS } from './bootstrap/steps.ts';
-import { COLLECTION_RESTORE_STEPS } from './collectionRestore/steps.ts';
-import type { Step, StepOutcome } from './decisions.ts';
-import { EXPOSURE_STEPS } from './exposure/steps.ts';
-import { type Refusal, refuse } from './guard.ts';
-import { MEMBERSHIP_STEPS } from './membership/steps.ts';
-import type { Model } from './preview/model.ts';
-import { PROVISIONING_STEPS } from './provisioning/steps.ts';
-import { REMOVAL_STEPS } from './removal/steps.ts';
+import { EXPOSURE_STEPS } from './changes/exposure/steps.ts';
+import { ROLLOUT_STEPS } from './changes/rollout/steps.ts';
+import { TLS_STEPS } from './changes/tls/steps.ts';
+import { USER_STEPS } from './changes/users/steps.ts';
+import type { Step, StepOutcome } from './core/decisions.ts';
+import { type Refusal, refuse } from './core/guard.ts';
+import type { Model } from './core/prediction/model.ts';
+import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry } from './core/state.ts';
+import type { Disruption, StepDefinition, StepTable } from './core/stepDefinition.ts';
+import type { Desired, Observed, State } from './core/types.ts';
+import { ADOPTION_STEPS } from './external/adoption/steps.ts';
+import { BOOTSTRAP_STEPS } from './lifecycle/bootstrap/steps.ts';
+import { MEMBERSHIP_STEPS } from './lifecycle/membership/steps.ts';
+import { PROVISIONING_STEPS } from './lifecycle/provisioning/steps.ts';
+import { REMOVAL_STEPS } from './lifecycle/removal/steps.ts';
+import { SHARDING_STEPS } from './lifecycle/sharding/steps.ts';
+import { BACKUP_STEPS } from './protection/backup/steps.ts';
+import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/steps.ts';
+import { RESTORE_STEPS } from './protection/restore/steps.ts';
 import { REPAIR_STEPS } from './repair/steps.ts';
-import { RESTORE_STEPS } from './restore/steps.ts';
-import { ROLLOUT_STEPS } from './rollout/steps.ts';
-import { SHARDING_STEPS } from './sharding/steps.ts';
-import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry } from './state.ts';
-import type { Disruption, StepDefinition, StepTable } from './stepDefinition.ts';
-import { TLS_STEPS } from './tls/steps.ts';
-import type { Desired, Observed, State } from './types.ts';
-import { USER_STEPS } from './users/steps.ts';
 
 export const STEPS: StepTable<Step> = {
   ...PROVISIONING_STEPS,

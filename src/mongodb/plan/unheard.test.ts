@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest';
 import { desired, placed, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
+import { memberOf, withMember } from './core/state.ts';
+import type { AssignedConfig, Desired, Observed, State } from './core/types.ts';
 import { plan } from './plan.ts';
-import { memberOf, withMember } from './state.ts';
 import { applyOutcome, cancelStep, guard, startStep } from './steps.ts';
-import type { AssignedConfig, Desired, Observed, State } from './types.ts';
 import { advance } from './updateState.ts';
 
 const CONFIG = { operationProfiling: { slowOpThresholdMs: 50 } };

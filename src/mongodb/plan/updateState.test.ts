@@ -3,8 +3,15 @@ import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
-import { memberOf, withMember, withReplicaSet } from './state.ts';
-import type { AssignedConfig, Desired, MemberState, Observed, PendingOperation, State } from './types.ts';
+import { memberOf, withMember, withReplicaSet } from './core/state.ts';
+import type {
+  AssignedConfig,
+  Desired,
+  MemberState,
+  Observed,
+  PendingOperation,
+  State,
+} from './core/types.ts';
 import { advance } from './updateState.ts';
 
 const d = desired();

@@ -3,11 +3,12 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
-import { updateAdoption } from './adoption/update.ts';
-import { updateBackups } from './backup/update.ts';
-import { trackCollectionRestores } from './collectionRestore/progress.ts';
-import { goalOf } from './configInputs.ts';
-import { recordSuppliedNames, updateExposure } from './exposure/policy.ts';
+import { recordSuppliedNames, updateExposure } from './changes/exposure/policy.ts';
+import { updateKeyfile } from './changes/keyfile/keyfile.ts';
+import { trackKills } from './changes/rollout/kills.ts';
+import { presentsItsCertificate } from './changes/tls/certificates.ts';
+import { updateScramSha1 } from './changes/users/mechanisms.ts';
+import { goalOf } from './core/configInputs.ts';
 import {
   configRowOf,
   hasUnacknowledgedConfig,
@@ -20,21 +21,9 @@ import {
   replicaSetIds,
   runsAssignedConfig,
   views,
-} from './interpret.ts';
-import { updateKeyfile } from './keyfile.ts';
-import { updateReplacements } from './membership/replacements.ts';
-import { holdsMembership, updateOperations } from './operations/index.ts';
-import { runningWork } from './operations/running.ts';
-import { scaleListedGroup, updatePods } from './pods/members.ts';
-import { isRuntimeLost, recordStrayVolumes } from './provisioning/runtimes.ts';
-import { updateRefusals } from './refusals.ts';
-import { withoutRuntime } from './removal/steps.ts';
-import { updateRepairs } from './repair/update.ts';
-import { trackRestores } from './restore/progress.ts';
-import { exclusiveRestore, isSwitchingData } from './restore/state.ts';
-import { adoptRunningConfigs } from './restoredState.ts';
-import { trackResume } from './resume.ts';
-import { trackKills } from './rollout/kills.ts';
+} from './core/interpret.ts';
+import { runningWork } from './core/operations/running.ts';
+import { trackResume } from './core/resume.ts';
 import {
   everyMember,
   forgetMembers,
@@ -46,9 +35,7 @@ import {
   withoutPending,
   withoutRetry,
   withReplicaSet,
-} from './state.ts';
-import { STEPS } from './steps.ts';
-import { presentsItsCertificate } from './tls/certificates.ts';
+} from './core/state.ts';
 import {
   componentOf,
   type Group,
@@ -59,10 +46,23 @@ import {
   isRouter,
   positionOf,
   wantedMember,
-} from './topology.ts';
-import type { Desired, Goal, MemberState, Observed, PendingOperation, State } from './types.ts';
-import { updateScramSha1 } from './users/mechanisms.ts';
-import { newestRunOf } from './versions.ts';
+} from './core/topology.ts';
+import type { Desired, Goal, MemberState, Observed, PendingOperation, State } from './core/types.ts';
+import { newestRunOf } from './core/versions.ts';
+import { updateAdoption } from './external/adoption/update.ts';
+import { updateReplacements } from './lifecycle/membership/replacements.ts';
+import { scaleListedGroup, updatePods } from './lifecycle/pods/members.ts';
+import { isRuntimeLost, recordStrayVolumes } from './lifecycle/provisioning/runtimes.ts';
+import { withoutRuntime } from './lifecycle/removal/steps.ts';
+import { holdsMembership, updateOperations } from './operations/index.ts';
+import { updateBackups } from './protection/backup/update.ts';
+import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
+import { trackRestores } from './protection/restore/progress.ts';
+import { exclusiveRestore, isSwitchingData } from './protection/restore/state.ts';
+import { updateRefusals } from './refusals.ts';
+import { updateRepairs } from './repair/update.ts';
+import { adoptRunningConfigs } from './restoredState.ts';
+import { STEPS } from './steps.ts';
 
 /** Runs before planning. Returns the same object if nothing changed, so that nothing is written. */
 export function advance(state: State, desired: Desired, observed: Observed, now: Millis): State {

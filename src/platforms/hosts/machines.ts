@@ -4,7 +4,7 @@ import type { Millis } from '../../base/units.ts';
 import type { Agents, HostReport } from '../../channel/agents.ts';
 import { isDedicatedHost, sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
-import { FIRST_PORT } from '../../mongodb/plan/limits.ts';
+import { FIRST_PORT } from '../../mongodb/plan/core/limits.ts';
 import type { HostQuery } from '../platform.ts';
 import type { ServicesByHost } from '../serviceCache.ts';
 import type { Machine } from './placement/machine.ts';

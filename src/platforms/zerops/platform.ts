@@ -9,6 +9,7 @@ import type { Precondition } from '../../channel/agents.ts';
 import type { Fence } from '../../engine/store.ts';
 import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
 import { manual } from '../../model/remedy.ts';
+import { FIRST_PORT } from '../../mongodb/plan/core/limits.ts';
 import {
   type MemberSpec,
   type Observed,
@@ -18,7 +19,6 @@ import {
   type ServiceFacts,
   serviceHostname,
 } from '../../mongodb/plan/index.ts';
-import { FIRST_PORT } from '../../mongodb/plan/limits.ts';
 import { AgentPlatform, type AgentPlatformDeps } from '../agentPlatform.ts';
 import { blocked } from '../hosts/placement/errors.ts';
 import type {

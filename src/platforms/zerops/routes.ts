@@ -1,7 +1,7 @@
 /** Public ports. Zerops stages edits for the whole project and applies them together, so changes run one at a time. */
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import { FIRST_PORT } from '../../mongodb/plan/limits.ts';
+import { FIRST_PORT } from '../../mongodb/plan/core/limits.ts';
 import type { RouteRequest } from '../../protocol/exposure.ts';
 import type { RuntimeRef } from '../platform.ts';
 import { ignoring } from './api.ts';

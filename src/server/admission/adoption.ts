@@ -2,8 +2,8 @@
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { mapAt } from '../../model/paths.ts';
-import { abortRefusal } from '../../mongodb/plan/adoption/operations.ts';
-import { adoptionObstacle, sharesReplicaSet } from '../../mongodb/plan/adoption/state.ts';
+import { abortRefusal } from '../../mongodb/plan/external/adoption/operations.ts';
+import { adoptionObstacle, sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
 import type { ApiDeps } from '../deps.ts';
 import { sceneOf } from './operationDocuments.ts';
 

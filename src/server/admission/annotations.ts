@@ -9,7 +9,7 @@ import {
 } from '../../model/index.ts';
 import { REVISION_ANNOTATION } from '../../model/specRevision.ts';
 import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/names.ts';
-import { DRILLS_ANNOTATION } from '../../mongodb/plan/drill/summary.ts';
+import { DRILLS_ANNOTATION } from '../../mongodb/plan/protection/drill/summary.ts';
 
 const OWN_PREFIX = 'belay.dev/';
 

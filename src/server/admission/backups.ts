@@ -16,8 +16,8 @@ import {
   storageNamesOf,
 } from '../../mongodb/effects/backup/objects.ts';
 import { passwordSecretOf } from '../../mongodb/effects/backup/storages.ts';
-import { isUnfinished, timeOf } from '../../mongodb/plan/backup/catalog.ts';
-import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
+import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;

@@ -6,9 +6,9 @@ import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, parseBytes, type Warning } from '../../model/index.ts';
 import { overrideSections } from '../../model/kinds/shards.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import type { ComponentKey } from '../../mongodb/plan/core/topology.ts';
 import { desiredFrom, groupsOf, knownStatus } from '../../mongodb/plan/index.ts';
-import { MEMORY_PATH, memoryWarnings } from '../../mongodb/plan/memory.ts';
-import type { ComponentKey } from '../../mongodb/plan/topology.ts';
+import { MEMORY_PATH, memoryWarnings } from '../../mongodb/plan/status/memory.ts';
 import type { ApiDeps } from '../deps.ts';
 import { matchesSelector } from './hostSelector.ts';
 

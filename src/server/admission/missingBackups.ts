@@ -3,7 +3,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
 import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
-import { timeOf, timeText } from '../../mongodb/plan/backup/catalog.ts';
+import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog.ts';
 import type { ApiDeps } from '../deps.ts';
 
 /** Any change of a BackupStorage's annotations starts a check. */

@@ -6,7 +6,7 @@ import { textAt } from '../../model/paths.ts';
 import { backupKinds, pbmRefusal } from '../../model/pbmSupport.ts';
 import { backupKeyOf } from '../../mongodb/effects/restore/objects.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
-import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/pbmVersions.ts';
+import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/protection/backup/pbmVersions.ts';
 import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;

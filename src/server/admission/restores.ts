@@ -13,13 +13,13 @@ import {
   storageKeyOf,
 } from '../../mongodb/effects/restore/objects.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
-import { collectionProblems } from '../../mongodb/plan/collectionRestore/checks.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
-import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/restore/checks.ts';
-import { acceptRestore } from '../../mongodb/plan/restore/method.ts';
-import { holdOf } from '../../mongodb/plan/restore/planner.ts';
-import { PREPARING } from '../../mongodb/plan/restore/preparation.ts';
-import type { RestoreRequest } from '../../mongodb/plan/restore/types.ts';
+import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
+import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
+import { acceptRestore } from '../../mongodb/plan/protection/restore/method.ts';
+import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
+import { PREPARING } from '../../mongodb/plan/protection/restore/preparation.ts';
+import type { RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listAll } from './backups.ts';
 import { recheckedBackup } from './missingBackups.ts';

@@ -7,7 +7,7 @@ import { keyOf } from '../../engine/informer.ts';
 import type { NewEvent, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import type { DrillStatus, DrillSummary } from '../../model/kinds/drill.ts';
 import { databaseKeyOf } from '../../mongodb/effects/backup/objects.ts';
-import { DRILLS_ANNOTATION, drillSummary } from '../../mongodb/plan/drill/summary.ts';
+import { DRILLS_ANNOTATION, drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import type { Secrets } from '../../security/types.ts';
 
 export interface DrillDeps {

@@ -21,7 +21,7 @@ import {
   DRILL_FINALIZER,
   systemPasswordSecret,
 } from '../../mongodb/effects/names.ts';
-import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/backup/desired.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import {
   concluded,
   type DrillAction,
@@ -29,8 +29,8 @@ import {
   hasEnded,
   planDrill,
   withCheck,
-} from '../../mongodb/plan/drill/plan.ts';
-import { withResult } from '../../mongodb/plan/drill/summary.ts';
+} from '../../mongodb/plan/protection/drill/plan.ts';
+import { withResult } from '../../mongodb/plan/protection/drill/summary.ts';
 import { dataCheckSchema } from '../../protocol/dataCheck.ts';
 import { supports } from '../../protocol/features.ts';
 import { admit } from '../admission/admission.ts';

@@ -5,8 +5,8 @@ import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
 import { DRILL_FINALIZER } from '../../mongodb/effects/names.ts';
-import { hasEnded } from '../../mongodb/plan/drill/plan.ts';
-import { advanceSchedule } from '../../mongodb/plan/drill/summary.ts';
+import { hasEnded } from '../../mongodb/plan/protection/drill/plan.ts';
+import { advanceSchedule } from '../../mongodb/plan/protection/drill/summary.ts';
 import {
   type DrillDeps,
   drillStatusOf,

@@ -8,7 +8,7 @@ import { err, ok, type Result } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
-import type { ConnectionFailure } from '../../mongodb/plan/discovery/types.ts';
+import type { ConnectionFailure } from '../../mongodb/plan/external/discovery/types.ts';
 
 const TIMEOUT: Millis = 5 * SECOND;
 const MECHANISMS: readonly string[] = ['DEFAULT', 'SCRAM-SHA-1', 'SCRAM-SHA-256', 'MONGODB-X509'];

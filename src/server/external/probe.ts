@@ -7,7 +7,7 @@ import { readActivity, readOplog } from '../../agent/monitor/measure.ts';
 import type { Clock } from '../../base/clock.ts';
 import { SECOND } from '../../base/units.ts';
 import type { MemberStatistics } from '../../channel/monitor.ts';
-import type { Reading, WatchObservation } from '../../mongodb/plan/watch/health.ts';
+import type { Reading, WatchObservation } from '../../mongodb/plan/external/watch/health.ts';
 import type { PeerFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import {
   type Access,

@@ -4,8 +4,12 @@ import { readHello, readStatus } from '../../agent/database/reading.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
-import { referenceOf } from '../../mongodb/plan/discovery/report.ts';
-import type { MemberDetails, SurveyedServer, SurveyedUser } from '../../mongodb/plan/discovery/types.ts';
+import { referenceOf } from '../../mongodb/plan/external/discovery/report.ts';
+import type {
+  MemberDetails,
+  SurveyedServer,
+  SurveyedUser,
+} from '../../mongodb/plan/external/discovery/types.ts';
 import {
   type Access,
   adminCommand,

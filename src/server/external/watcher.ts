@@ -19,9 +19,13 @@ import { timingFrom } from '../../model/kinds/timing.ts';
 import { isWatched, WATCH_KEYS } from '../../model/kinds/watch.ts';
 import { textAt } from '../../model/paths.ts';
 import { CLUSTER_FINALIZER, namedSecret } from '../../mongodb/effects/names.ts';
+import {
+  freshWatchedHealth,
+  type WatchObservation,
+  watchedName,
+} from '../../mongodb/plan/external/watch/health.ts';
+import { knownHosts, watchedStatus } from '../../mongodb/plan/external/watch/status.ts';
 import { eventsFor, type FreshHealth, knownStatus } from '../../mongodb/plan/index.ts';
-import { freshWatchedHealth, type WatchObservation, watchedName } from '../../mongodb/plan/watch/health.ts';
-import { knownHosts, watchedStatus } from '../../mongodb/plan/watch/status.ts';
 import type { Secrets } from '../../security/types.ts';
 import type { SetProbe } from './probe.ts';
 

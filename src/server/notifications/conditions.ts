@@ -8,10 +8,10 @@ import type { Condition, MemberStatus, MongoDBSpec, MongoDBStatus } from '../../
 import { kubectl } from '../../model/kubectl.ts';
 import { parseDuration } from '../../model/quantity.ts';
 import { type RemedyScope, remedyCommand } from '../../model/remedy.ts';
-import { backUpText, scopeOf } from '../../mongodb/plan/advice/scope.ts';
+import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
+import { backUpText, scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
+import { nextCronRun } from '../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
-import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/limits.ts';
-import { nextCronRun } from '../../mongodb/plan/windows.ts';
 import type { AlertRemedy, AlertType } from '../../protocol/notifications.ts';
 import {
   AGENT_CERTIFICATE_WARNING,

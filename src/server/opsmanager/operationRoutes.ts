@@ -7,7 +7,7 @@ import { cancelSchema, KUBERNETES_OPERATIONS } from '../../model/kinds/operation
 import { backupStatusOf, isBackupOf } from '../../mongodb/effects/backup/objects.ts';
 import { CANCEL_ANNOTATION } from '../../mongodb/effects/names.ts';
 import { hasEnded, isAbout } from '../../mongodb/effects/operationObjects.ts';
-import { isUnfinished } from '../../mongodb/plan/backup/catalog.ts';
+import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { changeObject, deleteObject } from '../admission/objects.ts';
 import { admitOperation, completed, pruneOperations } from '../admission/operationDocuments.ts';
 import { newOperation } from '../rest/operationHandlers.ts';

@@ -14,7 +14,7 @@ import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
 import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/names.ts';
 import { isRestoreOpen } from '../../mongodb/effects/restore/objects.ts';
 import type { State } from '../../mongodb/plan/index.ts';
-import { keptBy } from '../../mongodb/plan/restore/state.ts';
+import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';
 import { markRestored } from '../../mongodb/plan/restoredState.ts';
 import { type MasterKey, seal, unseal } from '../../security/seal.ts';
 import type { ApiDeps } from '../deps.ts';

@@ -6,7 +6,7 @@ import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
 import { mapAt } from '../../model/paths.ts';
 import { backupSpecOf, backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
 import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
-import { selectInStorage } from '../../mongodb/plan/backup/storageSource.ts';
+import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
 import { backupsOn } from '../admission/backups.ts';
 import type { ApiDeps } from '../deps.ts';
 import { type Entry, importAll, listStorage, withExisting } from '../rest/backupImport.ts';

@@ -13,8 +13,8 @@ import { labelText } from '../../model/fields.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { podHostnameText } from '../../model/kinds/kubernetes.ts';
 import { readMember } from '../../mongodb/effects/observe.ts';
+import { type MemberView, view } from '../../mongodb/plan/core/interpret.ts';
 import { desiredFrom, knownStatus, migrateState } from '../../mongodb/plan/index.ts';
-import { type MemberView, view } from '../../mongodb/plan/interpret.ts';
 import {
   databaseObstacle,
   failedPeer,
@@ -23,7 +23,7 @@ import {
   rejoiningPeer,
   restartRank,
   windowObstacle,
-} from '../../mongodb/plan/pods/disruptions.ts';
+} from '../../mongodb/plan/lifecycle/pods/disruptions.ts';
 import type { PodIndex } from './podIndex.ts';
 
 const OWNER = 'kubernetes';

@@ -2,13 +2,13 @@
 
 import type { StoredObject } from '../../engine/store.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { withBackupPreview } from '../../mongodb/plan/backup/preview.ts';
 import {
   type DetailedPreview,
   detailedPreview,
   operationWait,
   type State,
 } from '../../mongodb/plan/index.ts';
+import { withBackupPreview } from '../../mongodb/plan/protection/backup/preview.ts';
 import type { PlanAnswer, PlannedSteps } from '../../protocol/responses.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';

@@ -17,7 +17,7 @@ import {
   withoutMarker,
 } from '../../mongodb/effects/backup/storages.ts';
 import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
-import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/backup/discovery.ts';
+import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/protection/backup/discovery.ts';
 import { type PbmStorage, type StoredBackups, storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';
 import { getObject } from '../admission/objects.ts';

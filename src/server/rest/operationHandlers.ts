@@ -10,7 +10,7 @@ import {
   REQUESTED_BY_ANNOTATION,
 } from '../../mongodb/effects/names.ts';
 import { hasEnded } from '../../mongodb/effects/operationObjects.ts';
-import { scopeOf } from '../../mongodb/plan/advice/scope.ts';
+import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from '../admission/annotations.ts';
 import { authorizeDocument, authorizeTarget } from '../admission/namespaceAccess.ts';

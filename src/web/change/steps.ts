@@ -1,7 +1,7 @@
 /** Interprets a plan, and matches it with the journal of steps that really ran. */
 
 import { equalValues } from '../../base/equal.ts';
-import { stepName } from '../../mongodb/plan/stepNames.ts';
+import { stepName } from '../../mongodb/plan/core/stepNames.ts';
 import type { Plan, PlanStep } from '../../protocol/responses.ts';
 import type { JournalEntry } from '../api/types.ts';
 

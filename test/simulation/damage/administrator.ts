@@ -7,7 +7,7 @@ import {
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
 } from '../../../src/mongodb/effects/names.ts';
-import { KEEP_BACKUPS_ANNOTATION } from '../../../src/mongodb/plan/backup/desired.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../../src/mongodb/plan/protection/backup/desired.ts';
 import { type AdvisedRemedy, nextRemedy } from '../../support/damage/follow.ts';
 import type { World } from '../world.ts';
 

@@ -1,15 +1,6 @@
 /** A healthy replica set with PBM set up, for tests of the backup planner. */
 import { DAY, MINUTE } from '../../../src/base/units.ts';
-import { timeText } from '../../../src/mongodb/plan/backup/catalog.ts';
-import { configTask } from '../../../src/mongodb/plan/backup/config.ts';
-import { goalSteps } from '../../../src/mongodb/plan/backup/goals.ts';
-import { expiredBackups } from '../../../src/mongodb/plan/backup/retention.ts';
-import { withBackup } from '../../../src/mongodb/plan/backup/state.ts';
-import type {
-  BackupRequest,
-  DesiredBackup,
-  ObservedStorage,
-} from '../../../src/mongodb/plan/backup/types.ts';
+import type { PlannerInput } from '../../../src/mongodb/plan/core/planner.ts';
 import {
   advance,
   applyOutcome,
@@ -22,7 +13,16 @@ import {
   startStep,
   views,
 } from '../../../src/mongodb/plan/index.ts';
-import type { PlannerInput } from '../../../src/mongodb/plan/planner.ts';
+import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog.ts';
+import { configTask } from '../../../src/mongodb/plan/protection/backup/config.ts';
+import { goalSteps } from '../../../src/mongodb/plan/protection/backup/goals.ts';
+import { expiredBackups } from '../../../src/mongodb/plan/protection/backup/retention.ts';
+import { withBackup } from '../../../src/mongodb/plan/protection/backup/state.ts';
+import type {
+  BackupRequest,
+  DesiredBackup,
+  ObservedStorage,
+} from '../../../src/mongodb/plan/protection/backup/types.ts';
 import type { Feature } from '../../../src/protocol/features.ts';
 import type { PbmFacts, PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
 import { desired, running, seen } from './fixtures.ts';

@@ -1,8 +1,8 @@
 /** Inputs for the drill planner. */
 import { GIB, HOUR } from '../../../src/base/units.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../../src/model/index.ts';
-import { discoveredBackups } from '../../../src/mongodb/plan/backup/discovery.ts';
-import { type DrillInput, planDrill, withCheck } from '../../../src/mongodb/plan/drill/plan.ts';
+import { discoveredBackups } from '../../../src/mongodb/plan/protection/backup/discovery.ts';
+import { type DrillInput, planDrill, withCheck } from '../../../src/mongodb/plan/protection/drill/plan.ts';
 import type { PbmBackup } from '../../../src/protocol/pbm.ts';
 
 export const pbmBackup = (restoreTo: number, change: Partial<PbmBackup> = {}): PbmBackup => ({

@@ -1,10 +1,10 @@
 /** Small worlds for the tests of this room. */
 
 import { DAY } from '../../../src/base/units.ts';
-import { configFingerprint, goalOf } from '../../../src/mongodb/plan/configInputs.ts';
-import { UNINITIATED } from '../../../src/mongodb/plan/preview/routers.ts';
-import { initialState } from '../../../src/mongodb/plan/state.ts';
-import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
+import { configFingerprint, goalOf } from '../../../src/mongodb/plan/core/configInputs.ts';
+import { UNINITIATED } from '../../../src/mongodb/plan/core/prediction/routers.ts';
+import { initialState } from '../../../src/mongodb/plan/core/state.ts';
+import { initialConfig, memberHost } from '../../../src/mongodb/plan/core/topology.ts';
 import type {
   Desired,
   DesiredComponent,
@@ -12,7 +12,7 @@ import type {
   Observed,
   OperationRequest,
   State,
-} from '../../../src/mongodb/plan/types.ts';
+} from '../../../src/mongodb/plan/core/types.ts';
 import type { Machine } from '../../../src/platforms/hosts/placement/machine.ts';
 import { placeAll } from '../../../src/platforms/hosts/placement/place.ts';
 import type {

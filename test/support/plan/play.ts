@@ -1,10 +1,8 @@
 /** A replica set with injectable faults, for planner tests. */
 import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
-import type { Step } from '../../../src/mongodb/plan/decisions.ts';
-import { plan } from '../../../src/mongodb/plan/plan.ts';
-import { applyOutcome, guard, predictStep, startStep } from '../../../src/mongodb/plan/steps.ts';
-import { initialConfig, memberHost } from '../../../src/mongodb/plan/topology.ts';
+import type { Step } from '../../../src/mongodb/plan/core/decisions.ts';
+import { initialConfig, memberHost } from '../../../src/mongodb/plan/core/topology.ts';
 import type {
   Desired,
   MemberState,
@@ -13,7 +11,9 @@ import type {
   ObservedMember,
   OperationRequest,
   State,
-} from '../../../src/mongodb/plan/types.ts';
+} from '../../../src/mongodb/plan/core/types.ts';
+import { plan } from '../../../src/mongodb/plan/plan.ts';
+import { applyOutcome, guard, predictStep, startStep } from '../../../src/mongodb/plan/steps.ts';
 import { advance } from '../../../src/mongodb/plan/updateState.ts';
 import type { DatabaseFacts, MemberStateName, ReplSetConfig } from '../../../src/protocol/facts.ts';
 import type { CaInfo } from '../../../src/protocol/trust.ts';

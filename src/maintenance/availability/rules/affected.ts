@@ -1,5 +1,5 @@
 /** A check stops at its first refusal. This adds every other database that forcing the request would affect. */
-import { checkAvailability } from '../../../mongodb/plan/availability/check.ts';
+import { checkAvailability } from '../../../mongodb/plan/core/availability/check.ts';
 import type { ReplicaSet } from '../layout.ts';
 import { forceHelps, isFinal } from '../reasons.ts';
 import type { Blocker, ReasonCode, Refusal } from '../types.ts';

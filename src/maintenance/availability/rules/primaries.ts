@@ -1,5 +1,5 @@
 /** Delays a lock until the primaries that it covers have stepped down. */
-import { checkAvailability } from '../../../mongodb/plan/availability/check.ts';
+import { checkAvailability } from '../../../mongodb/plan/core/availability/check.ts';
 import type { Fleet } from '../fleet.ts';
 import { STEP_DOWN_TIME } from '../limits.ts';
 import type { Refusal } from '../types.ts';

@@ -7,7 +7,7 @@ import {
   isVoter,
   type ReplicaSetModel,
   restrictionOf,
-} from '../../../mongodb/plan/availability/check.ts';
+} from '../../../mongodb/plan/core/availability/check.ts';
 import type { Fleet } from '../fleet.ts';
 import type { ReplicaSet } from '../layout.ts';
 import { MEMBER_SETTLE } from '../limits.ts';

@@ -4,7 +4,7 @@ import type { Informer } from '../../../engine/informer.ts';
 import { memberKey } from '../../../maintenance/availability/index.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
-import { sharesReplicaSet } from '../../plan/adoption/state.ts';
+import { sharesReplicaSet } from '../../plan/external/adoption/state.ts';
 import { type Desired, type InMaintenance, knownStatus, type State } from '../../plan/index.ts';
 
 /** A lock is on the member itself, or on the same process in a database that watches the replica set. */

@@ -7,11 +7,11 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import { lacks } from '../../../protocol/features.ts';
-import { isAdoptionAt } from '../../plan/adoption/state.ts';
-import { externalHosts } from '../../plan/adoption/status.ts';
-import type { AdoptionState, ObservedAdoption } from '../../plan/adoption/types.ts';
+import { configOf, view } from '../../plan/core/interpret.ts';
+import { isAdoptionAt } from '../../plan/external/adoption/state.ts';
+import { externalHosts } from '../../plan/external/adoption/status.ts';
+import type { AdoptionState, ObservedAdoption } from '../../plan/external/adoption/types.ts';
 import { type Desired, memberHost, type Observed, type State } from '../../plan/index.ts';
-import { configOf, view } from '../../plan/interpret.ts';
 import type { Credentials } from '../credentials.ts';
 import { externalAccess, type ReadNamed } from './access.ts';
 

@@ -2,7 +2,7 @@
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import type { Backup, MongoDBSpec, MongoDBStatus, Restore } from '../../../model/index.ts';
-import type { BackupStatus } from '../../plan/backup/types.ts';
+import type { BackupStatus } from '../../plan/protection/backup/types.ts';
 
 export const backupSpecOf = ({ spec }: StoredObject): Backup['spec'] => spec as Backup['spec'];
 export const backupStatusOf = ({ status }: StoredObject): Partial<BackupStatus> => status ?? {};

@@ -3,7 +3,7 @@ import { equalValues } from '../../../base/equal.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { needsReconcile, type ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { isUnfinished } from '../../plan/backup/catalog.ts';
+import { isUnfinished } from '../../plan/protection/backup/catalog.ts';
 import { detachedBackups } from './detachedBackups.ts';
 import { backupStatusOf, databaseKeyOf, storageNamesOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runStorageCommand } from '../../../agent/storage/run.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../protocol/pbm.ts';
-import type { StorageIdentity } from '../../plan/backup/types.ts';
+import type { StorageIdentity } from '../../plan/protection/backup/types.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 
 const PATH = '/mnt/backups';

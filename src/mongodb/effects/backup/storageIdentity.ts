@@ -3,7 +3,7 @@ import { hash } from '../../../base/rng.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { type MarkerCommand, type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
-import type { StorageIdentity } from '../../plan/backup/types.ts';
+import type { StorageIdentity } from '../../plan/protection/backup/types.ts';
 import { backupStatusOf } from './objects.ts';
 import { storageHosts } from './storageHosts.ts';
 import { identityOf, type Storages, succeeded, withoutMarker } from './storages.ts';

@@ -4,8 +4,8 @@ import type { Informer } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { supports } from '../../../protocol/features.ts';
 import type { StorageMarker } from '../../../protocol/pbm.ts';
-import type { ObservedBackups } from '../../plan/backup/types.ts';
 import type { State } from '../../plan/index.ts';
+import type { ObservedBackups } from '../../plan/protection/backup/types.ts';
 import { folderOf, identityOf, markerFileOf, storageSpecOf } from './storages.ts';
 
 /** The directories that a database's pbm-agents may use: its own, and the source's during a restore. */

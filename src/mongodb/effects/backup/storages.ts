@@ -20,8 +20,8 @@ import {
   storageLocation,
 } from '../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../protocol/snapshot.ts';
-import { NOT_MOUNTED } from '../../plan/backup/mounts.ts';
-import type { StorageIdentity, UnreportedBackup } from '../../plan/backup/types.ts';
+import { NOT_MOUNTED } from '../../plan/protection/backup/mounts.ts';
+import type { StorageIdentity, UnreportedBackup } from '../../plan/protection/backup/types.ts';
 import { isDeclaredLost } from '../lostHosts.ts';
 import { namedSecret } from '../names.ts';
 import type { UserSecrets } from '../userObjects.ts';

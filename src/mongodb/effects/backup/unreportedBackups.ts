@@ -3,8 +3,8 @@ import { type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import type { PbmBackup } from '../../../protocol/pbm.ts';
-import { timeOf } from '../../plan/backup/catalog.ts';
-import type { UnreportedBackup } from '../../plan/backup/types.ts';
+import { timeOf } from '../../plan/protection/backup/catalog.ts';
+import type { UnreportedBackup } from '../../plan/protection/backup/types.ts';
 import { backupSpecOf, backupStatusOf } from './objects.ts';
 
 const CLOCK_SKEW: Millis = 5 * SECOND;

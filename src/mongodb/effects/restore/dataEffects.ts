@@ -1,12 +1,12 @@
 /** Effects that start members on their data directories and make that data usable. */
 
 import { lacks } from '../../../protocol/features.ts';
-import { systemPrefix } from '../../plan/adoption/state.ts';
-import { formatConfigHash, parseConfigHash } from '../../plan/configHash.ts';
-import { configServerList } from '../../plan/configInputs.ts';
+import { formatConfigHash, parseConfigHash } from '../../plan/core/configHash.ts';
+import { configServerList } from '../../plan/core/configInputs.ts';
+import { isRouter } from '../../plan/core/topology.ts';
+import { systemPrefix } from '../../plan/external/adoption/state.ts';
 import type { MemberCommand, MemberState, State } from '../../plan/index.ts';
-import type { DataStep } from '../../plan/restore/types.ts';
-import { isRouter } from '../../plan/topology.ts';
+import type { DataStep } from '../../plan/protection/restore/types.ts';
 import type { Effect } from '../effect.ts';
 import { command } from '../steps/commands.ts';
 import { type MemberSettings, publish } from '../steps/memberConfigs.ts';

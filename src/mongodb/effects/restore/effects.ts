@@ -3,27 +3,27 @@ import { keyOf } from '../../../engine/informer.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { type PbmJob, type PbmStorage, type StorageResult, storageLocation } from '../../../protocol/pbm.ts';
-import { systemPrefix } from '../../plan/adoption/state.ts';
-import { viewsOfSet } from '../../plan/cluster.ts';
-import type { StepOf } from '../../plan/decisions.ts';
+import { viewsOfSet } from '../../plan/core/cluster.ts';
+import type { StepOf } from '../../plan/core/decisions.ts';
+import { primaryOf } from '../../plan/core/interpret.ts';
+import type { PlannerInput } from '../../plan/core/planner.ts';
+import { memberHost } from '../../plan/core/topology.ts';
+import { systemPrefix } from '../../plan/external/adoption/state.ts';
 import { oldestVersion, views } from '../../plan/index.ts';
-import { primaryOf } from '../../plan/interpret.ts';
-import type { PlannerInput } from '../../plan/planner.ts';
-import { replicaSetMapping, selects } from '../../plan/restore/checks.ts';
-import { safetySource } from '../../plan/restore/kept.ts';
-import { foundingConfig } from '../../plan/restore/members.ts';
-import { stopsBalancer } from '../../plan/restore/settings.ts';
-import { jobId } from '../../plan/restore/stages.ts';
-import { recoverySecret, recoveryUserOf, safetyBackupOf } from '../../plan/restore/state.ts';
+import { workingRouter } from '../../plan/lifecycle/sharding/routers.ts';
+import { replicaSetMapping, selects } from '../../plan/protection/restore/checks.ts';
+import { safetySource } from '../../plan/protection/restore/kept.ts';
+import { foundingConfig } from '../../plan/protection/restore/members.ts';
+import { stopsBalancer } from '../../plan/protection/restore/settings.ts';
+import { jobId } from '../../plan/protection/restore/stages.ts';
+import { recoverySecret, recoveryUserOf, safetyBackupOf } from '../../plan/protection/restore/state.ts';
 import type {
   ActiveRestore,
   BalancerSetting,
   RestoreSource,
   RestoreStep,
   StageStep,
-} from '../../plan/restore/types.ts';
-import { workingRouter } from '../../plan/sharding/routers.ts';
-import { memberHost } from '../../plan/topology.ts';
+} from '../../plan/protection/restore/types.ts';
 import { storageHosts } from '../backup/storageHosts.ts';
 import type { Effect } from '../effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';

@@ -1,6 +1,6 @@
-import { keptBy } from '../../plan/restore/state.ts';
-import { recreatedStatus } from '../../plan/restore/status.ts';
-import type { DataStep } from '../../plan/restore/types.ts';
+import { keptBy } from '../../plan/protection/restore/state.ts';
+import { recreatedStatus } from '../../plan/protection/restore/status.ts';
+import type { DataStep } from '../../plan/protection/restore/types.ts';
 import type { Effect } from '../effect.ts';
 import { MANAGER_ANNOTATION } from '../names.ts';
 import { done, type Work } from '../steps/work.ts';

@@ -3,8 +3,8 @@
 import { BelayError, check } from '../../../base/error.ts';
 import { JOURNAL_COMPRESSOR } from '../../../model/serverOptions.ts';
 import type { RecoveryJob, RecoverySource } from '../../../protocol/recovery.ts';
-import { preparedDirectory } from '../../plan/restore/preparation.ts';
-import type { PreparationStep, RestoreSource } from '../../plan/restore/types.ts';
+import { preparedDirectory } from '../../plan/protection/restore/preparation.ts';
+import type { PreparationStep, RestoreSource } from '../../plan/protection/restore/types.ts';
 import { command } from '../steps/commands.ts';
 import type { EffectTable, Work } from '../steps/work.ts';
 

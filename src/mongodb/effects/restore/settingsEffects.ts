@@ -2,20 +2,20 @@
 import { z } from 'zod';
 import { defaultWriteConcern } from '../../../protocol/databaseSettings.ts';
 import type { CommandOutcome, MemberCommand } from '../../../protocol/goalConfig.ts';
-import { viewsOfSet } from '../../plan/cluster.ts';
-import { stateOf } from '../../plan/interpret.ts';
-import type { PlannerInput } from '../../plan/planner.ts';
-import { absentRows, participants } from '../../plan/restore/members.ts';
+import { viewsOfSet } from '../../plan/core/cluster.ts';
+import { stateOf } from '../../plan/core/interpret.ts';
+import type { PlannerInput } from '../../plan/core/planner.ts';
+import { groupsOf } from '../../plan/core/topology.ts';
+import { absentRows, participants } from '../../plan/protection/restore/members.ts';
 import {
   foreignSystemUsers,
   reportedConcerns,
   wantedCluster,
   wantedConfig,
   writeCapacity,
-} from '../../plan/restore/settings.ts';
-import { jobId } from '../../plan/restore/stages.ts';
-import type { ActiveRestore } from '../../plan/restore/types.ts';
-import { groupsOf } from '../../plan/topology.ts';
+} from '../../plan/protection/restore/settings.ts';
+import { jobId } from '../../plan/protection/restore/stages.ts';
+import type { ActiveRestore } from '../../plan/protection/restore/types.ts';
 import type { Effect } from '../effect.ts';
 import { command, outcomeOf, run, runAs } from '../steps/commands.ts';
 import { done, member, type Work } from '../steps/work.ts';

@@ -1,4 +1,4 @@
-import type { BootstrapStep } from '../../plan/bootstrap/types.ts';
+import type { BootstrapStep } from '../../plan/lifecycle/bootstrap/types.ts';
 import { command } from './commands.ts';
 import { createFirstUser } from './systemUsers.ts';
 import type { EffectTable } from './work.ts';

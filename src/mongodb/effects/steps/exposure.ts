@@ -1,6 +1,6 @@
 import { BelayError } from '../../../base/error.ts';
 import { type PublicRoutes, platformOf } from '../../../platforms/platform.ts';
-import type { ExposureStep } from '../../plan/exposure/types.ts';
+import type { ExposureStep } from '../../plan/changes/exposure/types.ts';
 import { everyMember } from '../../plan/index.ts';
 import { resource } from './infrastructure.ts';
 import { done, type EffectTable, member, notPlaced, type Work } from './work.ts';

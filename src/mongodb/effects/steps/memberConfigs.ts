@@ -3,8 +3,9 @@
 import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
 import { lacks } from '../../../protocol/features.ts';
-import { parseConfigHash } from '../../plan/configHash.ts';
-import { certifiedNames } from '../../plan/exposure/policy.ts';
+import { certifiedNames } from '../../plan/changes/exposure/policy.ts';
+import { parseConfigHash } from '../../plan/core/configHash.ts';
+import { keysIn, keysOf } from '../../plan/core/keyIds.ts';
 import {
   agentCredentialPhase,
   assignedConfig,
@@ -14,7 +15,6 @@ import {
   type MemberGoalConfig,
   type MemberState,
 } from '../../plan/index.ts';
-import { keysIn, keysOf } from '../../plan/keyIds.ts';
 import type { MemberCertificate } from '../credentials.ts';
 import type { Effect } from '../effect.ts';
 import type { SystemUsername } from '../users.ts';

@@ -1,4 +1,4 @@
-import type { MembershipStep } from '../../plan/membership/types.ts';
+import type { MembershipStep } from '../../plan/lifecycle/membership/types.ts';
 import { outcomeOf, runAs } from './commands.ts';
 import type { EffectTable } from './work.ts';
 

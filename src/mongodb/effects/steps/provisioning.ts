@@ -1,4 +1,4 @@
-import type { ProvisioningStep } from '../../plan/provisioning/types.ts';
+import type { ProvisioningStep } from '../../plan/lifecycle/provisioning/types.ts';
 import { prepareAdoption } from '../adoption/steps.ts';
 import { deploy, growVolume, importMember, resize } from './infrastructure.ts';
 import { publish } from './memberConfigs.ts';

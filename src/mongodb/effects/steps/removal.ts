@@ -1,7 +1,7 @@
 import { BelayError } from '../../../base/error.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { MongoDBSpec } from '../../../model/index.ts';
-import type { RemovalStep } from '../../plan/removal/types.ts';
+import type { RemovalStep } from '../../plan/lifecycle/removal/types.ts';
 import type { Effect } from '../effect.ts';
 import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../names.ts';
 import { isAbout } from '../operationObjects.ts';

@@ -1,5 +1,5 @@
+import { withMember } from '../../plan/core/state.ts';
 import type { RepairStep } from '../../plan/repair/types.ts';
-import { withMember } from '../../plan/state.ts';
 import { command, runAs } from './commands.ts';
 import { nextCertificate, publish } from './memberConfigs.ts';
 import { done, type EffectTable, member, notPlaced } from './work.ts';

@@ -1,4 +1,4 @@
-import type { ShardingStep } from '../../plan/sharding/types.ts';
+import type { ShardingStep } from '../../plan/lifecycle/sharding/types.ts';
 import type { Effect } from '../effect.ts';
 import { commandAs, outcomeOf, runAs } from './commands.ts';
 import { done, type EffectTable, type Work } from './work.ts';

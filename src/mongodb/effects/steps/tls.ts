@@ -1,4 +1,4 @@
-import type { TlsStep } from '../../plan/tls/types.ts';
+import type { TlsStep } from '../../plan/changes/tls/types.ts';
 import { outcomeOf } from './commands.ts';
 import { publish, takeCertificate } from './memberConfigs.ts';
 import type { EffectTable } from './work.ts';

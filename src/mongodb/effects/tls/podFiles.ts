@@ -4,10 +4,10 @@ import { err } from '../../../base/result.ts';
 import type { Secret } from '../../../base/secret.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
+import { requiredNames } from '../../plan/changes/tls/names.ts';
+import { holdsSupplied } from '../../plan/changes/tls/supplied.ts';
+import { groupsOf, processOf } from '../../plan/core/topology.ts';
 import type { Desired, MemberState } from '../../plan/index.ts';
-import { requiredNames } from '../../plan/tls/names.ts';
-import { holdsSupplied } from '../../plan/tls/supplied.ts';
-import { groupsOf, processOf } from '../../plan/topology.ts';
 import { covers, verifyChain } from './chain.ts';
 import type { MemberChain } from './sources.ts';
 

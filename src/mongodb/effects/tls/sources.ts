@@ -2,10 +2,10 @@
 import { err, type Result } from '../../../base/result.ts';
 import type { Secret } from '../../../base/secret.ts';
 import type { Millis } from '../../../base/units.ts';
+import { requiredNames } from '../../plan/changes/tls/names.ts';
+import { certificateSecret } from '../../plan/changes/tls/supplied.ts';
+import type { CertificateProblem, CertificateSource } from '../../plan/changes/tls/types.ts';
 import type { Desired, MemberState } from '../../plan/index.ts';
-import { requiredNames } from '../../plan/tls/names.ts';
-import { certificateSecret } from '../../plan/tls/supplied.ts';
-import type { CertificateProblem, CertificateSource } from '../../plan/tls/types.ts';
 import { type Chain, covers, verifyChain } from './chain.ts';
 
 /** Reads one key of a Secret in the database's namespace. */

@@ -10,11 +10,15 @@ import type { Secret } from '../../../base/secret.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { trustOf } from '../../../protocol/trust.ts';
 import type { Secrets } from '../../../security/types.ts';
+import { requiredNames } from '../../plan/changes/tls/names.ts';
+import { certificateTarget, holdsSupplied, usesTls } from '../../plan/changes/tls/supplied.ts';
+import type {
+  CertificateOffer,
+  CertificateProblem,
+  ObservedCertificates,
+} from '../../plan/changes/tls/types.ts';
+import { isBeingReplaced } from '../../plan/core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../plan/index.ts';
-import { requiredNames } from '../../plan/tls/names.ts';
-import { certificateTarget, holdsSupplied, usesTls } from '../../plan/tls/supplied.ts';
-import type { CertificateOffer, CertificateProblem, ObservedCertificates } from '../../plan/tls/types.ts';
-import { isBeingReplaced } from '../../plan/topology.ts';
 import type { Credentials, MemberCertificate } from '../credentials.ts';
 import { clusterSecrets, memberSecrets, namedSecret, namedSecretPrefix } from '../names.ts';
 import {

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { updateReplacements } from '../membership/replacements.ts';
+import { initialState, withMember } from '../core/state.ts';
+import type { Observed, OperationRequest } from '../core/types.ts';
+import { updateReplacements } from '../lifecycle/membership/replacements.ts';
 import { detailedPreview } from '../preview/preview.ts';
-import { initialState, withMember } from '../state.ts';
 import { startStep } from '../steps.ts';
-import type { Observed, OperationRequest } from '../types.ts';
 import { advance } from '../updateState.ts';
 
 const ref = { mongodbResourceRef: { name: 'orders' } } as const;

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import { eventsFor } from '../events.ts';
+import type { OperationRequest } from '../core/types.ts';
 import { plan } from '../plan.ts';
-import { status } from '../status.ts';
-import type { OperationRequest } from '../types.ts';
+import { eventsFor } from '../status/events.ts';
+import { status } from '../status/status.ts';
 import { advance } from '../updateState.ts';
 import { operationSummaries } from './summary.ts';
 

@@ -1,12 +1,12 @@
 import { MINUTE, type Millis } from '../../../base/units.ts';
-import { hasEnded, type MemberView, primaryOf } from '../interpret.ts';
-import { isReduced, type LostQuorum, lostQuorum } from '../membership/quorum.ts';
-import type { PlannerInput } from '../planner.ts';
-import { withMember } from '../state.ts';
-import { memberHost } from '../topology.ts';
-import type { MemberStage, OperationWork, State } from '../types.ts';
+import { hasEnded, type MemberView, primaryOf } from '../core/interpret.ts';
+import { runningWork } from '../core/operations/running.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { withMember } from '../core/state.ts';
+import { memberHost } from '../core/topology.ts';
+import type { MemberStage, OperationWork, State } from '../core/types.ts';
+import { isReduced, type LostQuorum, lostQuorum } from '../lifecycle/membership/quorum.ts';
 import type { OperationRule, Progress } from './rule.ts';
-import { runningWork } from './running.ts';
 
 type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;
 

@@ -4,18 +4,14 @@ import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { type OperationSpec, type OperationType, parseDuration } from '../../../model/index.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
-import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from '../adoption/operations.ts';
-import { adoptionObstacle } from '../adoption/state.ts';
-import { blockText } from '../advice/explain.ts';
-import { resumeText } from '../advice/scope.ts';
-import { isHealthy, views } from '../interpret.ts';
-import type { PlannerInput } from '../planner.ts';
-import { REPLACE_VOLUME } from '../pods/replace.ts';
-import { exclusiveRestore } from '../restore/state.ts';
-import { RESUME_EXPIRY } from '../restore/ttlExpiry.ts';
-import { restartBlock } from '../rollout/availability.ts';
-import { needOf } from '../rollout/rollout.ts';
-import { groupsOf } from '../topology.ts';
+import { restartBlock } from '../changes/rollout/availability.ts';
+import { needOf } from '../changes/rollout/rollout.ts';
+import { isHealthy, views } from '../core/interpret.ts';
+import { busyText } from '../core/operations/busy.ts';
+import { runningOperations, withOperations, withUpdatedOperation } from '../core/operations/running.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { resumeText } from '../core/remedyScope.ts';
+import { groupsOf } from '../core/topology.ts';
 import type {
   Desired,
   EndedOperation,
@@ -25,10 +21,15 @@ import type {
   RunningOperation,
   State,
   WindowOverride,
-} from '../types.ts';
-import { activeOverride } from '../windows.ts';
+} from '../core/types.ts';
+import { activeOverride } from '../core/windows.ts';
+import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from '../external/adoption/operations.ts';
+import { adoptionObstacle } from '../external/adoption/state.ts';
+import { REPLACE_VOLUME } from '../lifecycle/pods/replace.ts';
+import { exclusiveRestore } from '../protection/restore/state.ts';
+import { RESUME_EXPIRY } from '../protection/restore/ttlExpiry.ts';
+import { blockText } from '../status/advice/explain.ts';
 import { START_BALANCER, STOP_BALANCER } from './balancer.ts';
-import { busyText } from './busy.ts';
 import { FORCE_RECONFIG } from './forceReconfig.ts';
 import { frozenTargets, KILL } from './kill.ts';
 import { MOVE } from './move.ts';
@@ -40,7 +41,6 @@ import { ROTATE_KEYFILE } from './rotateKeyfile.ts';
 import { ROTATE_TLS } from './rotateTls.ts';
 import { ROTATE_USERS } from './rotateUsers.ts';
 import type { OperationRule } from './rule.ts';
-import { runningOperations, withOperations, withUpdatedOperation } from './running.ts';
 import { RESUME, SUSPEND } from './suspension.ts';
 import { SWITCHOVER } from './switchover.ts';
 

@@ -1,7 +1,7 @@
-import { findView } from '../cluster.ts';
-import type { PlannerInput } from '../planner.ts';
+import { findView } from '../core/cluster.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import type { OperationRequest } from '../core/types.ts';
 import { frozenProcess } from '../repair/damage.ts';
-import type { OperationRequest } from '../types.ts';
 import type { OperationRule } from './rule.ts';
 
 /** The process ids by member, if the request restarts only frozen members; otherwise null. */

@@ -1,4 +1,4 @@
-import { memberOf } from '../state.ts';
+import { memberOf } from '../core/state.ts';
 import { replacing } from './replace.ts';
 import type { OperationRule } from './rule.ts';
 

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import type { Step } from '../decisions.ts';
+import type { Step } from '../core/decisions.ts';
+import { initialState } from '../core/state.ts';
+import type { OperationRequest } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { detailedPreview } from '../preview/preview.ts';
-import { initialState } from '../state.ts';
 import { applyOutcome, guard } from '../steps.ts';
-import type { OperationRequest } from '../types.ts';
 import { advance } from '../updateState.ts';
 import { operationStatus } from './status.ts';
 

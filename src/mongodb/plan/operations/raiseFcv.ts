@@ -1,7 +1,7 @@
 import { seriesOf } from '../../../model/index.ts';
-import type { PlannerInput } from '../planner.ts';
-import { awaitsReport, fcvOf, notOfSeries } from '../rollout/fcv.ts';
-import type { OperationRequest, RunningOperation } from '../types.ts';
+import { awaitsReport, fcvOf, notOfSeries } from '../changes/rollout/fcv.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import type { OperationRequest, RunningOperation } from '../core/types.ts';
 import type { OperationRule, Progress } from './rule.ts';
 
 /**

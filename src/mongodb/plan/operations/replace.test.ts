@@ -2,13 +2,9 @@ import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { ServiceFacts } from '../../../protocol/facts.ts';
-import { configServerList } from '../configInputs.ts';
-import { views } from '../interpret.ts';
-import { plan } from '../plan.ts';
-import { preview } from '../preview/preview.ts';
-import { withFailure, withMember } from '../state.ts';
-import { status } from '../status.ts';
-import { applyOutcome } from '../steps.ts';
+import { configServerList } from '../core/configInputs.ts';
+import { views } from '../core/interpret.ts';
+import { withFailure, withMember } from '../core/state.ts';
 import type {
   Desired,
   DesiredMember,
@@ -16,7 +12,11 @@ import type {
   ObservedHost,
   OperationRequest,
   RunningOperation,
-} from '../types.ts';
+} from '../core/types.ts';
+import { plan } from '../plan.ts';
+import { preview } from '../preview/preview.ts';
+import { status } from '../status/status.ts';
+import { applyOutcome } from '../steps.ts';
 import { advance } from '../updateState.ts';
 import { REPLACE } from './replace.ts';
 import { operationStatus } from './status.ts';

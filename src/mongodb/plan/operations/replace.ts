@@ -1,9 +1,8 @@
 import { capabilitiesOf } from '../../../model/platforms.ts';
 import type { ConfigMember } from '../../../protocol/facts.ts';
-import { blockText } from '../advice/explain.ts';
-import { findView } from '../cluster.ts';
-import { goalHash } from '../configInputs.ts';
-import type { Decision } from '../decisions.ts';
+import { findView } from '../core/cluster.ts';
+import { goalHash } from '../core/configInputs.ts';
+import type { Decision } from '../core/decisions.ts';
 import {
   configOf,
   isHealthy,
@@ -11,21 +10,27 @@ import {
   type MemberView,
   majority,
   runsAssignedConfig,
-} from '../interpret.ts';
-import { MAX_VOTERS } from '../limits.ts';
-import { ANY_HOST, abandonReplacement, substituteFor, withSubstitute } from '../membership/substitutes.ts';
-import type { PlannerInput } from '../planner.ts';
-import { conflict, foreignVolume } from '../provisioning/ownership.ts';
+} from '../core/interpret.ts';
+import { MAX_VOTERS } from '../core/limits.ts';
+import { busyText } from '../core/operations/busy.ts';
+import { runningOperations } from '../core/operations/running.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { memberOf, pendingOf, retryOf } from '../core/state.ts';
+import { stepText } from '../core/stepNames.ts';
+import { isBeingReplaced, isRouter, memberHost, wantedMember } from '../core/topology.ts';
+import type { MemberState, OperationRequest, Replacement, RunningOperation, State } from '../core/types.ts';
+import {
+  ANY_HOST,
+  abandonReplacement,
+  substituteFor,
+  withSubstitute,
+} from '../lifecycle/membership/substitutes.ts';
+import { conflict, foreignVolume } from '../lifecycle/provisioning/ownership.ts';
 import { isDamaged } from '../repair/damage.ts';
 import { isOnLostHost } from '../repair/lostHosts.ts';
-import { memberOf, pendingOf, retryOf } from '../state.ts';
-import { stepText } from '../stepNames.ts';
-import { isBeingReplaced, isRouter, memberHost, wantedMember } from '../topology.ts';
-import type { MemberState, OperationRequest, Replacement, RunningOperation, State } from '../types.ts';
-import { busyText } from './busy.ts';
+import { blockText } from '../status/advice/explain.ts';
 import { restartObstacle, routersToRestart } from './routerRestarts.ts';
 import type { OperationRule, Progress } from './rule.ts';
-import { runningOperations } from './running.ts';
 
 /** The member to replace, and the placement constraints of the new one. */
 type Intent = Pick<Replacement, 'host' | 'avoidHosts' | 'because'> & { readonly member: string };

@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest';
 import { desired, host, ref, requested } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import { memberOf } from '../core/state.ts';
+import type { Desired, Observed } from '../core/types.ts';
 import { preview } from '../preview/preview.ts';
-import { memberOf } from '../state.ts';
-import type { Desired, Observed } from '../types.ts';
 import { advance } from '../updateState.ts';
 import { operationWait } from './index.ts';
 

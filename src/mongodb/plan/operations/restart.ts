@@ -1,8 +1,8 @@
-import { blockText } from '../advice/explain.ts';
-import { restartToken } from '../configInputs.ts';
-import type { PlannerInput } from '../planner.ts';
-import { restartBlock } from '../rollout/availability.ts';
-import type { OperationRequest, RunningOperation, State } from '../types.ts';
+import { restartBlock } from '../changes/rollout/availability.ts';
+import { restartToken } from '../core/configInputs.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import type { OperationRequest, RunningOperation, State } from '../core/types.ts';
+import { blockText } from '../status/advice/explain.ts';
 import type { OperationRule } from './rule.ts';
 
 /**

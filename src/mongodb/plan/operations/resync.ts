@@ -1,6 +1,6 @@
 import { formatBytes } from '../../../base/units.ts';
 import { lacks } from '../../../protocol/features.ts';
-import { findView } from '../cluster.ts';
+import { findView } from '../core/cluster.ts';
 import {
   configOf,
   configRowOf,
@@ -9,11 +9,11 @@ import {
   type MemberView,
   primaryOf,
   quorumOf,
-} from '../interpret.ts';
-import type { PlannerInput } from '../planner.ts';
+} from '../core/interpret.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { isBeingReplaced, isRouter } from '../core/topology.ts';
+import type { OperationRequest } from '../core/types.ts';
 import { isDamaged, setMembers, withDamage } from '../repair/damage.ts';
-import { isBeingReplaced, isRouter } from '../topology.ts';
-import type { OperationRequest } from '../types.ts';
 import { removalObstacle } from './replace.ts';
 import type { OperationRule } from './rule.ts';
 

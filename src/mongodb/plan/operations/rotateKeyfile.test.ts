@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { configFingerprint } from '../configInputs.ts';
-import { releaseImportedKey, usesImportedKey } from '../keyfile.ts';
-import { ADOPTION_KEYFILE, keysIn } from '../keyIds.ts';
+import { releaseImportedKey, usesImportedKey } from '../changes/keyfile/keyfile.ts';
+import { configFingerprint } from '../core/configInputs.ts';
+import { ADOPTION_KEYFILE, keysIn } from '../core/keyIds.ts';
+import type { Observed, OperationRequest } from '../core/types.ts';
 import { preview } from '../preview/preview.ts';
 import { adoptRunningConfigs, markRestored } from '../restoredState.ts';
-import type { Observed, OperationRequest } from '../types.ts';
 import { operationRefusal } from './index.ts';
 
 const REQUEST: OperationRequest = {

@@ -1,6 +1,6 @@
 import { lacks } from '../../../protocol/features.ts';
-import { hasKeys, withKeys } from '../keyfile.ts';
-import { keysOf } from '../keyIds.ts';
+import { hasKeys, withKeys } from '../changes/keyfile/keyfile.ts';
+import { keysOf } from '../core/keyIds.ts';
 import { restartRefusal } from './restart.ts';
 import type { OperationRule } from './rule.ts';
 

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { DAY } from '../../../base/units.ts';
+import type { OperationRequest, State } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
-import { status } from '../status.ts';
+import { status } from '../status/status.ts';
 import { guard } from '../steps.ts';
-import type { OperationRequest, State } from '../types.ts';
 import { advance } from '../updateState.ts';
 
 const asked = (change: Partial<OperationRequest> = {}): OperationRequest => ({

@@ -1,4 +1,4 @@
-import type { MemberState } from '../types.ts';
+import type { MemberState } from '../core/types.ts';
 import type { OperationRule } from './rule.ts';
 
 /** Without TLS the certificate is unused. It is renewed, if due, when TLS is enabled again. */

@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import type { Step } from '../decisions.ts';
+import type { Step } from '../core/decisions.ts';
+import type { OperationRequest, State } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { guard, startStep } from '../steps.ts';
-import type { OperationRequest, State } from '../types.ts';
 import { advance } from '../updateState.ts';
 import { agentCredentialPhase } from './rotateUsers.ts';
 

@@ -1,6 +1,6 @@
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
-import type { OperationRequest, OperationWork, RunningOperation, State } from '../types.ts';
-import { dataAccessUsers, isGranted } from '../users/dataAccess.ts';
+import { dataAccessUsers, isGranted } from '../changes/users/dataAccess.ts';
+import type { OperationRequest, OperationWork, RunningOperation, State } from '../core/types.ts';
 import type { OperationRule } from './rule.ts';
 
 /** The user that agents log in as. */

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
+import { initialState } from '../core/state.ts';
+import type { Desired } from '../core/types.ts';
 import { detailedPreview } from '../preview/preview.ts';
-import { initialState } from '../state.ts';
-import type { Desired } from '../types.ts';
 
 function replaceConfigServer(want: Desired): ReturnType<typeof detailedPreview> {
   const executables = { mongod: [want.version], mongos: [want.version] };

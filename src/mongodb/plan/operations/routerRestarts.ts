@@ -1,11 +1,11 @@
 /** The last part of replacing a config server: the routers restart with the new list of config servers. */
 
-import { blockText } from '../advice/explain.ts';
-import type { Decision } from '../decisions.ts';
-import type { PlannerInput } from '../planner.ts';
-import { isUnderWay, needsConfig, planRollout } from '../rollout/rollout.ts';
-import { isRouter } from '../topology.ts';
-import type { MemberState } from '../types.ts';
+import { isUnderWay, needsConfig, planRollout } from '../changes/rollout/rollout.ts';
+import type { Decision } from '../core/decisions.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { isRouter } from '../core/topology.ts';
+import type { MemberState } from '../core/types.ts';
+import { blockText } from '../status/advice/explain.ts';
 
 /** The routers that have yet to restart after `substitute` joined. */
 export const routersToRestart = (input: PlannerInput, substitute: MemberState): readonly string[] =>

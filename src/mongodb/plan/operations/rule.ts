@@ -1,5 +1,5 @@
-import type { PlannerInput } from '../planner.ts';
-import type { EndedOperation, OperationRequest, RunningOperation, State } from '../types.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import type { EndedOperation, OperationRequest, RunningOperation, State } from '../core/types.ts';
 
 export type Begun = Pick<RunningOperation, 'members' | 'work'>;
 

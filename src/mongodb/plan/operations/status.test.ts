@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import { withMember } from '../core/state.ts';
+import type { OperationRequest } from '../core/types.ts';
 import { plan } from '../plan.ts';
-import { withMember } from '../state.ts';
-import type { OperationRequest } from '../types.ts';
 import { advance } from '../updateState.ts';
 import { operationRefusal } from './index.ts';
 import { operationStatus } from './status.ts';

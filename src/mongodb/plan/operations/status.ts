@@ -1,12 +1,12 @@
 import type { Operation } from '../../../model/index.ts';
-import type { Decision, Plan } from '../decisions.ts';
-import { views } from '../interpret.ts';
-import { type PlannerInput, withoutElapsedTime } from '../planner.ts';
-import { releasedPod } from '../pods/replace.ts';
-import { stepText } from '../stepNames.ts';
-import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../types.ts';
+import type { Decision, Plan } from '../core/decisions.ts';
+import { views } from '../core/interpret.ts';
+import { runningOperations } from '../core/operations/running.ts';
+import { type PlannerInput, withoutElapsedTime } from '../core/planner.ts';
+import { stepText } from '../core/stepNames.ts';
+import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../core/types.ts';
+import { releasedPod } from '../lifecycle/pods/replace.ts';
 import { operationProgress, operationWaitsFor } from './index.ts';
-import { runningOperations } from './running.ts';
 
 export type OperationStatus = NonNullable<Operation['status']>;
 

@@ -1,6 +1,6 @@
-import type { PlannerInput } from '../planner.ts';
-import { act, type Planner, verdict } from '../planner.ts';
-import type { RunningOperation, State } from '../types.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { act, type Planner, verdict } from '../core/planner.ts';
+import type { RunningOperation, State } from '../core/types.ts';
 import type { OperationRule } from './rule.ts';
 
 /**

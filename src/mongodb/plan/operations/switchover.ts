@@ -2,9 +2,9 @@
 
 import { formatDuration, type Millis, SECOND } from '../../../base/units.ts';
 import { supports } from '../../../protocol/features.ts';
-import { type Cluster, findView, viewsOfSet } from '../cluster.ts';
-import type { Decision, StepOf } from '../decisions.ts';
-import { refuse } from '../guard.ts';
+import { type Cluster, findView, viewsOfSet } from '../core/cluster.ts';
+import type { Decision, StepOf } from '../core/decisions.ts';
+import { refuse } from '../core/guard.ts';
 import {
   configRowOf,
   isAboutToRestart,
@@ -14,21 +14,21 @@ import {
   primaryOf,
   quorumOf,
   stateOf,
-} from '../interpret.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../planner.ts';
-import { predictElection } from '../preview/election.ts';
-import { retryOf, withoutRetry, withReplicaSet } from '../state.ts';
+} from '../core/interpret.ts';
+import { runningWork } from '../core/operations/running.ts';
+import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../core/planner.ts';
+import { predictElection } from '../core/prediction/election.ts';
+import { retryOf, withoutRetry, withReplicaSet } from '../core/state.ts';
 import {
   memberTarget,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
   type StepDefinition,
   withWork,
-} from '../stepDefinition.ts';
-import { isRouter, memberHost } from '../topology.ts';
-import type { OperationRequest, RunningOperation } from '../types.ts';
+} from '../core/stepDefinition.ts';
+import { isRouter, memberHost } from '../core/topology.ts';
+import type { OperationRequest, RunningOperation } from '../core/types.ts';
 import type { OperationRule, Progress } from './rule.ts';
-import { runningWork } from './running.ts';
 
 /** Each attempt may pause writes. */
 const MAX_ATTEMPTS = 2;

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { desired, host, ref, requested } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { OperationRequest } from '../core/types.ts';
 import { plan } from '../plan.ts';
-import type { OperationRequest } from '../types.ts';
 import { operationStatus } from './status.ts';
 
 function told(set: Play) {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { desired, host } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { withFailure, withMember } from '../state.ts';
+import { withFailure, withMember } from '../core/state.ts';
+import type { MemberState, OperationRequest } from '../core/types.ts';
 import { startStep } from '../steps.ts';
-import type { MemberState, OperationRequest } from '../types.ts';
 import { advance } from '../updateState.ts';
 import { operationWait } from './index.ts';
 

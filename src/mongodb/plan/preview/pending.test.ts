@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { DAY } from '../../../base/units.ts';
+import type { Model } from '../core/prediction/model.ts';
+import { initialState } from '../core/state.ts';
+import type { Desired, Observed, State } from '../core/types.ts';
 import { plan } from '../plan.ts';
-import { initialState } from '../state.ts';
 import { startStep } from '../steps.ts';
-import type { Desired, Observed, State } from '../types.ts';
 import { advance } from '../updateState.ts';
-import type { Model } from './model.ts';
 import { type DetailedPreview, detailedPreview, perform } from './preview.ts';
 
 const versions = ['7.0.43-23', '8.0.29-13', '8.0.32-14'];

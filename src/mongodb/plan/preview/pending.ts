@@ -2,15 +2,15 @@
 import type { Millis } from '../../../base/units.ts';
 import { upgradeStep } from '../../../model/index.ts';
 import type { ProcessFacts } from '../../../protocol/facts.ts';
-import type { Step } from '../decisions.ts';
-import { type MemberView, views } from '../interpret.ts';
-import type { Placement } from '../provisioning/types.ts';
-import { pendingOf } from '../state.ts';
+import type { Step } from '../core/decisions.ts';
+import { type MemberView, views } from '../core/interpret.ts';
+import { type Model, withStarted } from '../core/prediction/model.ts';
+import { recovered } from '../core/prediction/recovery.ts';
+import { pendingOf } from '../core/state.ts';
+import type { Desired, ObservedMember, PendingOperation } from '../core/types.ts';
+import { newestRunOf, reportsNewestRun } from '../core/versions.ts';
+import type { Placement } from '../lifecycle/provisioning/types.ts';
 import { definitionOf } from '../steps.ts';
-import type { Desired, ObservedMember, PendingOperation } from '../types.ts';
-import { newestRunOf, reportsNewestRun } from '../versions.ts';
-import { type Model, withStarted } from './model.ts';
-import { recovered } from './recovery.ts';
 
 /** Assumes that members recover, pending operations succeed and new members start. Null if nothing can be predicted. */
 export function afterWaits(model: Model, now: Millis): Model | null {

@@ -2,17 +2,17 @@
 
 import { check } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
-import type { BlockReason, Plan, Step, WaitReason } from '../decisions.ts';
-import { views } from '../interpret.ts';
-import { RETRY_CAP } from '../limits.ts';
+import type { BlockReason, Plan, Step, WaitReason } from '../core/decisions.ts';
+import { views } from '../core/interpret.ts';
+import { RETRY_CAP } from '../core/limits.ts';
+import type { Model } from '../core/prediction/model.ts';
+import { type PreviewVotes, votesOf } from '../core/prediction/votes.ts';
+import type { Disruption } from '../core/stepDefinition.ts';
+import type { Desired, Observed, State } from '../core/types.ts';
 import { planSequential } from '../plan.ts';
-import type { Disruption } from '../stepDefinition.ts';
 import { definitionOf, guard, predictStep, targetOf } from '../steps.ts';
-import type { Desired, Observed, State } from '../types.ts';
 import { advance } from '../updateState.ts';
-import type { Model } from './model.ts';
 import { afterWaits } from './pending.ts';
-import { type PreviewVotes, votesOf } from './votes.ts';
 
 export interface PreviewStep {
   readonly number: number;

@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
+import { initialState } from '../core/state.ts';
+import type { Desired, Observed } from '../core/types.ts';
 import { plan } from '../plan.ts';
-import { initialState } from '../state.ts';
-import type { Desired, Observed } from '../types.ts';
 import { advance } from '../updateState.ts';
 import { type DetailedPreview, detailedPreview, perform } from './preview.ts';
 

@@ -1,12 +1,12 @@
 /** Renews the certificates that the rollout has not renewed in time, whatever is holding the rollout up. */
 import { DAY, type Millis } from '../../../base/units.ts';
-import type { Step } from '../decisions.ts';
-import type { MemberView } from '../interpret.ts';
-import { act, backingOff, type Planner, type PlannerInput, verdict } from '../planner.ts';
-import { pendingOf, retryOf, withoutRetry } from '../state.ts';
-import { certificateNeed, hasExpired } from '../tls/certificates.ts';
-import { certificateTarget } from '../tls/supplied.ts';
-import type { MemberState, State } from '../types.ts';
+import { certificateNeed, hasExpired } from '../changes/tls/certificates.ts';
+import { certificateTarget } from '../changes/tls/supplied.ts';
+import type { Step } from '../core/decisions.ts';
+import type { MemberView } from '../core/interpret.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict } from '../core/planner.ts';
+import { pendingOf, retryOf, withoutRetry } from '../core/state.ts';
+import type { MemberState, State } from '../core/types.ts';
 
 /** With this much time left, expiry is a greater risk than a failed renewal. */
 const URGENT: Millis = 7 * DAY;

@@ -1,11 +1,11 @@
 /** Recognizes damaged members from the reports of their agents and peers. */
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { isHealthy, isOutsideSet, isStopping, type MemberView, primaryOf } from '../interpret.ts';
-import type { PlannerInput } from '../planner.ts';
-import { retryOf } from '../state.ts';
-import { hasExpired } from '../tls/certificates.ts';
-import { isRouter, memberHost } from '../topology.ts';
-import type { MemberState, State } from '../types.ts';
+import { hasExpired } from '../changes/tls/certificates.ts';
+import { isHealthy, isOutsideSet, isStopping, type MemberView, primaryOf } from '../core/interpret.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { retryOf } from '../core/state.ts';
+import { isRouter, memberHost } from '../core/topology.ts';
+import type { MemberState, State } from '../core/types.ts';
 import type { MemberDamage } from './types.ts';
 
 /** Longer than an election timeout, so the replica set has given up on the member too. */

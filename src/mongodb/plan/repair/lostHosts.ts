@@ -1,7 +1,11 @@
 /** Replaces the members of hosts that a user has declared lost, and lets deletion and suspension skip them. */
 import { manual } from '../../../model/remedy.ts';
-import type { Decision } from '../decisions.ts';
-import { isOutsideSet, primaryOf } from '../interpret.ts';
+import type { Decision } from '../core/decisions.ts';
+import { isOutsideSet, primaryOf } from '../core/interpret.ts';
+import { blocked, type PlannerInput, recover, soon, wait } from '../core/planner.ts';
+import { everyMember, forgetMembers, memberOf, retire, withMember, withoutPending } from '../core/state.ts';
+import { isBeingReplaced, isReplacement, wantedMember } from '../core/topology.ts';
+import type { MemberState, Observed, State } from '../core/types.ts';
 import {
   ANY_HOST,
   abandonReplacement,
@@ -9,12 +13,8 @@ import {
   successorOf,
   withNewMember,
   withSubstitute,
-} from '../membership/substitutes.ts';
-import { blocked, type PlannerInput, recover, soon, wait } from '../planner.ts';
-import { withoutRuntime } from '../removal/steps.ts';
-import { everyMember, forgetMembers, memberOf, retire, withMember, withoutPending } from '../state.ts';
-import { isBeingReplaced, isReplacement, wantedMember } from '../topology.ts';
-import type { MemberState, Observed, State } from '../types.ts';
+} from '../lifecycle/membership/substitutes.ts';
+import { withoutRuntime } from '../lifecycle/removal/steps.ts';
 import { peerInContact, setMembers, withDamage } from './damage.ts';
 
 export const isOnLostHost = ({ hosts }: Observed, { host }: Pick<MemberState, 'host'>): boolean =>

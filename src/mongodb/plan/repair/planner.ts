@@ -1,8 +1,8 @@
 /** Runs the repairs of single members, and reports the damage that needs a user's decision. */
 import { formatDuration } from '../../../base/units.ts';
-import type { Decision } from '../decisions.ts';
-import { type MemberView, primaryOf } from '../interpret.ts';
-import { runningOperations } from '../operations/running.ts';
+import type { Decision } from '../core/decisions.ts';
+import { type MemberView, primaryOf } from '../core/interpret.ts';
+import { runningOperations } from '../core/operations/running.ts';
 import {
   act,
   backingOff,
@@ -12,11 +12,11 @@ import {
   soon,
   verdict,
   wait,
-} from '../planner.ts';
-import { emptyDirectory, nextEpoch } from '../restore/memberData.ts';
-import { pendingOf } from '../state.ts';
-import { isBeingReplaced } from '../topology.ts';
-import type { MemberState } from '../types.ts';
+} from '../core/planner.ts';
+import { pendingOf } from '../core/state.ts';
+import { isBeingReplaced } from '../core/topology.ts';
+import type { MemberState } from '../core/types.ts';
+import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
 import { frozenProcess, setMembers, UNRESPONSIVE_LIMIT } from './damage.ts';
 import { lostMemberDecision } from './lostHosts.ts';
 import { mayResetData } from './resync.ts';

@@ -3,13 +3,13 @@ import { desired, host, ref, requested } from '../../../../test/support/plan/fix
 import { Play } from '../../../../test/support/plan/play.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
 import type { MemberFacts } from '../../../protocol/facts.ts';
-import type { Step } from '../decisions.ts';
-import { primaryOf, views } from '../interpret.ts';
+import type { Step } from '../core/decisions.ts';
+import { primaryOf, views } from '../core/interpret.ts';
+import { withMember } from '../core/state.ts';
+import type { Desired, Observed, OperationRequest } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { preview } from '../preview/preview.ts';
-import { withMember } from '../state.ts';
 import { disruptionsOf } from '../steps.ts';
-import type { Desired, Observed, OperationRequest } from '../types.ts';
 
 class Damaged extends Play {
   readonly reports = new Map<string, (facts: MemberFacts) => object>();

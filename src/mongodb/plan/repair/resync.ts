@@ -2,12 +2,12 @@
  * Resyncs a member in place. It leaves the replica set first, because a voter that has forgotten its writes could elect
  * a primary that lacks them. It then starts empty and joins like a new member. Its old data is kept until it is healthy.
  */
-import { configRowOf, isHealthy, isOutsideSet, type MemberView, majority } from '../interpret.ts';
-import type { PlannerInput } from '../planner.ts';
-import { emptyDirectory, nextEpoch } from '../restore/memberData.ts';
-import { pendingOf, withMember, withoutRetry } from '../state.ts';
-import { memberHost } from '../topology.ts';
-import type { MemberState, State } from '../types.ts';
+import { configRowOf, isHealthy, isOutsideSet, type MemberView, majority } from '../core/interpret.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { pendingOf, withMember, withoutRetry } from '../core/state.ts';
+import { memberHost } from '../core/topology.ts';
+import type { MemberState, State } from '../core/types.ts';
+import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
 import { lacksVolume, setMembers, withDamage } from './damage.ts';
 
 type Members = Pick<PlannerInput, 'state' | 'all'>;

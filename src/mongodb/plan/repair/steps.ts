@@ -1,11 +1,12 @@
-import { findView } from '../cluster.ts';
-import { predictConfigResult, withConfigAccepted, withVersionUsed } from '../configDelivery.ts';
-import { type GuardInput, type Refusal, refuse } from '../guard.ts';
-import { type MemberView, views } from '../interpret.ts';
-import type { PlannerInput } from '../planner.ts';
-import { type Model, updateFacts, withFacts, withStarted } from '../preview/model.ts';
-import { recovered } from '../preview/recovery.ts';
-import { memberOf, withMember } from '../state.ts';
+import { modelCertificate } from '../changes/tls/certificates.ts';
+import { findView } from '../core/cluster.ts';
+import { predictConfigResult, withConfigAccepted, withVersionUsed } from '../core/configDelivery.ts';
+import { type GuardInput, type Refusal, refuse } from '../core/guard.ts';
+import { type MemberView, views } from '../core/interpret.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { type Model, updateFacts, withFacts, withStarted } from '../core/prediction/model.ts';
+import { recovered } from '../core/prediction/recovery.ts';
+import { memberOf, withMember } from '../core/state.ts';
 import {
   memberTarget,
   NO_CONFLICTS,
@@ -13,9 +14,8 @@ import {
   NO_STATE_UPDATES,
   notDisruptive,
   type StepTable,
-} from '../stepDefinition.ts';
-import { modelCertificate } from '../tls/certificates.ts';
-import type { MemberState, State } from '../types.ts';
+} from '../core/stepDefinition.ts';
+import type { MemberState, State } from '../core/types.ts';
 import { mayRestart, needsRenewal } from './certificates.ts';
 import { frozenProcess, withDamage } from './damage.ts';
 import { mayResetData, withDataReset } from './resync.ts';

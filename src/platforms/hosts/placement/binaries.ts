@@ -1,7 +1,7 @@
 /** Which hosts can provide the binaries of a new member. */
 import { distributionOf, seriesOf } from '../../../model/index.ts';
 import { editSpec, manual } from '../../../model/remedy.ts';
-import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
+import type { PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
 import { blocked, wait } from './errors.ts';
 import type { Machine, PlacementInput } from './machine.ts';
 

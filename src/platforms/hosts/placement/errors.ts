@@ -1,5 +1,5 @@
 import { type Millis, SECOND } from '../../../base/units.ts';
-import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
+import type { PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
 
 /** A host's report usually ends the wait sooner. */
 const PLACEMENT_RETRY: Millis = 5 * SECOND;

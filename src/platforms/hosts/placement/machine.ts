@@ -1,5 +1,5 @@
 import type { Millis } from '../../../base/units.ts';
-import type { Observed, ObservedHost } from '../../../mongodb/plan/types.ts';
+import type { Observed, ObservedHost } from '../../../mongodb/plan/core/types.ts';
 
 /** A host with the inputs of placement. */
 export interface Machine extends ObservedHost {

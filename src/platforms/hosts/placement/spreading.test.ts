@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, running } from '../../../../test/support/plan/fixtures.ts';
 import { type Desired, initialState } from '../../../mongodb/plan/index.ts';
-import { placementWarnings } from '../../../mongodb/plan/statusWarnings.ts';
+import { placementWarnings } from '../../../mongodb/plan/status/statusWarnings.ts';
 import type { Machine } from './machine.ts';
 import { placeAll } from './place.ts';
 

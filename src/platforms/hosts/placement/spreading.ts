@@ -2,10 +2,10 @@
 import { err, ok, type Result } from '../../../base/result.ts';
 import { formatCount } from '../../../base/units.ts';
 import { editSpec } from '../../../model/remedy.ts';
-import { domainOf } from '../../../mongodb/plan/failureDomains.ts';
-import type { PlacementError } from '../../../mongodb/plan/provisioning/types.ts';
-import { componentOf, isRouter, wantedMember } from '../../../mongodb/plan/topology.ts';
-import type { MemberState } from '../../../mongodb/plan/types.ts';
+import { domainOf } from '../../../mongodb/plan/core/failureDomains.ts';
+import { componentOf, isRouter, wantedMember } from '../../../mongodb/plan/core/topology.ts';
+import type { MemberState } from '../../../mongodb/plan/core/types.ts';
+import type { PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
 import { blocked } from './errors.ts';
 import { type Machine, machinesOf, type PlacementInput } from './machine.ts';
 

@@ -1,0 +1,47 @@
+/** Run-time changes wait while a member is under `fsyncLock`, where a command that writes would block. */
+
+import { findView } from '../../core/cluster.ts';
+import type { Decision } from '../../core/decisions.ts';
+import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import { type PlannerInput, soon, wait } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
+import { backupState, snapshotMember } from '../../protection/backup/state.ts';
+
+/** Includes a snapshot that is about to get its lock, which may be in the same plan. */
+function isLockedForSnapshot(state: State, { member, facts }: MemberView): boolean {
+  const { job } = backupState(state);
+  if (job === null || snapshotMember(state) !== member.name) return false;
+  const report = facts?.pbm?.requests.find(({ id }) => id === job.requestId);
+  return job.locked === true || report?.progress?.stage === 'awaitingLock';
+}
+
+const isLocked = (state: State, view: MemberView): boolean =>
+  isLockedForSnapshot(state, view) || view.database?.replication?.fsyncLocked === true;
+
+/** Null if the member is not locked. */
+export function awaitUnlock(input: PlannerInput, view: MemberView, change: string): Decision | null {
+  const { name } = view.member;
+  if (isLockedForSnapshot(input.state, view))
+    return wait(
+      'BackupRunning',
+      soon(input),
+      `${name} will get ${change} when its snapshot unlocks it`,
+      name,
+    );
+  return isLocked(input.state, view)
+    ? wait(
+        'WaitingForMembers',
+        soon(input),
+        `${name} will get ${change} when its fsyncLock is released`,
+        name,
+      )
+    : null;
+}
+
+export function guardUnlocked({ member }: { readonly member: string }, input: GuardInput): Refusal | null {
+  const view = findView(input, member);
+  return view !== undefined && isLocked(input.state, view)
+    ? refuse('MemberNotReady', `${member} is under fsyncLock`)
+    : null;
+}

@@ -1,0 +1,50 @@
+/** mongod reads replication.oplogSizeMB only when it creates the oplog. Later changes need replSetResizeOplog on each member. */
+
+import { valueAt } from '../../../../model/paths.ts';
+import { MIN_OPLOG_RESIZE_MB } from '../../../../model/serverOptions.ts';
+import { supports } from '../../../../protocol/features.ts';
+import type { Step } from '../../core/decisions.ts';
+import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
+import { act, backingOff, type Planner, verdict } from '../../core/planner.ts';
+import { pendingOf } from '../../core/state.ts';
+import { componentOf } from '../../core/topology.ts';
+import type { Desired, MemberState } from '../../core/types.ts';
+import { awaitUnlock } from './fsyncLock.ts';
+
+/** The requested size in MB, or null when there is none or it has been applied to this member. */
+export function pendingOplogSize(desired: Desired, member: MemberState): number | null {
+  const size = Number(valueAt(componentOf(desired, member)?.mongodConfig, ['replication', 'oplogSizeMB']));
+  return size >= MIN_OPLOG_RESIZE_MB && size !== member.oplogSizeMB ? size : null;
+}
+
+/** Why this member's oplog is left alone, or null when it can be resized. */
+export function resizeObstacle(desired: Desired, { facts }: MemberView): string | null {
+  if (desired.earlierRevision !== undefined) return 'the next spec change applies it';
+  return supports(facts, 'resizeOplog') ? null : 'upgrade the agent to apply it';
+}
+
+/** Resizes secondaries before primaries. An unhealthy member holds up no other: it may need a larger oplog on its sync source. */
+export const planOplog: Planner = (input) => {
+  const { desired, state, all } = input;
+  if (desired.deleting !== null || desired.suspend) return null;
+  const due = all.flatMap((view) => {
+    const { name, stage } = view.member;
+    const sizeMB = pendingOplogSize(desired, view.member);
+    if (sizeMB === null || stage !== 'active' || pendingOf(state, name) !== null) return [];
+    if (!isHealthy(view, all) || resizeObstacle(desired, view) !== null) return [];
+    return [
+      {
+        name,
+        sizeMB,
+        primary: stateOf(view) === 'PRIMARY',
+        held: awaitUnlock(input, view, 'the new oplog size') ?? backingOff(input, 'resizeOplog', name),
+      },
+    ];
+  });
+  const ready = due.filter(({ held }) => held === null);
+  const batch = ready.every(({ primary }) => primary) ? ready : ready.filter(({ primary }) => !primary);
+  const steps = batch.map(({ name, sizeMB }): Step => ({ kind: 'resizeOplog', member: name, sizeMB }));
+  const detail = `resize the oplog of ${batch.map(({ name, sizeMB }) => `${name} to ${sizeMB} MB`).join(', ')}`;
+  const resize = steps.length === 0 ? null : act('ConfigurationChanged', steps, detail);
+  return verdict([resize, ...due.map(({ held }) => held)], false);
+};

@@ -1,0 +1,599 @@
+import { formatDuration } from '../../../../base/units.ts';
+import { seriesOf, upgradeStep } from '../../../../model/index.ts';
+import { editSpec } from '../../../../model/remedy.ts';
+import { checkAvailability } from '../../core/availability/check.ts';
+import { goalHash, restartToken } from '../../core/configInputs.ts';
+import type { Decision, Reason, Step } from '../../core/decisions.ts';
+import { awaitsStoppedPeers } from '../../core/guard.ts';
+import {
+  hasEnded,
+  hasUnacknowledgedConfig,
+  isConfigStale,
+  isHealthy,
+  isJoining,
+  isOutsideSet,
+  isStopping,
+  isVoterApplyingConfig,
+  lagOf,
+  type MemberView,
+  mayBePrimary,
+  peerReportingDown,
+  primaryOf,
+  replicaSetOf,
+  runsAssignedConfig,
+  stateOf,
+} from '../../core/interpret.ts';
+import { keysIn, keysOf } from '../../core/keyIds.ts';
+import {
+  act,
+  backingOff,
+  behind,
+  blocked,
+  blockForRetry,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { commandText } from '../../core/remedyScope.ts';
+import { isRuntimeBeingDeleted, pendingOf, retryOf } from '../../core/state.ts';
+import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
+import type { MemberState, State } from '../../core/types.ts';
+import { newestRunOf, reportsNewestRun } from '../../core/versions.ts';
+import { closedWindow } from '../../core/windows.ts';
+import {
+  certificateNeed,
+  hasExpired,
+  nextVersion,
+  presentsItsCertificate,
+  supportsOnlineRotation,
+} from '../tls/certificates.ts';
+import { missingCertificate } from '../tls/suppliedPlanner.ts';
+import {
+  availabilityObstacle,
+  hasNoElectablePeer,
+  isIndispensable,
+  noElectableSecondary,
+  unhealthyPeers,
+  unhealthyText,
+} from './availability.ts';
+import { awaitDriverDiscovery } from './clients.ts';
+import { clusterFcv } from './fcv.ts';
+import { indexBuildsBefore } from './indexBuilds.ts';
+import { haltedByKill } from './kills.ts';
+import { needsConfigFirst, preflightHold } from './preflight.ts';
+import { needsSettings, restartCause } from './settingsNeed.ts';
+
+/**
+ * Applies a new config, TLS mode or binary to one member at a time, in this order:
+ * 1. The member in progress, until it has recovered. It may get a newer goal, so a bad spec stops only one member.
+ * 2. Members that are down and unresponsive routers: the change may repair them.
+ * 3. Secondaries, highest index first, while all others are healthy and a majority remains.
+ * 4. The primary, after it has stepped down.
+ */
+
+/** `settings` is left to `planSettings`. */
+type Need = 'upgrade' | 'reload' | 'settings' | 'certificate' | null;
+
+export const planRollout: Planner = (input) => {
+  if (input.desired.deleting !== null || input.desired.suspend) return null;
+  const groups = groupsOf(input.desired).filter((g) => isSetUp(input, g));
+  // One member at a time in the whole cluster: config servers, then shards, then routers.
+  const busy = groups.find((g) =>
+    input.state.members.some((m) => m.replicaSet === g.name && isUnderWay(input, m)),
+  );
+  if (busy !== undefined) return verdict([...roll(input, busy), repairBeside(input)], false);
+  const dead = input.all.find((v) => needsRepair(input, v));
+  for (const group of groups) {
+    const decisions = roll(input, group);
+    const later = decisions.length === 0 ? awaitReplacement(input, group) : null;
+    if (decisions.length === 0 && later === null) continue;
+    const first = dead !== undefined && dead.member.replicaSet !== group.name ? dead : null;
+    return verdict(first === null ? [...decisions, later] : [restart(input, first, 'reload')], false);
+  }
+  return null;
+};
+
+/** The member in progress may be unable to recover without its peers, so a stopped one does not wait for it. */
+function repairBeside(input: PlannerInput): Decision | null {
+  const { all, state } = input;
+  const stopped = all.find(
+    (v) =>
+      hasEnded(v) &&
+      needsRepair(input, v) &&
+      pendingOf(state, v.member.name) === null &&
+      !isUnderWay(input, v.member),
+  );
+  return stopped === undefined || !awaitsStoppedPeers(stopped, all)
+    ? null
+    : restart(input, stopped, 'reload');
+}
+
+/** A failed member gets its config out of group order, but keeps its binary. Stopping the balancer needs a router. */
+const needsRepair = (input: PlannerInput, view: MemberView): boolean =>
+  view.member.stage === 'active' &&
+  (isDown(view) || (isUnresponsiveRouter(view) && hasOtherRouter(input, view))) &&
+  isOutdated(input, view) &&
+  needsConfig(input.state, view.member);
+
+/** A member being replaced is not upgraded, so later groups wait until it is gone. */
+function awaitReplacement(input: PlannerInput, group: Group): Decision | null {
+  if (input.desired.sharded === null) return null;
+  const old = input.state.members.find(
+    (m) =>
+      m.replicaSet === group.name &&
+      isBeingReplaced(input.state, m) &&
+      m.deployedVersion !== null &&
+      m.deployedVersion !== input.desired.version,
+  );
+  if (old === undefined) return null;
+  const detail = `the other members will be upgraded to ${input.desired.version} after ${old.name} is replaced`;
+  return wait('OperationInProgress', soon(input), detail, old.name);
+}
+
+const isSetUp = (input: PlannerInput, group: Group): boolean =>
+  group.role === 'router' ||
+  input.state.replicaSets.some((r) => r.name === group.name && r.stage === 'ready');
+
+/** The member's next change. The binary comes before the config, unless it rejects the current options. */
+export function needOf(input: PlannerInput, member: MemberState): Need {
+  if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return null;
+  const view = input.all.find((v) => v.member.name === member.name);
+  if (view !== undefined && isJoining(view, input.all)) return null;
+  // A member that is about to leave is not restarted.
+  if (isBeingReplaced(input.state, member)) return null;
+  if (member.stage === 'removing' && isOutsideSet(input, member)) return null;
+  if (member.deployedVersion !== null && member.deployedVersion !== input.desired.version)
+    return needsConfigFirst(input.observed, member.name) && needsConfig(input.state, member)
+      ? 'reload'
+      : 'upgrade';
+  if (needsConfig(input.state, member)) return view && needsSettings(input, view) ? 'settings' : 'reload';
+  return certificateNeed(input.state, input.observed, member, input.now) === null ? null : 'certificate';
+}
+
+const isOutdated = (input: PlannerInput, { member }: MemberView): boolean =>
+  (needOf(input, member) ?? 'settings') !== 'settings';
+
+/** The member's config is outdated or unknown, or a restart was requested. */
+export const needsConfig = (state: State, member: MemberState): boolean =>
+  member.activated !== null && (hasUnacknowledgedConfig(member) || isStale(state, member));
+
+function isStale(state: State, member: MemberState): boolean {
+  const { activated } = member;
+  if (activated === null) return false;
+  const stale = state.goal !== null && activated.configHash !== goalHash(state.goal, member);
+  return stale || activated.restartToken !== restartToken(state, member);
+}
+
+function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  const outdated = members.filter((v) => isOutdated(input, v));
+  const underWay = members.filter((v) => isUnderWay(input, v.member));
+  if (underWay.length > 0) return continueWith(input, set, underWay[0] as MemberView, outdated, members);
+  if (outdated.length === 0) return [];
+  const state = input.state.replicaSets.find((r) => r.name === set.name);
+  if (state !== undefined && isConfigStale(state, members)) return [behind(input, set.name)];
+  const refused =
+    versionObstacle(input, set, members) ?? (outdated.some(isDown) ? null : preflightHold(input));
+  if (refused !== null) return [renewal(input, members), refused];
+  // An unreported member is not assumed to be down.
+  const known = outdated.filter((v) => v.facts !== null);
+  const next =
+    known.find(isDown) ?? known.find(isUnresponsiveRouter) ?? highestSecondary(known) ?? primaryAmong(known);
+  if (next !== undefined) return [stepFor(input, set, next, members)];
+  return outdated.map(({ member: { name } }) =>
+    wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name),
+  );
+}
+
+/** Belay is stopping or restarting the member. */
+export const isUnderWay = ({ all, state }: PlannerInput, member: MemberState): boolean =>
+  member.stage === 'reloading' ||
+  member.stage === 'upgrading' ||
+  pendingOf(state, member.name)?.action === 'upgrade' ||
+  isRuntimeBeingDeleted(state, member) ||
+  all.some((v) => v.member === member && isVoterApplyingConfig(v, all));
+
+/** The agent reports the member as down. */
+export const isDown = (view: MemberView): boolean =>
+  view.facts !== null &&
+  (view.facts.process.kind === 'exited' ||
+    view.facts.process.kind === 'absent' ||
+    view.facts.configError !== null);
+
+const hasOtherRouter = ({ all }: PlannerInput, view: MemberView): boolean =>
+  all.some((v) => v !== view && isRouter(v.member) && isHealthy(v, all));
+
+/** The router has not opened its port, so a restart interrupts nothing. */
+const isUnresponsiveRouter = ({ member, facts, database }: MemberView): boolean =>
+  isRouter(member) && facts?.process.kind === 'running' && database === null;
+
+function highestSecondary(views: readonly MemberView[]): MemberView | undefined {
+  return views.filter((v) => stateOf(v) !== 'PRIMARY').sort((a, b) => b.member.index - a.member.index)[0];
+}
+const primaryAmong = (views: readonly MemberView[]): MemberView | undefined =>
+  views.find((v) => stateOf(v) === 'PRIMARY');
+
+function continueWith(
+  input: PlannerInput,
+  set: Group,
+  view: MemberView,
+  outdated: readonly MemberView[],
+  members: readonly MemberView[],
+): readonly (Decision | null)[] {
+  const { member } = view;
+  if (pendingOf(input.state, member.name) !== null) return []; // planPending says what runs
+  // The reply to a certificate rotation was lost: repeat it.
+  const newer = (view.facts?.configVersion ?? 0) > (member.activated?.configVersion ?? 0);
+  const lost = newer && !isDown(view) && !presentsItsCertificate(view);
+  if (lost && supportsOnlineRotation(input.state, view)) {
+    if (!needsConfig(input.state, member)) return [rotateOnline(input, view, members)];
+    // The spec has changed since, and that restart needs the usual checks.
+    if (!hasOlderBefore(input, member))
+      return [versionObstacle(input, set, members) ?? stepFor(input, set, view, members)];
+  }
+  // Delivery of the config is unknown: resolve that before changing another member.
+  const need = needOf(input, member);
+  if (
+    hasUnacknowledgedConfig(member) &&
+    view.facts !== null &&
+    need !== 'upgrade' &&
+    !isStale(input.state, member)
+  ) {
+    // The change was reverted. If it was never delivered, no restart is needed.
+    const undelivered = view.facts.configVersion <= (member.activated?.configVersion ?? 0) && !isDown(view);
+    return [
+      undelivered && supportsOnlineRotation(input.state, view)
+        ? rotateOnline(input, view, members)
+        : stepDownOrRestart(input, set, view, members, 'certificate'),
+    ];
+  }
+  // A new certificate justifies another restart only if the member is down.
+  const restartHelps = need !== 'certificate' || isDown(view);
+  // Binaries change in group order, except to revert a failed upgrade.
+  const early = need === 'upgrade' && hasOlderBefore(input, member) && !isRevertedUpgrade(input, view);
+  if (early)
+    return [
+      needsConfig(input.state, member)
+        ? stepDownOrRestart(input, set, view, members, 'reload')
+        : awaitRecovery(input, view, members),
+    ];
+  if (outdated.includes(view) && view.facts !== null && restartHelps) {
+    // The newer binary may have run by now.
+    const refused = need === 'upgrade' ? versionObstacle(input, set, members) : null;
+    return [refused ?? stepDownOrRestart(input, set, view, members)];
+  }
+  return [awaitRecovery(input, view, members)];
+}
+
+/** A member of an earlier group does not have the target binary yet. */
+function hasOlderBefore({ desired, state }: PlannerInput, member: MemberState): boolean {
+  const groups = groupsOf(desired).map((g) => g.name);
+  const place = groups.indexOf(member.replicaSet);
+  return state.members.some(
+    (m) =>
+      groups.indexOf(m.replicaSet) < place &&
+      m.deployedVersion !== null &&
+      m.deployedVersion !== desired.version,
+  );
+}
+
+/** The member fails on a binary that is newer than the spec's and has never served. */
+const isRevertedUpgrade = ({ desired }: PlannerInput, view: MemberView): boolean =>
+  isDown(view) &&
+  (view.member.unproven === true || view.member.stage === 'upgrading') &&
+  view.facts?.configError === null &&
+  desired.version.localeCompare(view.member.deployedVersion ?? '', 'en', { numeric: true }) < 0;
+
+function awaitRecovery(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
+  const { name, deployedVersion } = view.member;
+  const others = 'changes to other members are on hold';
+  if (view.facts === null)
+    return wait(
+      'AgentNotConnected',
+      soon(input),
+      `${name} has not reported since it was updated; ${others}`,
+      name,
+    );
+  const running = view.database?.binaryVersion;
+  if (running !== undefined && running !== deployedVersion) {
+    return wait(
+      'DisruptionInProgress',
+      soon(input),
+      `${name} still runs ${running}, not ${deployedVersion}`,
+      name,
+    );
+  }
+  if (!runsAssignedConfig(view) || isStopping(view))
+    return wait('DisruptionInProgress', soon(input), `${name} is restarting; ${others}`, name);
+  if (!presentsItsCertificate(view))
+    return wait('DisruptionInProgress', soon(input), `${name} is reloading its certificate; ${others}`, name);
+  const reporter = peerReportingDown(view, members);
+  if (reporter !== null) {
+    const detail = `${name} has restarted but is not yet reachable from ${reporter.member.name}; ${others}`;
+    return wait('DisruptionInProgress', soon(input), detail, name);
+  }
+  const lag = lagOf(view, members);
+  const behind =
+    lag !== null && lag > view.lagLimit
+      ? `is ${formatDuration(lag)} behind the primary`
+      : `is ${stateOf(view) ?? 'not responding'}`;
+  return wait('DisruptionInProgress', soon(input), `${name} ${behind}; ${others}`, name);
+}
+
+function stepFor(
+  input: PlannerInput,
+  set: Group,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision {
+  if (isDown(view)) return restart(input, view);
+  if (needOf(input, view.member) === 'certificate' && supportsOnlineRotation(input.state, view))
+    return rotateOnline(input, view, members);
+  const busy = stateOf(view);
+  if (busy === 'STARTUP2' || busy === 'ROLLBACK') {
+    return wait(
+      'InitialSync',
+      soon(input),
+      `${view.member.name} is ${busy}, and a restart would discard its progress`,
+      view.member.name,
+    );
+  }
+  const later = outsideWindow(input, view);
+  if (later !== null) return later;
+  if (mayBePrimary(view, members)) {
+    const detail = `${view.member.name} may be elected, so its restart is waiting until the replica set has a primary`;
+    return wait('WaitingForPrimary', soon(input), detail, view.member.name);
+  }
+  const safe = availabilityObstacle(input, view, members);
+  return safe ?? stepDownOrRestart(input, set, view, members);
+}
+
+/** A primary steps down first, even one elected during its own restart. */
+function stepDownOrRestart(
+  input: PlannerInput,
+  set: Group,
+  view: MemberView,
+  members: readonly MemberView[],
+  lacks = needOf(input, view.member),
+): Decision {
+  const unchecked = isDown(view) ? null : (preflightHold(input) ?? longWorkHold(input, view, members));
+  if (unchecked !== null) return unchecked;
+  if (stateOf(view) !== 'PRIMARY' || members.length === 1) return restart(input, view, lacks);
+  // The spec allows the interruption, and no other member is electable.
+  if (isIndispensable(view, members) && hasNoElectablePeer(view, members)) return restart(input, view, lacks);
+  if (electableSecondary(view, members) === null) return noElectableSecondary(input, view, members);
+  const held = backingOff(input, 'stepDown', set.name) ?? awaitDriverDiscovery(input, view, members);
+  const because = reasonOf(input, view.member);
+  return (
+    held ??
+    act(
+      because,
+      [{ kind: 'stepDown', replicaSet: set.name, member: view.member.name }],
+      `step down ${view.member.name}; writes pause for an election`,
+    )
+  );
+}
+
+/** The restart changes the member's binary or config. One that only loads a certificate must not be delayed. */
+export const isVoluntary = (
+  { desired, state }: Pick<PlannerInput, 'desired' | 'state'>,
+  member: MemberState,
+): boolean => member.deployedVersion !== desired.version || isStale(state, member);
+
+function longWorkHold(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision | null {
+  const { member } = view;
+  if (isRouter(member) || !isVoluntary(input, member)) return null;
+  const builds = indexBuildsBefore(input.desired, view, members);
+  if (builds !== null)
+    return wait(
+      'IndexBuildRunning',
+      soon(input),
+      `the restart of ${member.name} is waiting for ${builds}`,
+      member.name,
+    );
+  return isHealthy(view, members) && !isUnderWay(input, member) ? haltedByKill(input) : null;
+}
+
+/** Voluntary restarts wait for a maintenance window. */
+function outsideWindow(input: PlannerInput, { member }: MemberView): Decision | null {
+  const closed = closedWindow(input.desired, input.state, input.now);
+  if (closed === null) return null;
+  const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
+  const detail = `${member.name} is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
+  return wait('MaintenanceWindow', closed.opensAt, detail, member.name);
+}
+
+/** A healthy, caught-up secondary that can become primary. */
+export function electableSecondary(primary: MemberView, members: readonly MemberView[]): MemberView | null {
+  if (primary.database?.config == null) return null;
+  const { electable } = checkAvailability(replicaSetOf(primary, members), [primary.member.name]);
+  return members.find((v) => electable.includes(v.member.name)) ?? null;
+}
+
+function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, view.member)): Decision {
+  const { member } = view;
+  const need = lacks === 'upgrade' ? 'upgrade' : 'reload';
+  const missing = need === 'reload' ? missingCertificate(input, member) : null;
+  if (missing !== null) return missing;
+  const configVersion =
+    lacks === 'certificate' ? nextVersion(input.state, member) : input.state.configVersion;
+  const held = backingOff(input, need, member.name);
+  if (held !== null && !(need === 'reload' && supersedes(input, member)))
+    return blockForRetry(input, need, member.name) ?? held;
+  const step: Step =
+    need === 'upgrade'
+      ? { kind: 'upgrade', member: member.name, version: input.desired.version }
+      : { kind: 'reload', member: member.name, configVersion };
+  const alone = input.all.every((v) => v === view || v.member.replicaSet !== member.replicaSet);
+  const leader = alone ? 'the only member' : 'the primary';
+  const inSet =
+    stateOf(view) === 'PRIMARY' ? leader : stateOf(view) === null ? 'a member that is down' : 'a secondary';
+  const role = member.role === 'router' && !isDown(view) ? 'a router' : inSet;
+  const reason = reasonOf(input, member);
+  const what =
+    need === 'upgrade'
+      ? `${member.deployedVersion} → ${input.desired.version} on`
+      : lacks === 'certificate'
+        ? 'load the current certificates on'
+        : reloadPurpose(input.state, member, reason);
+  const cause =
+    reason === 'ConfigurationChanged' && lacks === 'reload' ? restartCause(input.state, view) : '';
+  return act(reason, [step], `${member.name}: ${what} ${role}${cause}`);
+}
+
+function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {
+  const { goal } = state;
+  if (reason === 'KeyfileRotation')
+    return keysOf(state).length > 1 ? 'add the new key on' : 'remove the unused key on';
+  if (goal !== null && activated !== null && activated.tlsMode !== goal.tlsMode)
+    return `TLS ${activated.tlsMode} → ${goal.tlsMode} on`;
+  return reason === 'RestartRequested' ? 'requested restart of' : 'apply the new configuration to';
+}
+
+/** A newer goal skips the backoff of the failed one. */
+const supersedes = (input: PlannerInput, member: MemberState): boolean =>
+  (retryOf(input.state, 'reload', member.name)?.tried ?? 0) < input.state.configVersion;
+
+function reasonOf(input: PlannerInput, member: MemberState): Reason {
+  const need = needOf(input, member);
+  if (need === 'upgrade') return 'VersionChanged';
+  if (need === 'certificate') return certificateReason(input, member);
+  const { goal } = input.state;
+  if (goal !== null && member.activated?.configHash === goalHash(goal, member)) return 'RestartRequested';
+  if (member.activated?.tlsMode !== goal?.tlsMode) return 'TlsChanged';
+  const sameKeys = keysIn(member.activated?.configHash).join() === keysOf(input.state).join();
+  return sameKeys ? 'ConfigurationChanged' : 'KeyfileRotation';
+}
+
+/** Rotates the certificate without a restart, one member at a time. */
+function rotateOnline(input: PlannerInput, view: MemberView, members: readonly MemberView[]): Decision {
+  const { member } = view;
+  const safe = hasExpired(member, input.now) ? null : amongHealthy(input, view, members);
+  const held = backingOff(input, 'rotateCertificate', member.name);
+  const configVersion = nextVersion(input.state, member);
+  const step: Step = { kind: 'rotateCertificate', member: member.name, configVersion };
+  const what = `${member.name}: rotate the certificate without a restart`;
+  return safe ?? held ?? act(certificateReason(input, member), [step], what);
+}
+
+/** A failed rotation must not coincide with another failure. */
+function amongHealthy(
+  input: PlannerInput,
+  view: MemberView,
+  members: readonly MemberView[],
+): Decision | null {
+  const unhealthy = unhealthyPeers(view, members);
+  if (unhealthy.length === 0) return null;
+  const { name } = view.member;
+  const detail = `certificate rotation of ${name} is waiting for ${unhealthyText(unhealthy, members)}`;
+  return wait('WouldLoseMajority', soon(input), detail, name);
+}
+
+/** A blocked upgrade must not let certificates expire. */
+function renewal(input: PlannerInput, members: readonly MemberView[]): Decision | null {
+  // Any other pending change would be delivered too, and restart the member.
+  const due = (v: MemberView): boolean =>
+    certificateNeed(input.state, input.observed, v.member, input.now) !== null &&
+    supportsOnlineRotation(input.state, v) &&
+    !needsConfig(input.state, v.member);
+  const next = highestSecondary(members.filter(due)) ?? members.find(due);
+  return next === undefined ? null : rotateOnline(input, next, members);
+}
+
+function certificateReason(input: PlannerInput, member: MemberState): Reason {
+  switch (certificateNeed(input.state, input.observed, member, input.now)) {
+    case 'issuer':
+    case 'trust':
+      return 'AuthorityChanged';
+    case 'renewal':
+      return 'CertificateExpiring';
+    default:
+      return 'CertificateRotation';
+  }
+}
+
+/**
+ * An upgrade can be reverted if the FCV is unchanged and each member either runs the old series or has exited
+ * without the new one ever serving its data. `unsure`: a member is still starting.
+ */
+function canRevert(
+  wanted: string,
+  fcv: string | null,
+  members: readonly MemberView[],
+): 'yes' | 'no' | 'unsure' {
+  if (fcv !== seriesOf(wanted)) return 'no';
+  let verdict: 'yes' | 'unsure' = 'yes';
+  for (const view of members) {
+    const { database, facts } = view;
+    if (database !== null && upgradeStep(database.binaryVersion, wanted) === 'same') continue;
+    const newest = reportsNewestRun(view) ? newestRunOf(view) : null;
+    const never = database === null && newest !== null && upgradeStep(newest, wanted) === 'same';
+    if (!never) return 'no';
+    if (facts?.process.kind !== 'exited') verdict = 'unsure';
+  }
+  return verdict;
+}
+
+/** Upgrades go one release series at a time, from the old series' FCV. Downgrades across series are refused. */
+function versionObstacle(input: PlannerInput, set: Group, members: readonly MemberView[]): Decision | null {
+  const { desired, state } = input;
+  const from = members.map((v) => v.member.deployedVersion).find((v) => v !== null && v !== desired.version);
+  if (from === null || from === undefined) return null;
+  const step = upgradeStep(from, desired.version);
+  // A router has no FCV of its own.
+  if (step === 'same' || set.role === 'router') return null;
+  const primary = primaryOf(members);
+  // Without a primary, use the last recorded FCV.
+  const known = primary?.database?.featureCompatibilityVersion ?? null;
+  const fcv = known ?? state.replicaSets.find((r) => r.name === set.name)?.fcv ?? null;
+  const back = step === 'down' ? canRevert(desired.version, fcv, members) : 'no';
+  if (back === 'yes') return null;
+  if (back === 'unsure') {
+    const detail = `${set.name} will be reverted to ${desired.version} after confirming that ${from} never started; if it did, the upgrade cannot be reverted`;
+    return wait('ProcessStarting', soon(input), detail);
+  }
+  if (step !== 'next') {
+    const detail =
+      step === 'down'
+        ? `${from} → ${desired.version} is a downgrade to an older release series`
+        : `${from} → ${desired.version} skips a release series`;
+    return blocked(
+      'VersionStep',
+      'spec',
+      detail,
+      step === 'down'
+        ? editSpec(
+            `set spec.version back to ${from}: older binaries cannot use data files opened by ${seriesOf(from)}`,
+            'spec.version',
+          )
+        : editSpec('revert spec.version, then upgrade one release series at a time', 'spec.version'),
+    );
+  }
+  if (primary === null && fcv === null)
+    return wait(
+      'WaitingForPrimary',
+      soon(input),
+      `${set.name} has no primary to read its feature compatibility version from`,
+    );
+  const series = seriesOf(from) ?? '';
+  if (fcv === series) return null;
+  // A new shard reports the cluster's FCV a few seconds late.
+  if (set.role === 'shardServer' && clusterFcv(input.all, state) === series)
+    return wait(
+      'WaitingForMembers',
+      soon(input),
+      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: ${commandText(desired, 'RaiseFCV')}`,
+    );
+  return blocked(
+    'FcvTooOld',
+    'person',
+    `${desired.version} requires feature compatibility version ${series}, but the current value is ${fcv ?? 'unknown'}`,
+    { action: 'RaiseFCV', description: 'raise it first' },
+  );
+}

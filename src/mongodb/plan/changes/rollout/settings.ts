@@ -1,0 +1,145 @@
+/** Applies options that the server can set at run time, one member at a time. Needs no lock and no maintenance window. */
+import { MINUTE, type Millis } from '../../../../base/units.ts';
+import { editSpec } from '../../../../model/remedy.ts';
+import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
+import { findView } from '../../core/cluster.ts';
+import {
+  withConfigAccepted,
+  withConfigSent,
+  withoutConfigSent,
+  withVersionUsed,
+} from '../../core/configDelivery.ts';
+import { goalHash } from '../../core/configInputs.ts';
+import type { Decision, StepOf, StepResult } from '../../core/decisions.ts';
+import { guardMemberIdle, refuse } from '../../core/guard.ts';
+import { isStopping, type MemberView, runsAssignedConfig, stateOf } from '../../core/interpret.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { updateFacts } from '../../core/prediction/model.ts';
+import { memberOf } from '../../core/state.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  noImpact,
+  notDisruptive,
+  type StepDefinition,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import { groupsOf, isBeingReplaced } from '../../core/topology.ts';
+import type { RetryState, State } from '../../core/types.ts';
+import { nextVersion } from '../tls/certificates.ts';
+import { awaitUnlock, guardUnlocked } from './fsyncLock.ts';
+import { preflightHold } from './preflight.ts';
+import { needsSettings, optionsChange, settingsRetry } from './settingsNeed.ts';
+
+type ApplySettings = StepOf<'applySettings'>;
+
+const isReady = (view: MemberView): boolean => runsAssignedConfig(view) && !isStopping(view);
+
+const isRecent = (retry: RetryState | null, now: Millis): boolean =>
+  retry !== null && retry.failures < 3 && now < retry.nextTryAt + MINUTE;
+
+/** Goes in the order of a rolling restart. A member that does not respond holds up no other. */
+export const planSettings: Planner = (input) => {
+  const { desired, state, all } = input;
+  if (desired.deleting !== null || desired.suspend) return null;
+  const due = all.filter((view) => needsSettings(input, view) && !isBeingReplaced(state, view.member));
+  if (due.length === 0) return null;
+  const groups = groupsOf(desired).map(({ name }) => name);
+  const ready = due
+    .filter(isReady)
+    .sort(
+      (a, b) =>
+        groups.indexOf(a.member.replicaSet) - groups.indexOf(b.member.replicaSet) ||
+        Number(stateOf(a) === 'PRIMARY') - Number(stateOf(b) === 'PRIMARY') ||
+        b.member.index - a.member.index,
+    );
+  const refusing = due.find(({ member }) => settingsRetry(state, member)?.code === SETTING_REFUSED);
+  if (refusing !== undefined) {
+    const retry = isReady(refusing) ? apply(input, refusing) : null;
+    return verdict([refusal(input, refusing), retry?.kind === 'act' ? retry : null], false);
+  }
+  // The change may have crashed a member, so that member is asked again before any other is touched.
+  const failed = due.filter(({ member }) => isRecent(settingsRetry(state, member), input.now));
+  const decisions = ready
+    .filter((view) => failed.length === 0 || failed.includes(view))
+    .map((view) => apply(input, view));
+  const next = decisions.find(({ kind }) => kind === 'act');
+  const absent = due.filter((view) => !isReady(view)).map((view) => awaitMember(input, view));
+  return verdict([...(next === undefined ? decisions : [next]), ...absent], false);
+};
+
+function apply(input: PlannerInput, view: MemberView): Decision {
+  const { member } = view;
+  const { state, observed } = input;
+  // The next start must accept the values too.
+  const preflights = (observed.preflights ?? []).filter((check) => check.member === member.name);
+  const held =
+    awaitUnlock(input, view, 'the new settings') ??
+    preflightHold({ ...input, observed: { ...observed, preflights } }) ??
+    backingOff(input, 'applySettings', member.name);
+  const step: ApplySettings = {
+    kind: 'applySettings',
+    member: member.name,
+    configVersion: nextVersion(state, member),
+  };
+  const options = optionsChange(state, member)?.options.join(', ') || 'the settings';
+  return held ?? act('ConfigurationChanged', [step], `${member.name}: change ${options} without a restart`);
+}
+
+const refusal = ({ state }: PlannerInput, { member }: MemberView): Decision =>
+  blocked(
+    'SnapshotRejected',
+    'spec',
+    `${member.name} rejects ${settingsRetry(state, member)?.message}`,
+    editSpec('correct that option in additionalMongodConfig, or revert the change; the members keep running'),
+  );
+
+function awaitMember(input: PlannerInput, { member: { name }, facts }: MemberView): Decision {
+  return facts === null
+    ? wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name)
+    : wait('WaitingForMembers', soon(input), `${name} will get the new settings when it responds`, name);
+}
+
+/** Only the options change; the member keeps its certificate and passwords. */
+export function settingsResult(state: State, { member: name, configVersion }: ApplySettings): StepResult {
+  const member = memberOf(state, name);
+  if (member?.activated == null || state.goal === null) return {};
+  return { snapshot: { ...member.activated, configVersion, configHash: goalHash(state.goal, member) } };
+}
+
+export const APPLY_SETTINGS: StepDefinition<ApplySettings> = {
+  target: memberTarget,
+  guard: (step, input) => {
+    const view = findView(input, step.member);
+    if (view === undefined || !isReady(view))
+      return refuse('MemberNotReady', `${step.member} is not running`);
+    if (!needsSettings(input, view) || step.configVersion < input.state.configVersion)
+      return refuse('Stale', `the configuration of ${step.member} has changed`);
+    return guardUnlocked(step, input) ?? guardMemberIdle(step, input);
+  },
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  // Unanswered until the agent says what it has, so that reverting the spec after a lost reply reaches it too.
+  onIntent: (state, step) => withVersionUsed(withConfigSent(state, step), step),
+  onCancel: unchanged,
+  onFailure: (state, step, code) => ({
+    ...(code === SETTING_REFUSED || code === RESTART_REQUIRED ? withoutConfigSent(state, step) : state),
+    retries: state.retries.map((r) =>
+      r.action === step.kind && r.member === step.member ? { ...r, tried: step.configVersion } : r,
+    ),
+  }),
+  onSuccess: withConfigAccepted,
+  predictResult: ({ state }, step) => settingsResult(state, step),
+  predict: (model, { member, configVersion }) => updateFacts(model, member, () => ({ configVersion })),
+  describe: noImpact,
+  neverResumed: true,
+};

@@ -1,0 +1,125 @@
+/** The `TLSCertificate` condition: the earliest expiry in the chain, and the progress of renewals. */
+
+import { belay } from '../../../../base/commandLine.ts';
+import { DAY, formatCount, type Millis } from '../../../../base/units.ts';
+import { timingOf } from '../../../../model/kinds/timing.ts';
+import type { Condition } from '../../../../model/meta.ts';
+import type { Plan } from '../../core/decisions.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
+import { certificateNeed } from './certificates.ts';
+import { usesTls } from './supplied.ts';
+
+interface CertificateStatusInput {
+  readonly observed: Observed;
+  readonly desired: Desired;
+  readonly state: State;
+  readonly plan: Plan;
+  readonly now: Millis;
+}
+
+type Draft = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
+
+const draft = (status: Draft['status'], reason: string, message: string): Draft => ({
+  type: 'TLSCertificate',
+  status,
+  reason,
+  message,
+});
+
+export function certificateCondition(input: CertificateStatusInput, all: readonly MemberView[]): Draft {
+  const { desired, observed, now } = input;
+  if (desired.tlsMode === 'disabled')
+    return draft('True', 'TLSDisabled', 'spec.security.tls.mode is disabled');
+  if (desired.suppliedCertificates !== undefined) return suppliedCondition(input, all);
+  const ends = endings(all);
+  if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
+  const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
+  const work = underWay(input, all);
+  const rotate = belay(desired.namespace, 'rotate', 'ca', desired.name);
+  const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
+  if (authority - now <= timingOf(input.desired).certificateRenewBefore && authority - leaf.at < DAY) {
+    const fix = `certificates cannot outlive their CA; rotate it with ${rotate}`;
+    return ending('the certificate authority', authority, now, work ?? fix);
+  }
+  if (leaf.at - now <= timingOf(input.desired).certificateRenewBefore)
+    return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
+  const until = `valid until ${dateOf(leaf.at)}`;
+  const advice = observed.authority?.shared
+    ? `; uses the control-plane CA, create a dedicated CA with ${rotate}`
+    : '';
+  return work === null
+    ? draft('True', 'Valid', until + advice)
+    : draft('True', 'Rotating', `${until}; ${work}`);
+}
+
+function suppliedCondition(input: CertificateStatusInput, all: readonly MemberView[]): Draft {
+  const { observed, state, now } = input;
+  const [problem] = Object.values(observed.certificates?.problems ?? {});
+  const [first] = state.members
+    .filter(usesTls)
+    .flatMap(({ name, activated }) => (activated?.certificate ? [{ name, ...activated.certificate }] : []))
+    .sort((a, b) => a.notAfter - b.notAfter);
+  if (first === undefined)
+    return problem === undefined
+      ? draft('Unknown', 'NotReported', 'no member has a certificate yet')
+      : draft('False', problem.reason, problem.message);
+  const until = `valid until ${dateOf(first.notAfter)}`;
+  if (problem !== undefined && first.notAfter > now)
+    return draft('False', problem.reason, `${problem.message}; members keep their certificates, ${until}`);
+  const work = underWay(input, all);
+  if (first.notAfter - now <= timingOf(input.desired).certificateRenewBefore) {
+    const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
+    return ending(
+      `the supplied ${what}`,
+      first.notAfter,
+      now,
+      problem?.message ?? work ?? 'renew it and update its Secret',
+    );
+  }
+  return work === null
+    ? draft('True', 'Valid', `supplied, ${until}`)
+    : draft('True', 'Rotating', `${until}; ${work}`);
+}
+
+/** Uses the certificate that the agent reports, or else the one last sent. */
+function endings(all: readonly MemberView[]): readonly { readonly name: string; readonly at: Millis }[] {
+  return all.flatMap(({ member, facts }) => {
+    const at = facts?.certificate?.notAfter ?? member.activated?.certificate?.notAfter;
+    return at === undefined ? [] : [{ name: member.name, at }];
+  });
+}
+
+function ending(what: string, at: Millis, now: Millis, more: string | null): Draft {
+  const days = Math.floor((at - now) / DAY);
+  const left = at <= now ? 'expired' : `expires in ${formatCount(days, 'day')},`;
+  const message = `${what} ${left} on ${dateOf(at)}${more === null ? '' : `; ${more}`}`;
+  return draft('False', at <= now ? 'Expired' : 'ExpiresSoon', message);
+}
+
+/** Null if all certificates are current. */
+function underWay(
+  { state, observed, plan, now }: CertificateStatusInput,
+  all: readonly MemberView[],
+): string | null {
+  const lacking = all
+    .map((v) => v.member)
+    .filter((member) => certificateNeed(state, observed, member, now) !== null)
+    .map((member) => member.name);
+  if (lacking.length === 0) return null;
+  const step = plan.act?.steps[0];
+  const doing = step?.kind === 'rotateCertificate' ? step.member : null;
+  const waiting = lacking.filter((name) => name !== doing).join(', ');
+  // Omit elapsed times, which would change the status on every reconcile.
+  const wait = plan.waits.find((w) => w.on !== 'OperationRunning');
+  const held = plan.act === null ? (wait?.detail ?? plan.blocks[0]?.detail) : undefined;
+  return [
+    doing === null ? '' : `renewing the certificate of ${doing}`,
+    waiting === '' ? '' : `${waiting} pending`,
+    held === undefined ? '' : `waiting: ${held}`,
+  ]
+    .filter((part) => part !== '')
+    .join('; ');
+}
+
+const dateOf = (at: Millis): string => new Date(at).toISOString().slice(0, 10);

@@ -1,0 +1,70 @@
+import { findView, viewsOfSet } from '../../core/cluster.ts';
+import {
+  predictConfigApplied,
+  predictConfigResult,
+  withConfigAccepted,
+  withRestartAbandoned,
+  withVersionUsed,
+} from '../../core/configDelivery.ts';
+import type { StepOf } from '../../core/decisions.ts';
+import {
+  type GuardInput,
+  guardMemberIdle,
+  guardNoOtherDisruption,
+  guardNoRestart,
+  type Refusal,
+  refuse,
+} from '../../core/guard.ts';
+import { withMember } from '../../core/state.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import { unhealthyPeers } from '../rollout/availability.ts';
+import { hasExpired } from './certificates.ts';
+import { certificateTarget } from './supplied.ts';
+import type { TlsStep } from './types.ts';
+
+export const TLS_STEPS: StepTable<TlsStep> = {
+  rotateCertificate: {
+    target: memberTarget,
+    guard: (step, input) =>
+      guardMemberIdle(step, input) ?? guardNoRestart(step, input) ?? guardRotation(step, input),
+    // A new CA or client certificate restarts pbm-agent, which would lose its job.
+    conflicts: { ...NO_CONFLICTS, pbm: 'allJobs' },
+    disruptions: notDisruptive,
+    onIntent: (state, step) =>
+      withVersionUsed(step.harmless ? state : withMember(state, step.member, { stage: 'reloading' }), step),
+    onCancel: unchanged,
+    onFailure: (state, { member, harmless }) => {
+      const restored = harmless ? state : withRestartAbandoned(state, member);
+      return restored === state ? state : withMember(restored, member, { unanswered: [] });
+    },
+    onSuccess: withConfigAccepted,
+    predictResult: predictConfigResult,
+    predict: predictConfigApplied,
+    describe: noImpact,
+  },
+};
+
+/** The peers must be healthy, unless the certificate has expired and they already reject the member. */
+function guardRotation(step: StepOf<'rotateCertificate'>, input: GuardInput): Refusal | null {
+  const view = findView(input, step.member);
+  if (step.harmless) {
+    const target = view && certificateTarget(input.state, input.observed, view.member, input.now);
+    return target?.harmless ? null : refuse('Stale', 'the supplied certificates have changed');
+  }
+  if (view?.facts?.process.kind !== 'running')
+    return refuse('MemberNotReady', `${step.member} is not running`);
+  const other = guardNoOtherDisruption(step, input);
+  if (other !== null || hasExpired(view.member, input.now)) return other;
+  const members = viewsOfSet(input, view.member.replicaSet);
+  const unhealthy = unhealthyPeers(view, members).find((v) => v.member.name !== step.member);
+  return unhealthy === undefined
+    ? null
+    : refuse('WouldLoseMajority', `${unhealthy.member.name} is not healthy`);
+}

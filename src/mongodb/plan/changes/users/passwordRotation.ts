@@ -1,0 +1,121 @@
+import { manual } from '../../../../model/remedy.ts';
+import type { Decision, Step } from '../../core/decisions.ts';
+import { primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  failureText,
+  isDue,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { pendingOf, retryOf } from '../../core/state.ts';
+import type { MemberState } from '../../core/types.ts';
+import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
+import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
+import { agentCredentialPhase, rotationUnderWay } from '../../operations/rotateUsers.ts';
+import { needOf } from '../rollout/rollout.ts';
+import { nextVersion } from '../tls/certificates.ts';
+
+/**
+ * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each
+ * replica set, commit them, send agents only the new ones.
+ */
+export const planPasswordRotation: Planner = (input) => {
+  const { desired, state } = input;
+  const work = rotationUnderWay(state);
+  if (work === null || desired.deleting !== null || desired.suspend) return null;
+  const { users } = work;
+  if (!work.staged) return clusterStep(input, { kind: 'stageLogins', users }, 'generate new passwords');
+  const given = updateNextAgent(input);
+  if (given !== null) return verdict([given], false);
+  const set = state.replicaSets.find((r) => !work.sets.includes(r.name));
+  if (set !== undefined) return verdict([change(input, set, users)], false);
+  if (!work.kept)
+    return clusterStep(input, { kind: 'keepLogins', users }, 'store the new passwords as current');
+  return null;
+};
+
+const clusterStep = (input: PlannerInput, step: Step, detail: string): ReturnType<Planner> =>
+  verdict([backingOff(input, step.kind, 'cluster') ?? act('PasswordRotation', [step], detail)], false);
+
+/** Updates one agent at a time, after the previous one has acknowledged. */
+function updateNextAgent(input: PlannerInput): Decision | null {
+  const logins = agentCredentialPhase(input.state);
+  if (logins === null) return null;
+  const running = input.all.filter((v) => v.member.activated !== null && !v.member.excluded);
+  const has = (v: (typeof running)[number]): boolean => v.member.activated?.loginToken === logins.token;
+  // A stopped member loads them from disk when it starts.
+  const isDown = (v: (typeof running)[number]): boolean => v.facts?.process.kind === 'exited';
+  const silent = running.find((v) => has(v) && !runsAssignedConfig(v) && !isDown(v));
+  if (silent !== undefined) {
+    const { name } = silent.member;
+    return wait(
+      'SnapshotNotAcknowledged',
+      soon(input),
+      `${name} has not acknowledged the updated credentials`,
+      name,
+    );
+  }
+  const lacking = running.filter((v) => !has(v));
+  // A member with a pending change gets them with its restart, or after its new settings.
+  const isFree = ({ member }: (typeof running)[number]): boolean =>
+    pendingOf(input.state, member.name) === null && !CHANGES_CONFIG.has(needOf(input, member));
+  const next = lacking.find(isFree);
+  if (next === undefined) {
+    const who = lacking.map((v) => v.member.name).join(', ');
+    return lacking.length === 0
+      ? null
+      : wait('WaitingForMembers', soon(input), `${who} has another change pending`);
+  }
+  const { name } = next.member;
+  if (next.facts === null)
+    return wait(
+      'AgentNotConnected',
+      soon(input),
+      `waiting for ${name} to report before updating its credentials`,
+      name,
+    );
+  const step: Step = {
+    kind: 'giveLogins',
+    member: name,
+    configVersion: nextVersion(input.state, next.member),
+  };
+  const what = logins.both ? 'both the old and the new password' : 'only the new password';
+  const held = awaitPropagation(input, next.member) ?? backingOff(input, 'giveLogins', name);
+  return held ?? act('PasswordRotation', [step], `send ${what} to ${name}`);
+}
+
+function awaitPropagation({ state, now }: PlannerInput, { name, role }: MemberState): Decision | null {
+  const retry = retryOf(state, 'giveLogins', name);
+  if (retry?.code !== 'LoginNotConfirmed' || isDue(retry, now)) return null;
+  const why = role === 'router' ? 'routers cache users' : 'it has not replicated yet';
+  const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${failureText(retry)}`;
+  return wait('Backoff', retry.nextTryAt, detail, name);
+}
+const CHANGES_CONFIG: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload', 'settings']);
+
+function change(input: PlannerInput, set: ReplicaSetState, users: readonly string[]): Decision {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  const primary = primaryOf(members);
+  const retry = retryOf(input.state, 'rotateUsers', set.name);
+  if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now))
+    return blocked(
+      'CredentialRepairRequired',
+      'person',
+      retry.message,
+      manual(
+        `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
+      ),
+    );
+  if (primary === null) return noPrimary(input, set, members);
+  const step: Step = { kind: 'rotateUsers', replicaSet: set.name, via: primary.member.name, users };
+  const held = backingOff(input, 'rotateUsers', set.name);
+  return (
+    held ?? act('PasswordRotation', [step], `change the passwords of ${set.name} on ${primary.member.name}`)
+  );
+}

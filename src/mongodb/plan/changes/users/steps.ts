@@ -1,0 +1,140 @@
+import { predictConfigApplied, predictConfigResult, withVersionUsed } from '../../core/configDelivery.ts';
+import { guardMemberIdle, guardNoRestart, guardPrimary, guardPrimaryOrRouter } from '../../core/guard.ts';
+import { UNCONFIRMED } from '../../core/limits.ts';
+import { withUsersCreated } from '../../core/prediction/model.ts';
+import { withMember, withoutRetry, withReplicaSet } from '../../core/state.ts';
+import {
+  alwaysAllowed,
+  CONFLICTS_WITH_BACKUPS,
+  clusterTarget,
+  memberTarget,
+  NO_CONFLICTS,
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  replicaSetTarget,
+  type StepTable,
+  unchanged,
+  withWork,
+} from '../../core/stepDefinition.ts';
+import type { State } from '../../core/types.ts';
+import { grantOf, isDataAccessUser, isGranted, withGrantUnconfirmed } from './dataAccess.ts';
+import type { AppliedUser, DesiredUser, UserStep } from './types.ts';
+import { systemUsersHash } from './users.ts';
+
+export const USER_STEPS: StepTable<UserStep> = {
+  reconcileSystemUsers: {
+    target: replicaSetTarget,
+    guard: guardPrimary,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state, step, { usersHash = null }) =>
+      withReplicaSet(state, step.replicaSet, { stage: 'ready', usersHash }),
+    predictResult: (cluster) => ({ usersHash: systemUsersHash(cluster) }),
+    predict: withUsersCreated,
+    describe: () => ({
+      impact: NO_IMPACT,
+      detail: 'create clusterAdmin, clusterMonitor, backup, databaseAdmin and roles',
+    }),
+  },
+  applyUser: {
+    target: (step) => step.user.uid,
+    guard: guardPrimaryOrRouter,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    // Recorded first, so the user is dropped even if the MongoDBUser is deleted before the reply arrives.
+    onIntent: (state, { user }) =>
+      state.users.some((u) => isSameUser(u, user))
+        ? withOptionsSent(isGranted(state, user) ? state : withGrantUnconfirmed(state, user), user)
+        : { ...state, users: [...state.users, appliedUser(user, UNCONFIRMED)] },
+    onSuccess: (state, { user, hash }) => ({
+      ...state,
+      users: [...state.users.filter((u) => !isSameUser(u, user)), appliedUser(user, hash)],
+    }),
+    predict: unchanged,
+    describe: ({ user }) => ({ impact: NO_IMPACT, label: `${user.db}.${user.username}` }),
+  },
+  dropUser: {
+    target: (step) => `${step.db}.${step.username}`,
+    guard: guardPrimaryOrRouter,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onIntent: withGrantUnconfirmed,
+    onSuccess: (state, step) => {
+      const next = { ...state, users: state.users.filter((u) => !isSameUser(u, step)) };
+      return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
+    },
+    predict: unchanged,
+    describe: noImpact,
+  },
+  stageLogins: {
+    target: clusterTarget,
+    guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ staged: true })),
+    predict: unchanged,
+    describe: noImpact,
+  },
+  giveLogins: {
+    target: memberTarget,
+    guard: (step, input) => guardMemberIdle(step, input) ?? guardNoRestart(step, input),
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onIntent: withVersionUsed,
+    onSuccess: (state, step, { snapshot = null }) => withMember(state, step.member, { activated: snapshot }),
+    predictResult: predictConfigResult,
+    predict: predictConfigApplied,
+    describe: noImpact,
+  },
+  rotateUsers: {
+    target: replicaSetTarget,
+    guard: guardPrimary,
+    conflicts: CONFLICTS_WITH_BACKUPS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onIntent: (state) => withWork(state, 'RotateUsers', () => ({ begun: true })),
+    onSuccess: (state, step) =>
+      withWork(state, 'RotateUsers', ({ sets }) => ({ sets: [...sets, step.replicaSet] })),
+    predict: unchanged,
+    describe: noImpact,
+  },
+  keepLogins: {
+    target: clusterTarget,
+    guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ kept: true })),
+    predict: unchanged,
+    describe: noImpact,
+  },
+};
+
+const isSameUser = (a: AppliedUser, b: Pick<AppliedUser, 'uid' | 'username' | 'db'>): boolean =>
+  a.uid === b.uid && a.username === b.username && a.db === b.db;
+
+const appliedUser = (user: DesiredUser, hash: string): AppliedUser => ({
+  uid: user.uid,
+  username: user.username,
+  db: user.db,
+  ...(user.connectionSecret === undefined ? {} : { connectionSecret: user.connectionSecret }),
+  ...(user.options === undefined ? {} : { options: Object.keys(user.options) }),
+  ...(isDataAccessUser(user) && hash !== UNCONFIRMED ? { grant: grantOf(user) } : {}),
+  hash,
+});
+
+function withOptionsSent(state: State, user: DesiredUser): State {
+  const sent = Object.keys(user.options ?? {});
+  if (sent.length === 0) return state;
+  const users = state.users.map((u) =>
+    isSameUser(u, user) ? { ...u, options: [...new Set([...(u.options ?? []), ...sent])] } : u,
+  );
+  return { ...state, users };
+}

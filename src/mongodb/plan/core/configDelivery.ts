@@ -1,0 +1,64 @@
+/** State updates and predictions shared by the steps that send a member its config. */
+
+import { modelCertificate } from '../changes/tls/certificates.ts';
+import type { Cluster } from './cluster.ts';
+import { assignedConfig } from './configInputs.ts';
+import type { StepResult } from './decisions.ts';
+import { type Model, updateFacts, withRecovered } from './prediction/model.ts';
+import { memberOf, withMember } from './state.ts';
+import type { Attempt } from './stepDefinition.ts';
+import { isReplacement } from './topology.ts';
+import type { State } from './types.ts';
+
+interface Delivery {
+  readonly member: string;
+  readonly configVersion: number;
+}
+
+const otherUnanswered = (state: State, { member, configVersion }: Delivery): readonly number[] =>
+  (memberOf(state, member)?.unanswered ?? []).filter((v) => v !== configVersion);
+
+export const withConfigSent = (state: State, step: Delivery): State =>
+  withMember(state, step.member, { unanswered: [...otherUnanswered(state, step), step.configVersion] });
+
+export const withoutConfigSent = (state: State, step: Delivery): State =>
+  withMember(state, step.member, { unanswered: otherUnanswered(state, step) });
+
+/** Equal versions mean equal content, so a version that may have been delivered is never reused. */
+export const withVersionUsed = (state: State, { configVersion }: Delivery): State => ({
+  ...state,
+  configVersion: Math.max(state.configVersion, configVersion),
+});
+
+export const withConfigAccepted = (state: State, step: Delivery, { snapshot }: StepResult): State =>
+  withVersionUsed(withMember(state, step.member, { activated: snapshot ?? null, unanswered: [] }), step);
+
+export function withConfigRejected(state: State, step: Delivery, code: string): State {
+  const next = withoutConfigSent(state, step);
+  const stillRuns = code === 'MemberIsPrimary' && otherUnanswered(state, step).length === 0;
+  return stillRuns ? withRestartAbandoned(next, step.member) : next;
+}
+
+/** The member did not restart, so it returns to its previous stage. */
+export function withRestartAbandoned(state: State, name: string): State {
+  const member = memberOf(state, name);
+  if (member?.stage !== 'reloading') return state;
+  const stage = !isReplacement(state, member) ? 'active' : member.role === 'router' ? 'healthy' : 'syncing';
+  return withMember(state, name, { stage });
+}
+
+export function predictConfigResult(
+  { state, observed, desired }: Cluster,
+  step: Delivery,
+  { stepId, now }: Attempt,
+): StepResult {
+  const certificate = modelCertificate(state, observed, step.member, stepId, now);
+  return { snapshot: assignedConfig(state, desired, step.member, step.configVersion, certificate) };
+}
+
+export function predictConfigApplied(model: Model, { member, configVersion }: Delivery): Model {
+  const started = updateFacts(model, member, (facts) =>
+    facts.process.kind === 'starting' ? (model.awaitingConfig?.[member] ?? facts) : facts,
+  );
+  return updateFacts(withRecovered(started, member), member, () => ({ configVersion, certificate: null }));
+}

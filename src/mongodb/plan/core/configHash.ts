@@ -1,0 +1,48 @@
+/**
+ * Despite its name, a member's `configHash` is its settings as JSON, followed for a router by a space and its config
+ * servers. A member restarts when the string changes, so the format is fixed.
+ */
+import type { Bytes } from '../../../base/units.ts';
+import type { TlsMode } from '../../../model/index.ts';
+import type { Loose } from '../../../model/paths.ts';
+
+export interface HashedConfig {
+  /** The ids of the keyfile's keys. Absent for the original key alone. */
+  readonly keys?: readonly string[] | undefined;
+  readonly tlsMode: TlsMode;
+  /** The mongod options. */
+  readonly config: Loose;
+  readonly domains: readonly string[];
+  readonly memoryBytes: Bytes | null;
+  readonly cpus: number | null;
+  /** Only for a router; empty until there are config servers. */
+  readonly configServers?: string | undefined;
+}
+
+export const formatConfigHash = ({ configServers, ...settings }: HashedConfig): string =>
+  configServers === undefined ? stable(settings) : `${stable(settings)} ${configServers}`;
+
+/** Null if the member has no config, or if the text is not in this format. */
+export function parseConfigHash(hash: string | undefined): HashedConfig | null {
+  const [, json, configServers] = /^(\{.*\})(?: (.*))?$/s.exec(hash ?? '') ?? [];
+  if (json === undefined) return null;
+  try {
+    return { ...JSON.parse(json), ...(configServers !== undefined && { configServers }) };
+  } catch {
+    return null;
+  }
+}
+
+/** JSON with sorted keys. */
+export function stable(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(stable).join(',')}]`;
+  if (value !== null && typeof value === 'object') {
+    const fields = value as Readonly<Record<string, unknown>>;
+    const keys = Object.keys(fields).filter((key) => fields[key] !== undefined);
+    return `{${keys
+      .sort()
+      .map((key) => `${JSON.stringify(key)}:${stable(fields[key])}`)
+      .join(',')}}`;
+  }
+  return JSON.stringify(value) ?? 'null';
+}

@@ -1,0 +1,231 @@
+/** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
+
+import type { Millis } from '../../../base/units.ts';
+import type { Remedy } from '../../../model/remedy.ts';
+import type { ExposureStep } from '../changes/exposure/types.ts';
+import type { RolloutStep } from '../changes/rollout/types.ts';
+import type { TlsStep } from '../changes/tls/types.ts';
+import type { UserStep } from '../changes/users/types.ts';
+import type { AdoptionStep } from '../external/adoption/types.ts';
+import type { BootstrapStep } from '../lifecycle/bootstrap/types.ts';
+import type { MembershipStep } from '../lifecycle/membership/types.ts';
+import type { ProvisioningStep } from '../lifecycle/provisioning/types.ts';
+import type { RemovalStep } from '../lifecycle/removal/types.ts';
+import type { ShardingStep } from '../lifecycle/sharding/types.ts';
+import type { BackupPlan, BackupStep } from '../protection/backup/types.ts';
+import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
+import type { ActiveRestore, RestoreStep } from '../protection/restore/types.ts';
+import type { RepairStep } from '../repair/types.ts';
+import type { AssignedConfig } from './types.ts';
+
+/** One small effect, idempotent or deduplicated by its id. `via` names the member that receives the command. */
+export type Step =
+  | ProvisioningStep
+  | BootstrapStep
+  | AdoptionStep
+  | BackupStep
+  | MembershipStep
+  | RolloutStep
+  | UserStep
+  | TlsStep
+  | ExposureStep
+  | ShardingStep
+  | RestoreStep
+  | CollectionRestoreStep
+  | RepairStep
+  | RemovalStep;
+
+export type StepOf<K extends Step['kind']> = Extract<Step, { readonly kind: K }>;
+
+/** Why a step runs. Logs, events, conditions and metrics use the same codes. */
+export type Reason =
+  | 'Creating'
+  | 'Adopting'
+  | 'TakingOver'
+  | 'AbortingAdoption'
+  | 'Backup'
+  | 'Bootstrapping'
+  | 'UsersMissing'
+  | 'UsersChanged'
+  | 'UserChanged'
+  | 'UserRemoved'
+  | 'PortTaken'
+  | 'ScaleUp'
+  | 'ScaleDown'
+  | 'MemberConfigChanged'
+  | 'ConfigurationChanged'
+  | 'RestartRequested'
+  | 'SwitchoverRequested'
+  | 'QuorumLost'
+  | 'VolumeGrowth'
+  | 'PasswordRotation'
+  | 'KeyfileRotation'
+  | 'FcvRequested'
+  | 'CertificateRotation'
+  | 'CertificateExpiring'
+  | 'AuthorityChanged'
+  | 'ShardMissing'
+  /** A maintenance task waits for the step. */
+  | 'HostMaintenance'
+  | 'BalancerRests'
+  | 'BalancerResumes'
+  | 'BalancerSwitched'
+  | 'Replacing'
+  | 'Moving'
+  | 'Resyncing'
+  | 'TlsChanged'
+  | 'ExposureChanged'
+  | 'VersionChanged'
+  | 'Restoring'
+  | 'Resuming'
+  | 'Suspending'
+  | 'Deleting';
+
+/** Conditions that end without intervention. */
+export type WaitReason =
+  | 'AgentNotConnected'
+  | 'OperationRunning'
+  | 'Backoff'
+  | 'BackupRunning'
+  | 'IndexBuildRunning'
+  | 'ProcessStarting'
+  | 'WaitingForPrimary'
+  | 'WaitingForMembers'
+  | 'WaitingForRouter'
+  | 'BalancerFinishing'
+  | 'RestoreQueued'
+  | 'RestoreInProgress'
+  | 'SnapshotNotAcknowledged'
+  | 'ObservationStale'
+  | 'NoHostAvailable'
+  | 'InitialSync'
+  | 'RepairRetrying'
+  | 'WouldLoseMajority'
+  | 'DisruptionInProgress'
+  | 'NoElectableSecondary'
+  /** Drivers have not rediscovered the restarted secondaries yet. */
+  | 'ClientsLookAgain'
+  | 'OperationInProgress'
+  | 'MaintenanceWindow'
+  /** The member is unreachable during host maintenance. */
+  | 'InMaintenance'
+  /** A maintenance lock has not been granted. */
+  | 'MaintenanceGrant';
+
+/** Conditions that need intervention. */
+export type BlockReason =
+  | 'Paused'
+  | 'PortTaken'
+  | 'NoExecutables'
+  | 'NoHosts'
+  | 'InvalidCertificate'
+  | 'BackupCleanup'
+  | 'OwnershipConflict'
+  | 'ForeignData'
+  | 'SplitIdentity'
+  | 'CannotAdopt'
+  | 'CannotAbort'
+  | 'AdoptionAborted'
+  | 'MembersUnreachable'
+  | 'ConfigurationConflict'
+  | 'CredentialRepairRequired'
+  | 'ProcessFailing'
+  | 'SnapshotRejected'
+  | 'OwnershipUnreadable'
+  /** Fewer than a majority of the voting members remain. */
+  | 'QuorumLost'
+  /** The volume is missing from its host. It is never recreated under the same name. */
+  | 'VolumeLost'
+  | 'HostLost'
+  | 'TooStale'
+  | 'MemberUnresponsive'
+  | 'DiskFull'
+  | 'WouldInterrupt'
+  | 'FcvTooOld'
+  | 'ShutdownTimedOut'
+  | 'StoreRolledBack'
+  | 'ExposureUnavailable'
+  | 'RestoreFailed'
+  | 'RestoreOutcomeUnknown'
+  | 'LegacyRestoreUnproven'
+  /** The database or an agent rejected a step permanently. */
+  | 'Refused'
+  | 'VersionStep';
+
+/** A remedy, or a request to `advice/recovery.ts` to choose the remedies for damage. */
+export type Advice =
+  | Remedy
+  | { readonly recover: 'member' | 'replicaSet'; readonly name: string }
+  | { readonly recover: 'data' };
+
+export type Decision =
+  | {
+      readonly kind: 'act';
+      readonly steps: readonly Step[];
+      readonly because: Reason;
+      readonly detail: string;
+    }
+  | {
+      readonly kind: 'wait';
+      readonly on: WaitReason;
+      readonly until: Millis;
+      readonly detail: string;
+      readonly member?: string;
+    }
+  | {
+      readonly kind: 'blocked';
+      readonly by: BlockReason;
+      readonly needs: 'person' | 'spec' | 'capacity';
+      readonly detail: string;
+      /** Alternatives, least destructive first. */
+      readonly advice: readonly [Advice, ...Advice[]];
+    }
+  | { readonly kind: 'converged' };
+
+export type Block = Extract<Decision, { kind: 'blocked' }>;
+
+/** `fix` is the text of the remedies. */
+export type ExplainedBlock = Block & { readonly remedies: readonly Remedy[]; readonly fix: string };
+
+/** The decisions of one reconcile: at most one action, and all waits and blocks. */
+export interface Plan {
+  readonly act: Extract<Decision, { kind: 'act' }> | null;
+  readonly waits: readonly Extract<Decision, { kind: 'wait' }>[];
+  readonly blocks: readonly ExplainedBlock[];
+  readonly converged: boolean;
+  readonly backup?: BackupPlan;
+  /** The database itself has converged; `act` only changes MongoDBUsers. */
+  readonly usersOnly?: boolean;
+  /** When a failed MongoDBUser is next retried. */
+  readonly retryAt?: Millis;
+}
+
+/** `unknown` means sent without a reply; Belay observes before it retries. */
+export type StepOutcome =
+  | { readonly kind: 'done'; readonly result: StepResult }
+  | {
+      readonly kind: 'failed';
+      readonly code: string;
+      readonly message: string;
+      readonly retry: 'later' | 'never';
+    }
+  | { readonly kind: 'unknown'; readonly message: string };
+
+/** The values that an effect returns for `onSuccess`. */
+export interface StepResult {
+  /** Infrastructure steps: the platform operation to observe. */
+  readonly operationId?: string;
+  readonly snapshot?: AssignedConfig;
+  readonly usersHash?: string;
+  readonly restore?: Pick<
+    ActiveRestore,
+    'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings'
+  >;
+  /** stopBalancer: the previous settings. */
+  readonly balancerWas?: boolean;
+  readonly autoMergeWas?: boolean;
+  /** reconfig: the term that the server assigned. */
+  readonly term?: number;
+  /** setSuspend: the resulting generation. */
+  readonly generation?: number;
+}

@@ -1,0 +1,225 @@
+/** Planner input and output. */
+
+import type { Millis } from '../../../base/units.ts';
+import { timingOf } from '../../../model/kinds/timing.ts';
+import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
+import type { Advice, Block, BlockReason, Decision, Reason, Step, WaitReason } from './decisions.ts';
+import type { MemberView } from './interpret.ts';
+import { RETRY_CAP } from './limits.ts';
+import { memberOf, retryOf } from './state.ts';
+import { stepText } from './stepNames.ts';
+import type { Desired, Observed, RetryState, State } from './types.ts';
+
+/** The planner input. `all` is `views(state, observed)`. */
+export interface PlannerInput {
+  readonly observed: Observed;
+  readonly desired: Desired;
+  readonly state: State;
+  readonly now: Millis;
+  readonly all: readonly MemberView[];
+}
+
+/** A planner handles one concern and returns null when it has converged. `barrier` skips all later planners. */
+export interface Verdict {
+  readonly decisions: readonly Decision[];
+  readonly barrier: boolean;
+}
+export type Planner = (input: PlannerInput) => Verdict | null;
+
+export const act = (because: Reason, steps: readonly Step[], detail: string): Decision => ({
+  kind: 'act',
+  steps,
+  because,
+  detail,
+});
+
+export const wait = (on: WaitReason, until: Millis, detail: string, member?: string): Decision => ({
+  kind: 'wait',
+  on,
+  until,
+  detail,
+  ...(member === undefined ? {} : { member }),
+});
+
+export const blocked = (
+  by: BlockReason,
+  needs: Block['needs'],
+  detail: string,
+  ...advice: Block['advice']
+): Block => ({ kind: 'blocked', by, needs, detail, advice });
+
+/** Advice for a damaged member. It yields no remedy while none is safe, so it follows another one. */
+export const recover = (member: string): Advice => ({ recover: 'member', name: member });
+
+/** Advice for a database whose data is lost or incomplete. */
+export const recoverData = (): Advice => ({ recover: 'data' });
+
+/** The requeue time of a wait that an event will probably end sooner. */
+export const soon = (input: PlannerInput): Millis => input.now + timingOf(input.desired).pendingInterval;
+
+/** A delay above the cap means that the clock was set back. */
+export const isDue = (
+  { nextTryAt, longDelay }: Pick<RetryState, 'nextTryAt' | 'longDelay'>,
+  now: Millis,
+): boolean => nextTryAt <= now || nextTryAt - now > (longDelay ?? RETRY_CAP);
+
+/** The wait or block until the action's next retry; null if it may run now. */
+export function backingOff(input: PlannerInput, action: string, target: string): Decision | null {
+  const retry = retryOf(input.state, action, target);
+  if (retry === null || isDue(retry, input.now)) return null;
+  if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(retry);
+  const times = retry.failures === 1 ? 'failed once' : `failed ${retry.failures} times`;
+  return wait(
+    'Backoff',
+    retry.nextTryAt,
+    `${stepText(action, target)} ${times}: ${failureText(retry)}`,
+    target,
+  );
+}
+
+/** The failure message, for a sentence that already names the member. */
+export const failureText = ({ member, message }: Pick<RetryState, 'member' | 'message'>): string =>
+  message.startsWith(`${member} `) ? `it${message.slice(member.length)}` : message;
+
+/** Removes elapsed times, which would change the status on every reconcile. */
+export const withoutElapsedTime = (text: string): string =>
+  text.replace(/ has been running for [^:]*/, ' is in progress');
+
+/** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
+const refusedFor = (retry: RetryState): Decision =>
+  blocked(
+    'Refused',
+    'person',
+    `${stepText(retry.action, retry.member)} was refused: ${failureText(retry)}`,
+    manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
+  );
+
+/** The advice for a member whose disk is full. */
+export function freeDisk({ state, desired }: PlannerInput, member: string): Remedy {
+  const host = memberOf(state, member)?.host ?? null;
+  const description = desired.kubernetes
+    ? `increase the size of the volume of ${member}`
+    : `free or add disk space on ${host === null ? 'the host' : `host ${host}`}`;
+  return host === null ? manual(description) : { action: 'FreeDisk', host, description };
+}
+
+const POD_VERSION = editSpec(
+  'change spec.version, use an image with that version, or set BELAY_INSTALL_MIRROR in the pods',
+  'spec.version',
+);
+
+const LOST_CLAIM = manual(
+  'bind the original volume to the claim again; with an empty volume, the member resyncs once its replica set has a primary',
+);
+
+/** The block for a failing action that retries alone will not fix. */
+export function blockForRetry(input: PlannerInput, action: string, target: string): Decision | null {
+  const retry = retryOf(input.state, action, target);
+  return retry === null ? null : blockForFailure(input, retry.code, target, retry.message);
+}
+
+/** The same for an observed failure. Retries continue. */
+export function blockForFailure(
+  input: PlannerInput,
+  code: string,
+  target: string,
+  detail: string,
+): Decision | null {
+  const { version } = input.desired;
+  if (input.observed.capabilities.externalRuntimes && (code === 'NoExecutables' || code === 'InstallFailed'))
+    return blocked('NoExecutables', 'person', detail, POD_VERSION);
+  switch (code) {
+    // The failure was committed under the same epoch, so the agent has seen leases that the store has lost.
+    case 'StaleEpoch':
+      return blocked(
+        'StoreRolledBack',
+        'person',
+        `the control plane's store is older than the agent of ${target}: ${detail}`,
+        manual(
+          "run belay state adopt --force --data DIR on a control plane's machine; this pauses every database",
+        ),
+      );
+    case 'PortTaken':
+      return blocked(
+        code,
+        'spec',
+        detail,
+        manual('free the port'),
+        editSpec('choose another with spec.port', 'spec.port'),
+      );
+    case 'NoExecutables':
+      return blocked(
+        code,
+        'person',
+        detail,
+        { action: 'InstallVersion', version, description: 'install the version on the host' },
+        manual("point the agent's --bin-dir at it"),
+      );
+    case 'InstallFailed':
+      return blocked(
+        'NoExecutables',
+        'person',
+        detail,
+        manual('repair the install source; the installation is retried'),
+        { action: 'InstallVersion', version, description: 'install it on the host' },
+        editSpec('change spec.version', 'spec.version'),
+      );
+    case 'OwnershipConflict':
+      return blocked(
+        code,
+        'person',
+        detail,
+        manual('move the conflicting service or volume elsewhere, or choose another cluster name'),
+      );
+    case 'ForeignData':
+      return blocked(
+        code,
+        'person',
+        detail,
+        manual('move that data directory elsewhere, or give the member an empty volume'),
+        recover(target),
+      );
+    case 'VolumeNotFound':
+      return blocked(
+        'VolumeLost',
+        'person',
+        detail,
+        input.observed.capabilities.externalRuntimes ? LOST_CLAIM : manual('restore the volume on its host'),
+        recover(target),
+      );
+    case 'DataIsNewer':
+      return blocked(
+        'VersionStep',
+        'spec',
+        detail,
+        editSpec('set spec.version to the release series that last opened the data files', 'spec.version'),
+      );
+    case 'DiskFull':
+      return blocked(code, 'capacity', detail, freeDisk(input, target));
+    default:
+      return null;
+  }
+}
+
+/** Merges independent actions, so that replica sets start in parallel. */
+export function mergeActions(decisions: readonly (Decision | null)[]): readonly (Decision | null)[] {
+  const acts = decisions.filter((d) => d?.kind === 'act');
+  const first = acts[0];
+  if (first === undefined || acts.length === 1) return decisions;
+  const all = act(
+    first.because,
+    acts.flatMap((a) => a.steps),
+    acts.map((a) => a.detail).join(', '),
+  );
+  return [all, ...decisions.filter((d) => d?.kind !== 'act')];
+}
+
+/** Null if there are no decisions. */
+export function verdict(decisions: readonly (Decision | null)[], barrier: boolean): Verdict | null {
+  const some = decisions.filter((d): d is Decision => d !== null);
+  return some.length === 0 ? null : { decisions: some, barrier };
+}
+
+/** Waits for an observation of the latest reconfiguration. */
+export const behind = (input: PlannerInput, set: string): Decision =>
+  wait('ObservationStale', soon(input), `waiting for ${set} to report its new configuration`);

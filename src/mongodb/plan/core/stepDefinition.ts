@@ -1,0 +1,179 @@
+/** The parts that define a step kind. Each feature's `steps.ts` fills them in; effects are in `mongodb/effects/steps`. */
+import type { Bytes, Millis } from '../../../base/units.ts';
+import type { Cluster } from './cluster.ts';
+import type { Step, StepOf, StepResult } from './decisions.ts';
+import type { GuardInput, Refusal } from './guard.ts';
+import { runningWork, withUpdatedOperation } from './operations/running.ts';
+import type { Model } from './prediction/model.ts';
+import { memberOf, withoutPending } from './state.ts';
+import type {
+  Desired,
+  InfrastructureAction,
+  MemberStage,
+  OperationWork,
+  PendingOperation,
+  State,
+  StepDownRequest,
+} from './types.ts';
+
+export interface StepDefinition<S> {
+  /** Identifies the step, together with its kind, in retries and in the journal. */
+  readonly target: (step: S) => string;
+  /** Checked on a fresh observation just before the effect. Null allows the step. */
+  readonly guard: (step: S, input: GuardInput) => Refusal | null;
+  /** The work that must not overlap with the step. */
+  readonly conflicts: Conflicts<S>;
+  /** The members that need a maintenance lock before the step runs. */
+  readonly disruptions: (step: S, cluster: Cluster) => readonly Disruption[];
+  /** Stored before the effect. This is the only update if the outcome is unknown or the control plane crashes. */
+  readonly onIntent: (state: State, step: S, attempt: Attempt) => State;
+  /** The step was refused after its intent was stored; the effect did not run. */
+  readonly onCancel: (state: State, step: S) => State;
+  /** The effect failed with `code`. `state` already holds the retry. */
+  readonly onFailure: (state: State, step: S, code: string) => State;
+  readonly onSuccess: (state: State, step: S, result: StepResult, attempt: Attempt) => State;
+  /** For previews: the result that `onSuccess` would receive. */
+  readonly predictResult: (cluster: Cluster, step: S, attempt: Attempt) => StepResult;
+  /** For previews: the cluster as it would be observed after the step. */
+  readonly predict: (model: Model, step: S, stepId: string) => Model;
+  /** For previews. `batch` has all steps of this kind that run together. */
+  readonly describe: (step: S, cluster: Cluster, batch: readonly S[]) => Description;
+  /** An unfinished step is superseded by a later step of the same group and target. Default: the kind. */
+  readonly attemptGroup?: string;
+  /** After an unknown outcome the step is sent under a new id, so the agent does not deduplicate it. */
+  readonly neverResumed?: true;
+}
+
+interface Conflicts<S> {
+  /** The PBM work that the step would break. A step that disrupts a running member always conflicts with backups. */
+  readonly pbm: 'none' | 'backups' | 'allJobs';
+  /** True for a repair that must not wait for a backup. */
+  readonly interruptsBackup: (step: S) => boolean;
+  /** The members that are still disrupted after the effect has returned. Their locks stay held. */
+  readonly locksHeld: (state: State, desired: Desired) => readonly string[];
+}
+
+export const NO_CONFLICTS: Conflicts<unknown> = {
+  pbm: 'none',
+  interruptsBackup: () => false,
+  locksHeld: () => [],
+};
+export const CONFLICTS_WITH_BACKUPS: Conflicts<unknown> = { ...NO_CONFLICTS, pbm: 'backups' };
+
+/** A step whose effect only starts an operation on the platform. */
+interface InfrastructureDefinition<S> extends StepDefinition<S> {
+  /** The operation was observed to succeed. */
+  readonly onCompletion: (state: State, pending: PendingOperation, result: OperationResult) => State;
+}
+
+export type OperationResult = Readonly<Record<string, string | number>>;
+
+/** A definition for every kind in the union `S`. */
+export type StepTable<S extends Step> = {
+  readonly [K in S['kind']]: K extends InfrastructureAction
+    ? InfrastructureDefinition<StepOf<K>>
+    : StepDefinition<StepOf<K>>;
+};
+
+export interface Attempt {
+  readonly stepId: string;
+  readonly now: Millis;
+}
+
+/** A request for a maintenance lock on one member. */
+export interface Disruption {
+  readonly member: string;
+  readonly why: string;
+  /** `force` only when a user explicitly asked for an outage. Other holders' locks still apply. */
+  readonly mode: StepDownRequest['mode'];
+  /** Default: the control plane's own priority. */
+  readonly priority?: number;
+  /** When the lock expires. The default suits a restart. */
+  readonly duration?: Millis;
+}
+
+/** A step as `belay plan` shows it. */
+export interface Description {
+  readonly impact: string;
+  /** Default: the step's target. */
+  readonly label?: string;
+  /** Default: the planner's detail. */
+  readonly detail?: string;
+  /** The size of the initial sync that the step starts. */
+  readonly copies?: Bytes | undefined;
+  /** The member that is down during the step. */
+  readonly stops?: string;
+  /** The replica set whose voting members may change. */
+  readonly reconfigures?: string;
+}
+
+export const unchanged = <T>(value: T): T => value;
+export const clusterTarget = (): string => 'cluster';
+export const memberTarget = (step: { readonly member: string }): string => step.member;
+export const replicaSetTarget = (step: { readonly replicaSet: string }): string => step.replicaSet;
+export const alwaysAllowed = (): null => null;
+export const notDisruptive = (): readonly Disruption[] => [];
+export const strongLock = (member: string, why: string): Disruption => ({ member, why, mode: 'strong' });
+export const NO_IMPACT = 'nothing goes down';
+export const noImpact = (): Description => ({ impact: NO_IMPACT });
+
+/** Spread into a definition, which then overrides the state updates it needs. */
+export const NO_STATE_UPDATES = {
+  onIntent: unchanged<State>,
+  onCancel: unchanged<State>,
+  onFailure: unchanged<State>,
+  onSuccess: unchanged<State>,
+  predictResult: (): StepResult => ({}),
+};
+
+/** A step that starts or removes a job of a member's agent. The agent's report decides whether it is sent again. */
+export const MEMBER_JOB = {
+  target: memberTarget,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged,
+  describe: noImpact,
+  neverResumed: true,
+} as const;
+
+/** The state updates of an infrastructure step: it stays in `state.pending` until its operation ends. */
+export const PENDING_OPERATION = {
+  ...NO_STATE_UPDATES,
+  onIntent: (state: State, step: StepOf<InfrastructureAction>, { stepId, now }: Attempt): State => {
+    const pending: PendingOperation = {
+      action: step.kind,
+      member: step.member,
+      stepId,
+      operationId: null,
+      startedAt: now,
+      version: 'version' in step ? step.version : null,
+      ...('sizeBytes' in step ? { volumeBytes: step.sizeBytes } : {}),
+    };
+    return { ...state, pending: [...withoutPending(state, step.member).pending, pending] };
+  },
+  onSuccess: (state: State, _: Step, { operationId }: StepResult, { stepId }: Attempt): State => ({
+    ...state,
+    pending: state.pending.map((p) => (p.stepId === stepId ? { ...p, operationId: operationId ?? null } : p)),
+  }),
+  predictResult: (_: Cluster, __: Step, { stepId }: Attempt): StepResult => ({ operationId: stepId }),
+};
+
+/** Updates the running operation's progress, if it is of this kind. */
+export function withWork<K extends OperationWork['kind']>(
+  state: State,
+  kind: K,
+  change: (work: WorkOf<K>) => Partial<WorkOf<K>>,
+): State {
+  const operation = runningWork(state, kind);
+  if (operation === undefined) return state;
+  return withUpdatedOperation(state, {
+    ...operation,
+    work: { ...operation.work, ...change(operation.work as WorkOf<K>) },
+  });
+}
+type WorkOf<K> = Extract<OperationWork, { readonly kind: K }>;
+
+/** `stage`, unless the member is marked for removal. */
+export const nextStage = (state: State, member: string, stage: MemberStage): MemberStage =>
+  memberOf(state, member)?.stage === 'removing' ? 'removing' : stage;

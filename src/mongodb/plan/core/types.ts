@@ -1,0 +1,562 @@
+/** The planner's inputs: the spec (Desired), the persisted state (State) and the observation (Observed). */
+
+import type { Result } from '../../../base/result.ts';
+import type { Bytes, Millis } from '../../../base/units.ts';
+import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../../model/index.ts';
+import type { AdoptionSpec } from '../../../model/kinds/adoption.ts';
+import type { KubernetesSpec, PodProcess } from '../../../model/kinds/kubernetes.ts';
+import type { DataAccess } from '../../../model/kinds/mongodbParts.ts';
+import type { Timing } from '../../../model/kinds/timing.ts';
+import type { Capabilities } from '../../../model/platforms.ts';
+import type { DataGoal } from '../../../protocol/dataDirectory.ts';
+import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
+import type { MemberRole } from '../../../protocol/goalConfig.ts';
+import type { CaInfo } from '../../../protocol/trust.ts';
+import type { DesiredExposure, ExposureState, MemberExposure } from '../changes/exposure/types.ts';
+import type { KillHalt } from '../changes/rollout/types.ts';
+import type { CertificateOffer, CertificateSource, ObservedCertificates } from '../changes/tls/types.ts';
+import type { AppliedUser, DesiredUser } from '../changes/users/types.ts';
+import type { AdoptionState, ObservedAdoption } from '../external/adoption/types.ts';
+import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
+import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
+import type { BackupState, DesiredBackup, ObservedBackups } from '../protection/backup/types.ts';
+import type { CollectionRequest, CollectionRestoreState } from '../protection/collectionRestore/types.ts';
+import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
+import type { MemberDamage } from '../repair/types.ts';
+import type { KeyfileState } from './keyIds.ts';
+
+// ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface DesiredMember {
+  readonly votes: 0 | 1;
+  readonly priority: number;
+  readonly hidden: boolean;
+  readonly secondaryDelaySecs: number;
+  readonly tags: Readonly<Record<string, string>>;
+}
+
+/** The members and settings of one component of a sharded cluster. */
+export interface DesiredComponent {
+  readonly members: readonly DesiredMember[];
+  readonly mongodConfig: Readonly<Record<string, unknown>>;
+  readonly memoryBytes: Bytes | null;
+  readonly cpus: number | null;
+  readonly volumeBytes: Bytes | null;
+}
+
+export interface DesiredShards {
+  readonly shardCount: number;
+  readonly shard: DesiredComponent;
+  /** Replaces `shard`, by shard index. */
+  readonly overrides?: Readonly<Record<number, DesiredComponent>>;
+  readonly config: DesiredComponent;
+  readonly router: DesiredComponent;
+}
+
+/** The spec as the planner uses it, with all defaults applied. */
+export interface Desired extends DesiredExposure {
+  readonly uid: string;
+  readonly namespace: string;
+  readonly name: string;
+  /** The name of an unsharded database's replica set, if it differs from `name`. Read it with `replicaSetName`. */
+  readonly replicaSetName?: string;
+  readonly adoption?: AdoptionSpec;
+  readonly generation: number;
+  readonly type: 'Standalone' | 'ReplicaSet' | 'ShardedCluster';
+  readonly platform: MongoDBSpec['platform'];
+  /** The processes in pods. `retained`: the resource was deleted and its data kept. */
+  readonly kubernetes?: KubernetesSpec & { readonly persistent: boolean; readonly retained: boolean };
+  /** A pinned catalog version, `8.0.32-14`. */
+  readonly version: string;
+  /** Empty for a sharded cluster. */
+  readonly members: readonly DesiredMember[];
+  /** Null unless the cluster is sharded. */
+  readonly sharded: DesiredShards | null;
+  /** The user's mongod options, nested. Admission rejects the options that Belay manages. */
+  readonly mongodConfig: Readonly<Record<string, unknown>>;
+  readonly tlsMode: TlsMode;
+  /** Extra names for member certificates. */
+  readonly certificateDomains: readonly string[];
+  /** Absent if Belay issues the certificates or TLS is disabled. */
+  readonly suppliedCertificates?: CertificateSource;
+  readonly memoryBytes: Bytes | null;
+  readonly cpus: number | null;
+  readonly volumeBytes: Bytes | null;
+  /** Fixed port of the first member on each host; null: the platform chooses. */
+  readonly port: number | null;
+  /** The hosts that may run members; null allows all. */
+  readonly hosts: readonly string[] | null;
+  readonly hostLabels?: Readonly<Record<string, string>>;
+  readonly spreadLabel?: string;
+  readonly spreadRequired?: true;
+  readonly roles: readonly DesiredRole[];
+  /** `spec.maintenance.interruption`: a member may restart even if that interrupts the replica set. */
+  readonly interruption: boolean;
+  /** `spec.maintenance.autoReplaceAfter`. */
+  readonly autoReplaceMillis?: Millis;
+  /** Read it with `timingOf`. */
+  readonly timing?: Timing;
+  /** When voluntary disruptions are allowed. Empty means always. */
+  readonly windows: readonly DesiredWindow[];
+  /** Absent unless enabled. */
+  readonly dataAccess?: DataAccess;
+  readonly suspend: boolean;
+  /** No steps run. */
+  readonly paused: boolean;
+  /** The spec has a `dataSource`. */
+  readonly clone?: true;
+  readonly deleting: null | { readonly keepVolumes: boolean; readonly keepBackups?: true };
+  /** Absent unless backups are enabled. */
+  readonly backup?: DesiredBackup;
+  /** Present until the user changes a spec that an earlier release admitted (model/specRevision.ts). */
+  readonly earlierRevision?: { readonly warnings: readonly string[] };
+}
+
+export interface DesiredWindow {
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly durationMillis: Millis;
+  /** For messages: `Sat 02:00 for 2 h, Europe/Prague`. */
+  readonly text: string;
+}
+
+export interface DesiredRole {
+  readonly role: string;
+  readonly db: string;
+  readonly privileges: readonly unknown[];
+  readonly roles: readonly { readonly role: string; readonly db: string }[];
+  readonly authenticationRestrictions: readonly unknown[];
+}
+
+// ── persisted state: only data that cannot be observed again ────────────────────────────────────────────────────────
+
+export type MemberStage =
+  | 'planned'
+  | 'imported'
+  | 'deployed'
+  | 'healthy'
+  | 'syncing'
+  | 'active'
+  /** Sent a new config or binary. The member is `active` again when it runs with it and has caught up. */
+  | 'reloading'
+  | 'upgrading'
+  | 'removing';
+
+export interface MemberState extends MemberExposure, MemberDamage {
+  /** `orders-0`; also the member's service hostname. */
+  readonly name: string;
+  /** Increases monotonically and is never reused. */
+  readonly index: number;
+  readonly role: MemberRole;
+  /** For a router, the name of the router group. */
+  readonly replicaSet: string;
+  readonly shardIndex: number | null;
+  readonly stage: MemberStage;
+  /** On Kubernetes, the listed process that runs this member. */
+  readonly process?: Pick<PodProcess, 'hostname' | 'port'>;
+  /**
+   * Config versions sent without a reply. The member may be about to restart, or may run a config other than
+   * `activated`.
+   */
+  readonly unanswered?: readonly number[];
+  /** A reconfiguration that gives it a vote was sent, so it may vote before an observation shows that. */
+  readonly voteSent?: boolean;
+  /** Known after provisioning. */
+  readonly host: string | null;
+  /** The address that peers and clients use. Known after provisioning. */
+  readonly address: string | null;
+  readonly port: number | null;
+  /** Ports that the member has failed to bind since it last ran. Placement avoids them. */
+  readonly lostPorts?: readonly number[];
+  readonly serviceId: string | null;
+  readonly volumeId: string | null;
+  /** The size at creation or after the last expansion; null if unknown. */
+  readonly volumeBytes?: Bytes | null;
+  /** The last request to resize a dedicated runtime. */
+  readonly resources?: Pick<Desired, 'cpus' | 'memoryBytes'> & {
+    readonly serviceId: string | null;
+    readonly confirmed: boolean;
+  };
+  /** The size that replSetResizeOplog last set on this member. */
+  readonly oplogSizeMB?: number | null;
+  readonly deployedVersion: string | null;
+  /** The binary was changed, and the member has not been observed to recover. */
+  readonly unproven?: boolean;
+  /** When it first looked healthy after its last planned restart. */
+  readonly recoveredAt?: Millis;
+  /** The last kill after a shutdown timeout, on the host's clock. */
+  readonly killedAt?: Millis;
+  /** The newest release series observed to run on its volume. */
+  readonly newestRun?: string;
+  readonly data?: DataGoal;
+  /** A restore has stopped it or assigned it another data directory, and has yet to send its config. */
+  readonly awaitsStart?: boolean;
+  /** The config that the member's agent last accepted. */
+  readonly activated: AssignedConfig | null;
+  /** Since when a syncing member has been continuously caught up; null if it lags or is unknown. */
+  readonly caughtUpSince: Millis | null;
+  /** The position in `spec.memberConfig` order, inherited from a replaced member. Default: `index`. */
+  readonly place?: number;
+  /** Present while this member is replacing another. */
+  readonly replacement?: Replacement;
+}
+
+/** Fixed when the operation starts, so that later spec changes do not redirect it. */
+export interface Replacement {
+  /** The member being replaced. */
+  readonly of: string;
+  /** The old member's settings, copied unchanged to preserve the number of votes. */
+  readonly settings: DesiredMember;
+  /** The target host; null lets the platform choose. */
+  readonly host: string | null;
+  readonly avoidHosts: readonly string[];
+  readonly because: 'Replacing' | 'Moving';
+}
+
+export interface AssignedConfig {
+  readonly configVersion: number;
+  readonly tlsMode: TlsMode;
+  readonly configHash: string;
+  readonly cacheGb: number;
+  /** The certificate and CA bundle last sent; null if unknown. */
+  readonly certificate: AssignedCertificate | null;
+  /** The operation that last requested a restart. A new value causes another restart. */
+  readonly restartToken: string | null;
+  /** The rotation whose passwords the agent has, if any. */
+  readonly loginToken: string | null;
+}
+
+export interface AssignedCertificate extends CertificateOffer {
+  /** The bundle contains a supplied CA. */
+  readonly suppliedCa?: true;
+  /** The member's external names and addresses for which the certificate was issued or accepted. */
+  readonly publicNames?: readonly string[];
+}
+
+export type InfrastructureAction =
+  | 'import'
+  | 'deploy'
+  | 'upgrade'
+  | 'growVolume'
+  | 'resize'
+  | 'openRoute'
+  | 'closeRoute'
+  | 'deleteRuntime'
+  | 'deleteVolume';
+
+/** A platform operation in progress. Its result is recorded only after it is observed to succeed. */
+export interface PendingOperation {
+  readonly action: InfrastructureAction;
+  readonly member: string;
+  /** The step that started it; the platform deduplicates on it. */
+  readonly stepId: string;
+  readonly operationId: string | null;
+  readonly startedAt: Millis;
+  readonly version: string | null;
+  /** The host that an import was sent to, if the member was placed beforehand. */
+  readonly host?: string;
+  /** The target size of a volume expansion. */
+  readonly volumeBytes?: Bytes;
+}
+
+/** Consecutive failures of one action on one member. */
+export interface RetryState {
+  /** The delay, if `spec.timing` makes it longer than `RETRY_CAP`. */
+  readonly longDelay?: Millis;
+  readonly action: string;
+  readonly member: string;
+  readonly failures: number;
+  /** The platform's or agent's error code, `PortTaken` for example. */
+  readonly code: string;
+  readonly message: string;
+  readonly nextTryAt: Millis;
+  /** A permanent rejection. A change of the fingerprint `on` ends the backoff (`refusals.ts`); null until computed. */
+  readonly refused?: { readonly on: number | null };
+  /** The config version that failed. A newer version skips the backoff. */
+  readonly tried?: number;
+}
+
+/** The target config of all members: the spec's fingerprint at the current phase of a TLS transition. */
+export interface Goal {
+  readonly hash: string;
+  readonly tlsMode: TlsMode;
+  /** Fingerprints by role in a sharded cluster, so that a change restarts only the affected members. */
+  readonly roles?: Readonly<Record<Exclude<MemberRole, 'replicaSet'>, string>>;
+  /** By shard index, the fingerprints that differ from that of the role. */
+  readonly shards?: Readonly<Record<number, string>>;
+}
+
+export interface State extends ExposureState {
+  readonly schema: 1;
+  readonly uid: string;
+  readonly backupPrefix: string;
+  readonly backup?: BackupState;
+  readonly phase: 'creating' | 'running' | 'suspended' | 'deleting';
+  /** Incremented for every new goal. */
+  readonly configVersion: number;
+  /** Set by `belay state restore`: lower config versions were issued by the lost control plane. */
+  readonly restoredAtVersion?: number;
+  /** The installation in the owner markers, if the database was recovered into another one. */
+  readonly installation?: string;
+  /** A copy of `Desired.timing`, for state updates and health checks, which have no spec. */
+  readonly timing?: Timing | undefined;
+  readonly haltedByKill?: KillHalt | undefined;
+  readonly goal: Goal | null;
+  /** By replica set or router group. Indexes are never reused. */
+  readonly nextMemberIndex: Readonly<Record<string, number>>;
+  readonly credentialsReady: boolean;
+  /** Absent while the members have the original key. */
+  readonly keyfile?: KeyfileState;
+  readonly members: readonly MemberState[];
+  readonly replicaSets: readonly ReplicaSetState[];
+  readonly pending: readonly PendingOperation[];
+  readonly retries: readonly RetryState[];
+  readonly users: readonly AppliedUser[];
+  /** By user of the MCP server, the uid of the last operation that rotated its password. */
+  readonly dataAccessRotations?: Readonly<Record<string, string>>;
+  /** The spec enables SCRAM-SHA-1, and every member has been started with it. */
+  readonly scramSha1?: boolean;
+  readonly suspended: boolean;
+  /** When the suspension ended; present while the members start and catch up. */
+  readonly resumingSince?: Millis;
+  /** The Kubernetes resource was deleted, and no member has run on its data since. */
+  readonly retained?: true;
+  readonly secretsDeleted: boolean;
+  /** Set while a rollout needs the balancer stopped, even if it was already off. */
+  readonly balancer: SavedBalancer | null;
+  /** The last balancer change that a router confirmed. Other routers report it with a delay. */
+  readonly balancerSet?: { readonly on: boolean; readonly at: Millis; readonly autoMerge?: boolean };
+  /**
+   * Removed members whose runtime or volume still exists. They are cleaned up when their host is reachable, and do not
+   * delay other changes.
+   */
+  readonly retired?: readonly MemberState[];
+  /** A user has allowed voluntary disruptions outside the maintenance windows. */
+  readonly windowOverride?: WindowOverride;
+  /** One operation runs at a time; the others queue in creation order. */
+  readonly operation: RunningOperation | null;
+  /** Repairs do not queue. These started while `operation` was running. */
+  readonly repairs?: readonly RunningOperation[];
+  /** Finished operations whose documents have not been updated yet. */
+  readonly ended: readonly EndedOperation[];
+  readonly restore?: RestoreState;
+  readonly collectionRestore?: CollectionRestoreState;
+  /** Present if the replica set existed before the database. */
+  readonly adoption?: AdoptionState;
+  /** Unknown keys are preserved on every save. */
+  readonly [foreign: string]: unknown;
+}
+
+/** State written by older versions lacks `reason` and `requestedBy`. */
+export interface WindowOverride {
+  readonly until: Millis;
+  readonly operation: string;
+  readonly reason?: string;
+  readonly requestedBy?: string;
+}
+
+/** The balancer settings to restore after a rollout. */
+export interface SavedBalancer {
+  readonly wasEnabled: boolean;
+  /** The stop was acknowledged. Until then its outcome is unknown. */
+  readonly confirmed: boolean;
+  /** The time of the acknowledgement, if known. */
+  readonly at?: Millis;
+  /** A start was sent without a reply, so Belay may have started the balancer. */
+  readonly waking?: true;
+  /** The stop was repeated, so a reply of "already off" may reflect an earlier attempt. */
+  readonly again?: true;
+  /** The previous AutoMerger setting, if known. The server switches it with the balancer. */
+  readonly autoMerge?: boolean;
+}
+
+// ── operations ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** An unfinished Operation that targets this cluster. */
+export interface OperationRequest {
+  readonly uid: string;
+  readonly name: string;
+  readonly spec: OperationSpec;
+  readonly createdAt: Millis;
+  readonly cancelRequested: boolean;
+  readonly requestedBy?: string;
+}
+
+/** An operation's parameters and progress. The parameters are fixed when it starts. */
+export type OperationWork =
+  /** `told`: a router confirmed the change. */
+  | { readonly kind: 'SwitchBalancer'; readonly enabled: boolean; readonly told: boolean }
+  | { readonly kind: 'Restart' }
+  /** A Restart of frozen members, with their process ids. */
+  | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
+  | { readonly kind: 'Resync' }
+  | { readonly kind: 'ResumeExpiry' }
+  /** The progress is in `State.adoption`. */
+  | { readonly kind: 'Adoption' }
+  /** `sentAt`: when the last attempt began. */
+  | { readonly kind: 'Switchover'; readonly sentAt: Millis | null; readonly attempts: number }
+  | { readonly kind: 'RotateKeyfile' }
+  /** A Replace in pods. */
+  | { readonly kind: 'ReplaceVolume'; readonly hostname: string }
+  /** `before`: the members' certificate fingerprints at the start. */
+  | { readonly kind: 'RotateTLS'; readonly before: Readonly<Record<string, string | null>> }
+  /**
+   * `staged`: new passwords exist. `begun`: the database may have them. `sets`: the replica sets that have them.
+   * `kept`: they are now the current passwords.
+   */
+  | {
+      readonly kind: 'RotateUsers';
+      readonly users: readonly string[];
+      readonly staged: boolean;
+      readonly begun: boolean;
+      readonly sets: readonly string[];
+      readonly kept: boolean;
+    }
+  /** The placement constraints are in the new member's `replacement`. */
+  | { readonly kind: 'Replace'; readonly substitute: string }
+  /** `told`: one set name for each command that succeeded. `toldAt`: when the last one did. */
+  | {
+      readonly kind: 'RaiseFCV';
+      readonly version: string;
+      readonly told: readonly string[];
+      readonly toldAt?: Millis;
+    }
+  /** `keep`: the surviving members' hosts, newest write first. `via` is the first of them. */
+  | {
+      readonly kind: 'ForceReconfig';
+      readonly replicaSet: string;
+      readonly via: string;
+      readonly keep: readonly string[];
+      /** When the command was last sent. Members report the new primary before the new configuration. */
+      readonly sentAt: Millis | null;
+    }
+  /** `told`: the generation in which `spec.suspend` was set; null until then. */
+  | { readonly kind: 'Suspension'; readonly suspend: boolean; readonly told: number | null };
+
+export interface RunningOperation {
+  readonly uid: string;
+  readonly name: string;
+  readonly type: OperationType;
+  readonly startedAt: Millis;
+  /** The target members. */
+  readonly members: readonly string[];
+  readonly completed: readonly string[];
+  readonly work: OperationWork;
+}
+
+export interface EndedOperation {
+  readonly uid: string;
+  readonly state: 'Succeeded' | 'Failed' | 'Cancelled';
+  readonly message: string;
+  readonly startedAt: Millis | null;
+  readonly finishedAt: Millis;
+  readonly completed: readonly string[];
+}
+
+// ── observed ───────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface ObservedMember {
+  readonly name: string;
+  /** Null if no agent has reported the member, which never counts as healthy. */
+  readonly facts: MemberFacts | null;
+  readonly observedAt: Millis | null;
+  /** The agent's channel is open now. */
+  readonly connected: boolean;
+}
+
+/** One observation of a cluster and its environment. */
+export interface Observed {
+  readonly at: Millis;
+  readonly members: readonly ObservedMember[];
+  /** Null if the services were not listed, or the platform did not answer in time. */
+  readonly services: readonly ServiceFacts[] | null;
+  readonly servicesError?: string;
+  readonly operations: Readonly<Record<string, OperationFacts>>;
+  readonly hosts: readonly ObservedHost[];
+  /** Checks of the binary and configuration that members are about to get. */
+  readonly preflights?: readonly {
+    readonly member: string;
+    readonly host: string;
+    readonly facts: OperationFacts;
+    /** Set if the check covers only this half of a change of both, to find out which can come first. */
+    readonly only?: 'binary' | 'config';
+  }[];
+  readonly users: readonly DesiredUser[];
+  /** Absent for a database that has never had a backup or restore. */
+  readonly backup?: ObservedBackups;
+  /** Unfinished operations, oldest first. */
+  readonly requests: readonly OperationRequest[];
+  /** Oldest first. */
+  readonly restores?: readonly RestoreRequest[];
+  readonly collectionRestores?: readonly CollectionRequest[];
+  /** All Restore objects of the database, including those that have ended. */
+  readonly restoreUids?: readonly string[];
+  /** Primaries that must step down for a maintenance task. */
+  readonly handOvers?: readonly StepDownRequest[];
+  /** Members locked by a user's maintenance task. */
+  readonly maintenance?: readonly InMaintenance[];
+  /** Null if the CA could not be read. */
+  readonly authority: CaInfo | null;
+  /** Present while the spec or a member uses supplied certificates. */
+  readonly certificates?: ObservedCertificates;
+  /** Present until an adoption has ended. */
+  readonly adoption?: ObservedAdoption;
+  readonly capabilities: Capabilities;
+  /**
+   * The platform's pure placement function. A member missing from the result gets its host and address during
+   * creation. An error is the wait or block that prevents placement.
+   */
+  readonly place: (
+    input: {
+      readonly observed: Observed;
+      readonly desired: Desired;
+      readonly state: State;
+      readonly now: Millis;
+    },
+    members: readonly MemberState[],
+  ) => Result<ReadonlyMap<string, Placement>, PlacementError>;
+}
+
+/** A member locked by a maintenance task. Its downtime is not a fault. */
+export interface InMaintenance {
+  readonly member: string;
+  readonly task: string;
+  readonly owner: string;
+  /** Null: until the task is dropped. */
+  readonly until: Millis | null;
+}
+
+/** A maintenance task is waiting for this primary to step down. */
+export interface StepDownRequest {
+  readonly member: string;
+  /** For messages. */
+  readonly task: string;
+  readonly owner: string;
+  /** The step-down inherits the task's priority and mode. */
+  readonly priority: number;
+  readonly mode: 'strong' | 'weak' | 'force' | 'smart';
+}
+
+/** Where a member and its agent run: a machine, a pod or a cloud service. */
+export interface ObservedHost {
+  readonly name: string;
+  readonly address: string;
+  /** The platform can list and change the services here. On the hosts platform, this needs a connected agent. */
+  readonly connected: boolean;
+  /** A user has declared that it will not return. */
+  readonly lost?: true;
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly failureDomains?: Readonly<Record<string, string>>;
+  /** The name or IP address that external clients use, then any other addresses of the host's routes. */
+  readonly publicAddresses?: readonly string[];
+  /** Why the host cannot open routes or enforce allowlists. */
+  readonly routeProblem?: { readonly message: string; readonly fix: string };
+  /** Absent where each member has its own runtime. */
+  readonly memoryBytes?: Bytes;
+  /** Identifies the underlying machine. */
+  readonly fingerprint: string | null;
+  /** The maintenance task that has locked the whole host. */
+  readonly maintenance?: Omit<InMaintenance, 'member'>;
+  /** The disk of the agent's data directory, if known. */
+  readonly disk?: { readonly totalBytes: Bytes; readonly freeBytes: Bytes };
+}

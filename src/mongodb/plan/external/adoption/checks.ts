@@ -1,0 +1,261 @@
+/** What keeps a takeover from starting or continuing, each with its fix. */
+
+import { splitHostPort } from '../../../../base/address.ts';
+import { formatBytes, MIB } from '../../../../base/units.ts';
+import { seriesOf } from '../../../../model/index.ts';
+import { isLoopback } from '../../../../model/network.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
+import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
+import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import { enablesMechanism } from '../../changes/users/mechanisms.ts';
+import { checkAvailability, type SetMember } from '../../core/availability/check.ts';
+import type { Block, Decision } from '../../core/decisions.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import { blocked, freeDisk, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { replicaSetName } from '../../core/topology.ts';
+import { externalRows, fingerprintOf, isDown, type SharedSet } from './sharedSet.ts';
+
+/** Initial sync also needs room for index builds and the oplog. */
+const SPACE_MARGIN = 1.2;
+/** The journal files that mongod preallocates. */
+const JOURNAL_BYTES = 300 * MIB;
+
+export const ABORT: Remedy = { action: 'AbortAdoption', description: 'give the replica set back' };
+export const RESOLVE_NAMES = 'make the name resolve there, in DNS or /etc/hosts';
+const EDIT_SEEDS = editSpec('correct spec.adoption.seeds', 'spec.adoption.seeds');
+
+const cannotAdopt = (detail: string, ...advice: Block['advice']): Block =>
+  blocked('CannotAdopt', 'spec', detail, ...advice);
+
+export const messageOf = ({ database }: ExternalMemberFacts): string =>
+  database.kind === 'unreachable' ? database.message : 'it belongs to another replica set';
+
+/** Explains an inspection that found no primary. */
+export function withoutPrimary(input: PlannerInput): Decision {
+  const { members = [], via = null, failure } = input.observed.adoption ?? {};
+  const name = replicaSetName(input.desired);
+  if (failure?.cause === 'secret')
+    return cannotAdopt(failure.message, manual('apply or correct that Secret'));
+  if (failure?.cause === 'oldAgent') return cannotAdopt(failure.message, manual('upgrade the agent'));
+  if (failure !== undefined) return wait('AgentNotConnected', soon(input), failure.message);
+  if (members.length === 0) return wait('ObservationStale', recheck(input), `inspecting ${name}`);
+  const refusal = members.flatMap((member) => refusalOf(input, member) ?? [])[0];
+  if (refusal !== undefined) return refusal;
+  const failures = members.filter(({ database }) => database.kind === 'unreachable');
+  const reasons = failures.map((member) => `${member.host}: ${messageOf(member)}`).join('; ');
+  if (failures.length < members.length && !failures.some(({ problem }) => problem === 'unresolved'))
+    return wait('WaitingForPrimary', recheck(input), `${name} has no primary${reasons && ` (${reasons})`}`);
+  return blocked(
+    'MembersUnreachable',
+    'person',
+    `host ${via} cannot connect to the primary of ${name} (${reasons})`,
+    manual(
+      'check that the members run, that their names resolve on that host, and that no firewall is between',
+    ),
+    EDIT_SEEDS,
+    editSpec('set spec.security.tls to the TLS mode and the CA of the replica set', 'spec.security.tls'),
+  );
+}
+
+/** Each new member gets the imported key and Belay's own, which an older agent would take for one password. */
+export const outdatedAgents = ({ all }: PlannerInput): readonly Block[] =>
+  [...new Set(all.filter(({ facts }) => lacks(facts, 'twoKeys')).map(({ member }) => member.host))].map(
+    (host) =>
+      cannotAdopt(`the agent on host ${host} is too old for an adoption`, manual('upgrade the agent'), ABORT),
+  );
+
+/** No event announces a change of an external member. */
+export const recheck = ({ now }: PlannerInput): number => now + 500;
+
+function refusalOf(
+  { desired, state }: PlannerInput,
+  { host, problem, database }: ExternalMemberFacts,
+): Block | null {
+  switch (problem) {
+    case 'keyRejected':
+      return cannotAdopt(
+        `${host} rejects the key in Secret ${desired.adoption?.keyFileSecretRef.name}`,
+        manual('put the content of the file that security.keyFile names on that member into the Secret'),
+      );
+    case 'noAuthentication':
+      return cannotAdopt(
+        `${host} runs without authentication`,
+        manual('enable keyfile authentication first; with security.transitionToAuth this needs no downtime'),
+      );
+    case 'standalone':
+      return cannotAdopt(
+        `${host} is a standalone server`,
+        manual('restart it with replication.replSetName and a keyfile, and run rs.initiate()'),
+      );
+    case 'sharded':
+      return cannotAdopt(
+        `${host} belongs to a sharded cluster, which cannot be adopted`,
+        manual('create a new database, and copy the data with mongodump and mongorestore'),
+      );
+    default: {
+      const found = database.kind === 'reachable' ? database.setName : null;
+      if (found === null || found === replicaSetName(desired) || state.adoption?.stage !== 'Checking')
+        return null;
+      return cannotAdopt(
+        `${host} belongs to the replica set ${found}, not to ${replicaSetName(desired)}`,
+        manual(`delete this database, and apply it again with spec.replicaSetName set to ${found}`),
+        EDIT_SEEDS,
+      );
+    }
+  }
+}
+
+/** Differences between the spec and the replica set. They are checked before anything is created. */
+export function mismatches(set: SharedSet): readonly Block[] {
+  return [versionMismatch(set), ...detailMismatches(set), horizons(set), missingTags(set)].filter(
+    (block) => block !== null,
+  );
+}
+
+function versionMismatch(set: SharedSet): Block | null {
+  const versions = externalRows(set).flatMap(({ host }) => set.reports.get(host)?.binaryVersion || []);
+  const series = [...new Set(versions.map(seriesOf))];
+  if (series.length > 1)
+    return cannotAdopt(
+      `the members run different release series: ${series.sort().join(', ')}`,
+      manual('finish their upgrade first'),
+    );
+  if (series[0] === seriesOf(set.desired.version)) return null;
+  return cannotAdopt(
+    `${set.config._id} runs ${set.database.binaryVersion}, but spec.version is ${set.desired.version}`,
+    editSpec(`set spec.version to "${series[0]}", and upgrade after the adoption`, 'spec.version'),
+  );
+}
+
+function detailMismatches({ observed, desired, primary, config }: SharedSet): readonly Block[] {
+  const details = observed.adoption?.members.find(({ host }) => host === primary)?.details;
+  if (details === undefined) return [];
+  const { tlsMode, dataBytes, requiredModes } = details;
+  const tls = 'spec.security.tls';
+  const found = requiredModes
+    .filter(({ mode }) => enablesMechanism(desired, mode === 'X509' ? 'MONGODB-X509' : mode) === false)
+    .map(({ mode, user }) =>
+      cannotAdopt(
+        `user ${user} can log in only with ${mode}, which the new members would not accept`,
+        editSpec(`add ${mode} to spec.security.authentication.modes`, 'spec.security.authentication.modes'),
+      ),
+    );
+  if (tlsMode !== desired.tlsMode)
+    found.push(
+      cannotAdopt(
+        `${config._id} has the TLS mode ${tlsMode}, but ${tls}.mode is ${desired.tlsMode}`,
+        editSpec(`set ${tls}.mode to ${tlsMode}, and change it after the adoption`, `${tls}.mode`),
+      ),
+    );
+  else if (tlsMode !== 'disabled' && desired.suppliedCertificates === undefined)
+    found.push(
+      cannotAdopt(
+        `the members and clients of ${config._id} would not trust certificates from Belay's CA`,
+        editSpec(
+          `supply certificates from their CA with ${tls}.certsSecretPrefix`,
+          `${tls}.certsSecretPrefix`,
+        ),
+      ),
+    );
+  if (desired.volumeBytes !== null && desired.volumeBytes < dataBytes * SPACE_MARGIN)
+    found.push(
+      cannotAdopt(
+        `${config._id} has ${formatBytes(dataBytes)} of data, but spec.storage.size is ${formatBytes(desired.volumeBytes)}`,
+        editSpec(
+          `raise spec.storage.size above ${formatBytes(dataBytes * SPACE_MARGIN)}`,
+          'spec.storage.size',
+        ),
+      ),
+    );
+  return found;
+}
+
+const horizons = ({ config }: SharedSet): Block | null =>
+  config.members.some((row) => Object.keys(row.horizons ?? {}).length > 0)
+    ? cannotAdopt(
+        `the members of ${config._id} have horizons, which every new member would need too`,
+        manual('remove the horizons, and set spec.connectivity.replicaSetHorizons after the adoption'),
+      )
+    : null;
+
+/** MongoDB refuses a configuration that cannot satisfy one of its custom write concerns. */
+function missingTags({ config, desired, database }: SharedSet): Block | null {
+  const modes = (config.settings?.['getLastErrorModes'] ?? {}) as Record<string, Record<string, number>>;
+  const members = desired.members.map(
+    (member, i): SetMember => ({ ...member, name: String(i), healthy: true }),
+  );
+  const concerns = [...Object.keys(modes), database.replication?.defaultWriteConcern ?? 'majority'];
+  const [problem] = concerns.flatMap(
+    (w) => checkAvailability({ members, writeConcern: w, writeConcernTags: modes[w] }).writeProblem ?? [],
+  );
+  return problem === undefined
+    ? null
+    : cannotAdopt(
+        `the new members cannot satisfy a write concern of ${config._id}: ${problem}`,
+        editSpec('add the members or tags in spec.members and spec.memberConfig', 'spec.memberConfig'),
+      );
+}
+
+/** A member that works, but that a host of Belay cannot connect to. */
+export function unreachableMember(
+  input: PlannerInput,
+  set: SharedSet,
+  from: string | null,
+  reports: readonly ExternalMemberFacts[],
+): Decision | null {
+  const working = externalRows(set).filter(({ host }) => !isDown(set, host));
+  const failed = reports.find(
+    ({ host, database }) => database.kind === 'unreachable' && working.some((row) => row.host === host),
+  );
+  if (failed === undefined) return null;
+  const detail = `host ${from} cannot connect to ${failed.host}: ${messageOf(failed)}`;
+  // The member may have failed a moment ago.
+  return failed.problem === 'unresolved'
+    ? blocked('MembersUnreachable', 'person', detail, manual(RESOLVE_NAMES), ABORT)
+    : (refusalOf(input, failed) ?? wait('WaitingForMembers', input.now + 2000, detail));
+}
+
+/** Why a running member must not join. */
+export function joinObstacle(
+  input: PlannerInput,
+  set: SharedSet,
+  { member, facts }: MemberView,
+  { host }: ConfigMember,
+): Decision | null {
+  const isLocal = (address: string): boolean =>
+    address.startsWith('127.') || isLoopback(splitHostPort(address).address);
+  if (isLocal(host) !== isLocal(set.primary))
+    return blocked(
+      'MembersUnreachable',
+      'person',
+      `${member.name} has the address ${host}, and MongoDB does not mix localhost with other names such as ${set.primary}`,
+      manual(`abort the adoption, and start the agent on host ${member.host} with another --address`),
+    );
+  const needed = (input.state.adoption?.dataBytes ?? 0) * SPACE_MARGIN + JOURNAL_BYTES;
+  if (facts?.volume && facts.volume.freeBytes < needed)
+    return blocked(
+      'DiskFull',
+      'capacity',
+      `${member.name} needs ${formatBytes(needed)} for its copy of the data, more than is free on host ${member.host}`,
+      freeDisk(input, member.name),
+      ABORT,
+    );
+  return unreachableMember(
+    input,
+    set,
+    member.host,
+    input.observed.adoption?.unreachable?.[member.name] ?? [],
+  );
+}
+
+/** The configuration is neither the last known one nor one that Belay sent. */
+export function conflict({ state, config }: SharedSet): Block | null {
+  const known = state.adoption?.known;
+  if (known === undefined || known.fingerprint === fingerprintOf(config.members)) return null;
+  const detail = `another tool changed the members of ${config._id} after configuration version ${known.version}`;
+  const abort = { ...ABORT, description: 'stop that tool, then give the replica set back' };
+  if (state.adoption?.stage === 'Aborting') return blocked('ConfigurationConflict', 'person', detail, abort);
+  const resume = { action: 'ResumeAdoption', description: 'stop that tool, then continue' } as const;
+  return blocked('ConfigurationConflict', 'person', detail, resume, ABORT);
+}

@@ -1,0 +1,85 @@
+/** FinishAdoption, AbortAdoption and ResumeAdoption. They set the stage, and the planners do the work. */
+
+import { hasKeys, usesImportedKey } from '../../changes/keyfile/keyfile.ts';
+import { keysOf } from '../../core/keyIds.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { replicaSetName } from '../../core/topology.ts';
+import type { State } from '../../core/types.ts';
+import type { OperationRule, Progress } from '../../operations/rule.ts';
+import { sharedSetOf } from './sharedSet.ts';
+import { isAdoptionAt } from './state.ts';
+import { abortObstacle, START_ORIGINALS } from './takeover.ts';
+import { withStage } from './update.ts';
+
+const RUNNING: Progress = { completed: [], ended: null };
+const ended = (state: 'Succeeded' | 'Cancelled', message: string): Progress => ({
+  completed: [],
+  ended: { state, message },
+});
+
+const begin =
+  (update: (state: State) => State): OperationRule['begin'] =>
+  ({ state }) => ({ begun: { members: [], work: { kind: 'Adoption' } }, state: update(state) });
+
+const COMMON = { waitFor: () => null, isRepair: () => true, movesMembers: true } as const;
+
+function notAdopting({ state }: PlannerInput): string | null {
+  if (state.adoption === undefined) return 'the database was not adopted';
+  return isAdoptionAt(state, 'Finishing', 'Finished') ? 'the adoption has already been finished' : null;
+}
+
+export const FINISH_ADOPTION: OperationRule = {
+  ...COMMON,
+  refuse: (input) => {
+    if (isAdoptionAt(input.state, 'AwaitingFinish', 'Finishing')) return null;
+    return (
+      notAdopting(input) ?? `the adoption is at the stage ${input.state.adoption?.stage}, not AwaitingFinish`
+    );
+  },
+  begin: begin((state) => withStage(state, 'Finishing')),
+  progress: ({ state, all }) => {
+    if (!isAdoptionAt(state, 'Finished')) return RUNNING;
+    const keys = keysOf(state);
+    const restarted = keys.length === 1 ? all.filter((view) => hasKeys(view, keys)).length : 0;
+    if (usesImportedKey(state) || restarted < all.length)
+      return { ...RUNNING, percent: Math.round((100 * restarted) / all.length) };
+    const old = state.adoption?.original.map(({ host }) => host).join(', ');
+    return ended('Succeeded', `the old key is no longer accepted; you can stop ${old}`);
+  },
+  // The adoption finishes without the operation.
+  cancel: ({ state }) => state,
+};
+
+/** Why the original members cannot take the replica set back; null if they can, or if that is unknown. */
+export function abortRefusal(input: Omit<PlannerInput, 'all'>): string | null {
+  const set = sharedSetOf(input);
+  const obstacle = set && abortObstacle(set);
+  return obstacle && `${obstacle}; ${START_ORIGINALS}`;
+}
+
+export const ABORT_ADOPTION: OperationRule = {
+  ...COMMON,
+  refuse: (input) =>
+    notAdopting(input) ?? (isAdoptionAt(input.state, 'Aborted') ? null : abortRefusal(input)),
+  begin: begin((state) =>
+    withStage(state, isAdoptionAt(state, 'Checking', 'Aborted') ? 'Aborted' : 'Aborting'),
+  ),
+  progress: ({ state, desired }) => {
+    if (isAdoptionAt(state, 'Aborting')) return RUNNING;
+    return isAdoptionAt(state, 'Aborted')
+      ? ended('Succeeded', `${replicaSetName(desired)} has its original members`)
+      : ended('Cancelled', 'the adoption was resumed');
+  },
+  cancel: ({ state }) => (isAdoptionAt(state, 'Aborting') ? withStage(state, 'Moving') : state),
+};
+
+export const RESUME_ADOPTION: OperationRule = {
+  ...COMMON,
+  refuse: (input) => {
+    if (isAdoptionAt(input.state, 'Moving', 'Aborting')) return null;
+    return notAdopting(input) ?? `there is nothing to resume at the stage ${input.state.adoption?.stage}`;
+  },
+  begin: begin((state) => withStage(state, 'Moving')),
+  progress: () => ended('Succeeded', 'the adoption continues from the current configuration'),
+  cancel: ({ state }) => state,
+};

@@ -1,0 +1,167 @@
+import { equalValues } from '../../../../base/equal.ts';
+import type { DatabaseFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { Cluster } from '../../core/cluster.ts';
+import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
+import { latestConfigOf, views } from '../../core/interpret.ts';
+import { holderOf } from '../../core/maintenanceLocks.ts';
+import { type Model, updateDatabases, withObserved, withSetConfig } from '../../core/prediction/model.ts';
+import { healthyPeer } from '../../core/prediction/recovery.ts';
+import { withReplicaSet } from '../../core/state.ts';
+import {
+  type Disruption,
+  NO_CONFLICTS,
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  replicaSetTarget,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import { memberHost } from '../../core/topology.ts';
+import type { State } from '../../core/types.ts';
+import {
+  availabilityWith,
+  fingerprintOf,
+  heartbeatOf,
+  isDown,
+  nameOf,
+  rowOf,
+  sharedSetOf,
+  votersOf,
+} from './sharedSet.ts';
+import { isAdoptionAt, withAdoption } from './state.ts';
+import { nextOfAdoption } from './takeover.ts';
+import type { AdoptionState, AdoptionStep } from './types.ts';
+
+type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
+
+const COMMON = {
+  target: replicaSetTarget,
+  guard: guardPlanned,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  predict: unchanged<Model>,
+  describe: noImpact,
+};
+
+export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
+  addSystemUsers: {
+    ...COMMON,
+    onIntent: (state, step) => withChangeSent(state, step, { users: 'unknown' }),
+    onSuccess: (state) => withAdoption(state, { users: 'created' }),
+  },
+  dropSystemUsers: {
+    ...COMMON,
+    onIntent: (state) => withAdoption(state, { users: 'unknown' }),
+    onSuccess: (state) => withAdoption(state, { users: 'absent' }),
+  },
+  setWriteConcern: {
+    ...COMMON,
+    onIntent: (state, step) => withChangeSent(state, step, {}),
+    predict: (model, { w }) =>
+      predictSet(model, {
+        replication: { ...sharedSetOf(model)?.database.replication, defaultWriteConcern: w },
+      }),
+    describe: () => ({ impact: `${NO_IMPACT}; an explicit default can be changed, but not unset` }),
+  },
+  changeMembers: {
+    ...COMMON,
+    onIntent: (state, step) => {
+      const sent = new Set([...(state.adoption?.sent ?? []), fingerprintOf(step.config.members)]);
+      return withChangeSent(state, step, { sent: [...sent] });
+    },
+    disruptions: ({ config }, cluster) => {
+      const [before, after] = [sharedSetOf(cluster)?.config, config].map((one) =>
+        votersOf(one?.members ?? []),
+      );
+      const leaving = before?.filter(({ host }) => !after?.some((row) => row.host === host)) ?? [];
+      return leaving.flatMap(({ host }) => lockOn(cluster, host, 'removal of its vote'));
+    },
+    predict: (model, { config }) => predictSet(model, { config }),
+    describe: ({ copies }) => ({ impact: NO_IMPACT, copies }),
+  },
+  movePrimary: {
+    ...COMMON,
+    disruptions: ({ primary }, cluster) =>
+      lockOn(cluster, primary, 'step-down (writes pause for an election)'),
+    predict: (model) => predictSet(model, { primary: successor(model) }),
+    describe: () => ({ impact: 'writes pause for an election' }),
+  },
+};
+
+/**
+ * The lock keeps maintenance tasks from counting on the member. It is forced, because the member does not stop: the
+ * planner has checked the configuration after the step, which two voters or an arbiter would never get a lock for.
+ */
+function lockOn(cluster: Cluster, host: string, why: string): readonly Disruption[] {
+  const set = sharedSetOf(cluster);
+  if (set === null || isDown(set, host) || !isAdoptionAt(cluster.state, 'Moving', 'Aborting')) return [];
+  // A member that a task has locked may give up its vote.
+  if (holderOf(cluster.observed, nameOf(set, host)) !== null) return [];
+  // The maintenance service learns of an external member from the managed ones.
+  const all = views(cluster.state, cluster.observed);
+  const listed = all[0] && latestConfigOf(all[0], all)?.members.some((row) => row.host === host);
+  return listed || set.managed.has(host) ? [{ member: nameOf(set, host), why, mode: 'force' }] : [];
+}
+
+/** From the first change on, the replica set counts as initiated, and a deletion has to give it back. */
+const withChangeSent = (state: State, { replicaSet }: AdoptionStep, change: Partial<AdoptionState>): State =>
+  withReplicaSet(
+    withAdoption(state, isAdoptionAt(state, 'Checking') ? { ...change, stage: 'Moving' } : change),
+    replicaSet,
+    { initiating: true },
+  );
+
+/** A fresh inspection must lead to the same step. */
+function guardPlanned(step: AdoptionStep, input: GuardInput): Refusal | null {
+  const next = nextOfAdoption({ ...input, all: views(input.state, input.observed) });
+  return next !== 'done' && next.kind === 'act' && equalValues(next.steps[0], step)
+    ? null
+    : refuse('Stale', 'the replica set has changed');
+}
+
+function successor(model: Model): string | null {
+  const set = sharedSetOf(model);
+  if (set === null) return null;
+  const priority = (host: string): number => rowOf(set, host)?.priority ?? 0;
+  const { electable } = availabilityWith(set, set.config.members);
+  return (
+    electable.filter((host) => host !== set.primary).sort((a, b) => priority(b) - priority(a))[0] ?? null
+  );
+}
+
+/** Every member that responds reports the change. Initial sync finishes at once. */
+function predictSet(
+  model: Model,
+  change: Partial<Pick<Reachable, 'config' | 'primary' | 'replication'>>,
+): Model {
+  const set = sharedSetOf(model);
+  if (set === null || model.observed.adoption === undefined) return model;
+  const shared = { ...set.database, ...change };
+  const config = shared.config as ReplSetConfig;
+  const responds = (host: string): boolean => set.reports.has(host) || set.managed.has(host);
+  const peers = config.members.map(({ _id, host, arbiterOnly }) => {
+    const peer = healthyPeer(_id, host, host === shared.primary);
+    if (!responds(host)) return heartbeatOf(set, host) ?? { ...peer, state: 'DOWN' as const, healthy: false };
+    return arbiterOnly ? { ...peer, state: 'ARBITER' as const } : peer;
+  });
+  const reportOf = (host: string | null, binaryVersion: string): Reachable => ({
+    ...shared,
+    binaryVersion,
+    peers,
+    state: peers.find((peer) => peer.host === host)?.state ?? 'REMOVED',
+    writablePrimary: host === shared.primary,
+  });
+  const hosts = new Set([...set.reports.keys(), ...config.members.map(({ host }) => host).filter(responds)]);
+  const members = [...hosts].map((host) => ({
+    host,
+    database: reportOf(host, set.reports.get(host)?.binaryVersion ?? model.desired.version),
+  }));
+  const joined = model.state.members.filter((member) => hosts.has(memberHost(member) ?? ''));
+  const next = withObserved(withSetConfig(model, config), {
+    adoption: { ...model.observed.adoption, members },
+  });
+  return updateDatabases(next, joined, (own, member) => reportOf(memberHost(member), own.binaryVersion));
+}

@@ -1,0 +1,294 @@
+/** The next step of a takeover, of its end and of its abort. `done`: the stage is complete. */
+import { type Millis, SECOND } from '../../../../base/units.ts';
+import { manual } from '../../../../model/remedy.ts';
+import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { findView } from '../../core/cluster.ts';
+import type { Block, Decision } from '../../core/decisions.ts';
+import { runsAssignedConfig } from '../../core/interpret.ts';
+import { holderOf, maintenanceText } from '../../core/maintenanceLocks.ts';
+import { act, backingOff, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { pendingOf } from '../../core/state.ts';
+import { configRow, isBeingReplaced, memberHost, wantedMember } from '../../core/topology.ts';
+import { closedWindow } from '../../core/windows.ts';
+import {
+  ABORT,
+  conflict,
+  joinObstacle,
+  messageOf,
+  RESOLVE_NAMES,
+  recheck,
+  unreachableMember,
+  withoutPrimary,
+} from './checks.ts';
+import {
+  type Direction,
+  implicitWriteConcern,
+  isPending,
+  isReady,
+  joining,
+  mayMovePrimary,
+  nextVoteChange,
+  type Reconfiguration,
+  removal,
+} from './moves.ts';
+import {
+  availabilityWith,
+  brokenLink,
+  externalRows,
+  isUp,
+  nameOf,
+  rowOf,
+  type SharedSet,
+  sharedSetOf,
+  votersOf,
+} from './sharedSet.ts';
+import { adoptCommand, isAdoptionAt } from './state.ts';
+import type { AdoptionStep } from './types.ts';
+
+/** How long the former primary does not stand for election. It is short, because an abort may need that member. */
+export const STEP_DOWN_PERIOD: Millis = 20 * SECOND;
+
+type Next = Decision | 'done';
+type Command<S = AdoptionStep> = S extends unknown ? Omit<S, 'replicaSet' | 'primary'> : never;
+
+export function nextOfAdoption(input: PlannerInput): Next {
+  const set = sharedSetOf(input);
+  if (set === null) return withoutPrimary(input);
+  if (isAdoptionAt(input.state, 'Finishing')) return finish(input, set);
+  // A deletion cannot be resumed by hand, and removing Belay's members competes with no other tool.
+  const foreign = input.desired.deleting === null ? conflict(set) : null;
+  return foreign ?? (isAdoptionAt(input.state, 'Aborting') ? giveBack(input, set) : takeOver(input, set));
+}
+
+function takeOver(input: PlannerInput, set: SharedSet): Next {
+  const { state, desired, observed } = input;
+  const hidden = unreachableMember(
+    input,
+    set,
+    observed.adoption?.via ?? null,
+    observed.adoption?.members ?? [],
+  );
+  if (hidden !== null) return hidden;
+  const incoming = managedRows(set);
+  const outgoing = set.config.members.filter(({ host }) => !incoming.some((row) => row.host === host));
+  const lost = outgoing.filter(({ host, votes }) => set.managed.has(host) && votes === 0);
+  if (lost.length > 0) return reconfigure(input, set, removal(set, lost, `remove ${names(set, lost)}`));
+  const late = incoming.find(({ host }) => !isReady(set, host));
+  const ready = late === undefined && incoming.length === desired.members.length;
+  const votes = Math.max(votersOf(incoming).length, votersOf(state.adoption?.original ?? []).length);
+  const direction = { incoming, outgoing, votes, ready };
+  // The first vote moves when every new member has the data. After that, a failure must not stop the others.
+  const begun = votersOf(set.config.members).some(({ host }) => set.managed.has(host));
+  // An abort that was resumed may have dropped the users.
+  const move = begun || ready ? (addUsers(input, set) ?? moveVotes(input, set, direction, begun)) : null;
+  if (move !== null) return move;
+  if (!ready) return addMember(input, set, incoming);
+  if (!isSettled(set, direction)) return stuck(input, set);
+  const seed = seedOf(set);
+  const others = outgoing.filter((row) => row !== seed);
+  if (others.length === 0) return explicitWriteConcern(input, set) ?? 'done';
+  const kept =
+    seed === undefined ? '' : `; ${seed.host} stays as a seed until ${adoptCommand(desired, 'finish')}`;
+  return reconfigure(input, set, removal(set, others, `remove ${names(set, others)}${kept}`));
+}
+
+/** The final entries of the managed members that have an address. */
+function managedRows({ state, desired }: SharedSet): readonly ConfigMember[] {
+  return state.members.flatMap((member) => {
+    const [host, wanted] = [memberHost(member), wantedMember(state, desired, member)];
+    const stays = !member.lost && !isBeingReplaced(state, member);
+    return host === null || wanted === null || !stays ? [] : [configRow(member, wanted, host)];
+  });
+}
+
+/** One member syncs at a time, which bounds the load on the replica set. */
+function addMember(input: PlannerInput, set: SharedSet, incoming: readonly ConfigMember[]): Decision {
+  const syncing = incoming.find(({ host }) => rowOf(set, host) !== undefined && !isReady(set, host));
+  if (syncing !== undefined) return awaitMember(input, set, syncing.host);
+  const missing = incoming.filter(({ host }) => rowOf(set, host) === undefined);
+  const views = missing.flatMap(({ host }) => findView(set, nameOf(set, host)) ?? []);
+  const starting = views.some((v) => !runsAssignedConfig(v) || pendingOf(set.state, v.member.name) !== null);
+  const [next] = missing;
+  if (next === undefined || starting || incoming.length < set.desired.members.length)
+    return wait(
+      'WaitingForMembers',
+      soon(input),
+      `waiting for the new members of ${set.config._id} to start`,
+    );
+  const [obstacle] = views.flatMap((view, i) => joinObstacle(input, set, view, missing[i] ?? next) ?? []);
+  if (obstacle !== undefined) return obstacle;
+  const copies = set.state.adoption?.dataBytes;
+  const join = joining(set, { ...next, secondaryDelaySecs: 0 });
+  return addUsers(input, set) ?? reconfigure(input, set, join, copies ? { copies } : {});
+}
+
+const addUsers = (input: PlannerInput, set: SharedSet): Decision | null =>
+  set.state.adoption?.users === 'created'
+    ? null
+    : run(input, set, { kind: 'addSystemUsers' }, 'create the system users; existing users are not changed');
+
+/** Heartbeat errors that waiting does not solve. */
+const MISCONFIGURED = /find address|HostNotFound|not found|SSL|certificate|Authentication failed/i;
+
+function awaitMember(input: PlannerInput, set: SharedSet, host: string): Decision {
+  const [name, database] = [nameOf(set, host), set.reports.get(host)];
+  const member = set.managed.get(host)?.name;
+  const holder = holderOf(set.observed, name);
+  if (holder !== null)
+    return wait('InMaintenance', soon(input), `${name} ${maintenanceText(holder)}`, member);
+  const link = brokenLink(set, host);
+  const detail = `${nameOf(set, link?.from ?? '')} cannot connect to ${link?.to}: ${link?.message}`;
+  if (link?.message && MISCONFIGURED.test(link.message)) {
+    const fix = /address|found/i.test(link.message)
+      ? RESOLVE_NAMES
+      : 'check the certificates and the keyfile';
+    return blocked('MembersUnreachable', 'person', detail, manual(fix), ABORT);
+  }
+  if (database?.state === 'STARTUP2') {
+    const percent = database.initialSyncPercent === null ? '' : ` ${database.initialSyncPercent} %`;
+    return wait('InitialSync', input.now + 2 * SECOND, `${name} initial sync${percent}`, member);
+  }
+  if (database === undefined) {
+    const report = set.observed.adoption?.members.find((one) => one.host === host);
+    const why = report === undefined ? '' : `: ${messageOf(report)}`;
+    return wait('WaitingForMembers', input.now + 2 * SECOND, `${name} does not respond${why}`, member);
+  }
+  return wait('WaitingForMembers', recheck(input), link?.message ? detail : `${name} is catching up`, member);
+}
+
+function moveVotes(
+  input: PlannerInput,
+  set: SharedSet,
+  direction: Direction,
+  begun: boolean,
+): Decision | null {
+  const closed = begun ? null : closedWindow(set.desired, set.state, input.now);
+  if (closed !== null) {
+    const detail = `the votes move in the maintenance window (${closed.text}), which opens at ${new Date(closed.opensAt).toISOString()}`;
+    return wait('MaintenanceWindow', closed.opensAt, detail);
+  }
+  const change = nextVoteChange(set, direction);
+  if (change !== null) return reconfigure(input, set, change);
+  if (!mayMovePrimary(set, direction)) return null;
+  const text = `step down ${nameOf(set, set.primary)}`;
+  return run(input, set, { kind: 'movePrimary' }, text);
+}
+
+const isSettled = (set: SharedSet, { incoming, outgoing }: Direction): boolean =>
+  votersOf(outgoing).length === 0 && !incoming.some((row) => isPending(set, row));
+
+function stuck(input: PlannerInput, set: SharedSet): Decision {
+  const unavailable = set.config.members.filter(({ host }) => !isUp(set, host));
+  const why = availabilityWith(set, set.config.members).writeProblem ?? 'no member can be elected yet';
+  const cause = unavailable.length === 0 ? why : `${names(set, unavailable)} must be available first`;
+  return wait('WouldLoseMajority', recheck(input), `the next vote cannot move safely: ${cause}`);
+}
+
+/** Applications can use a member as a seed only if it works and their connection string names it. */
+function seedOf(set: SharedSet): ConfigMember | undefined {
+  const seeds = set.desired.adoption?.seeds ?? [];
+  const rank = ({ host }: ConfigMember): number =>
+    (isUp(set, host) ? 0 : seeds.length + 1) + (seeds.includes(host) ? seeds.indexOf(host) : seeds.length);
+  return [...externalRows(set)].sort((a, b) => rank(a) - rank(b))[0];
+}
+
+function finish(input: PlannerInput, set: SharedSet): Next {
+  const outgoing = externalRows(set);
+  if (outgoing.length === 0) return 'done';
+  if (votersOf(outgoing).length === 0)
+    return reconfigure(input, set, removal(set, outgoing, `remove ${names(set, outgoing)}`));
+  // The seed was given a vote by hand.
+  const incoming = set.config.members.filter((row) => !outgoing.includes(row));
+  const ready = incoming.every(({ host }) => isReady(set, host));
+  return moveVotes(input, set, { incoming, outgoing, votes: 0, ready }, true) ?? stuck(input, set);
+}
+
+function giveBack(input: PlannerInput, set: SharedSet): Next {
+  const incoming = set.state.adoption?.original ?? [];
+  const outgoing = set.config.members.filter(({ host }) => set.managed.has(host));
+  const missing = incoming.find(({ host, arbiterOnly }) => !arbiterOnly && rowOf(set, host) === undefined);
+  if (missing !== undefined) return reconfigure(input, set, joining(set, missing));
+  const votes = Math.max(votersOf(incoming).length, set.desired.members.filter((m) => m.votes === 1).length);
+  const direction = { incoming, outgoing, votes, ready: true };
+  if (!isSettled(set, direction)) {
+    const obstacle = abortObstacle(set);
+    if (obstacle !== null) return blocked('CannotAbort', 'person', obstacle, ...abortRemedies(input));
+    const late = incoming.find((row) => !row.arbiterOnly && canReturn(set, row) && !isUp(set, row.host));
+    if (late !== undefined) return awaitMember(input, set, late.host);
+    return moveVotes(input, set, direction, true) ?? stuck(input, set);
+  }
+  if (set.state.adoption?.users !== 'absent')
+    return run(input, set, { kind: 'dropSystemUsers' }, "drop Belay's system users and roles");
+  // MongoDB accepts this only after the last change of votes is committed.
+  return outgoing.length === 0
+    ? 'done'
+    : reconfigure(input, set, removal(set, outgoing, `remove ${names(set, outgoing)}`));
+}
+
+const canReturn = (set: SharedSet, { host }: ConfigMember): boolean =>
+  set.reports.has(host) && set.reports.get(host)?.tooStale !== true;
+
+/** Why the original members cannot carry the replica set, even after they have caught up; null if they can. */
+export function abortObstacle(set: SharedSet): string | null {
+  const original = set.state.adoption?.original ?? [];
+  const voters = votersOf(original);
+  const back = voters.filter((row) => canReturn(set, row));
+  const needed = Math.floor(voters.length / 2) + 1;
+  const bearing = (rows: readonly ConfigMember[]): number => rows.filter((row) => !row.arbiterOnly).length;
+  const works =
+    back.length >= needed &&
+    bearing(back) >= Math.min(needed, bearing(voters)) &&
+    back.some(({ priority }) => priority > 0);
+  const moved = votersOf(set.config.members).some(({ host }) => set.managed.has(host));
+  if (works || !moved) return null;
+  const lacking = voters
+    .filter((row) => !canReturn(set, row))
+    .map(({ host }) => `${host} ${set.reports.has(host) ? 'is too stale to catch up' : 'does not respond'}`);
+  return `the original members would have no majority: ${lacking.join(', ')}`;
+}
+
+export const START_ORIGINALS =
+  'start them with their old options, and with an empty data directory if their data is lost or stale';
+
+const abortRemedies = ({ desired }: PlannerInput): Block['advice'] =>
+  desired.deleting === null
+    ? [manual(START_ORIGINALS), { action: 'ResumeAdoption', description: 'continue the adoption instead' }]
+    : [manual(START_ORIGINALS)];
+
+/** MongoDB refuses a reconfiguration that changes the implicit default write concern, so that is made explicit first. */
+function reconfigure(
+  input: PlannerInput,
+  set: SharedSet,
+  { members, text }: Reconfiguration,
+  extra: { readonly copies?: number } = {},
+): Decision {
+  const implicit = implicitWriteConcern(set.config.members);
+  if (
+    set.database.replication?.defaultWriteConcern === undefined &&
+    implicitWriteConcern(members) !== implicit
+  ) {
+    const w = set.desired.adoption?.defaultWriteConcern ?? implicit;
+    const why = `the next step would change the implicit default from w: ${implicit} to w: ${implicitWriteConcern(members)}`;
+    const detail = `set the default write concern to w: ${w}, because ${why}; spec.adoption.defaultWriteConcern chooses the value`;
+    return run(input, set, { kind: 'setWriteConcern', w }, detail);
+  }
+  const config = { ...set.config, version: set.config.version + 1, members };
+  return run(input, set, { kind: 'changeMembers', config, ...extra }, text);
+}
+
+function explicitWriteConcern(input: PlannerInput, set: SharedSet): Decision | null {
+  const w = set.desired.adoption?.defaultWriteConcern;
+  return w === undefined || w === set.database.replication?.defaultWriteConcern
+    ? null
+    : run(input, set, { kind: 'setWriteConcern', w }, `set the default write concern to w: ${w}`);
+}
+
+function run(input: PlannerInput, set: SharedSet, command: Command, detail: string): Decision {
+  const replicaSet = set.config._id;
+  const step = { ...command, replicaSet, primary: set.primary };
+  const because = isAdoptionAt(set.state, 'Aborting') ? 'AbortingAdoption' : 'TakingOver';
+  return backingOff(input, step.kind, replicaSet) ?? act(because, [step], detail);
+}
+
+const names = (set: SharedSet, rows: readonly ConfigMember[]): string =>
+  rows.map(({ host }) => nameOf(set, host)).join(', ');

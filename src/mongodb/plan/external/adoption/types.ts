@@ -1,0 +1,39 @@
+import type { Bytes } from '../../../../base/units.ts';
+import type { AdoptionStage } from '../../../../model/kinds/adoption.ts';
+import type { ExternalClient, ExternalMemberFacts } from '../../../../protocol/external.ts';
+import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
+
+export interface AdoptionState {
+  readonly stage: AdoptionStage;
+  /** The external members as they were before Belay changed them. An abort restores these entries. */
+  readonly original: readonly ConfigMember[];
+  /** Belay's system users in the replica set. */
+  readonly users: 'absent' | 'unknown' | 'created';
+  /** The last configuration that Belay made or accepted. Absent: the next observed one is accepted. */
+  readonly known?: { readonly version: number; readonly fingerprint: number } | undefined;
+  /** Fingerprints of the configurations sent since. */
+  readonly sent: readonly number[];
+  readonly dataBytes?: Bytes;
+}
+
+/** The members of a replica set under adoption, external and managed, as one agent sees them. */
+export interface ObservedAdoption {
+  /** The host of that agent; null if there is none. */
+  readonly via: string | null;
+  readonly members: readonly ExternalMemberFacts[];
+  /** Why no agent could inspect the replica set. */
+  readonly failure?: { readonly cause: 'secret' | 'agent' | 'oldAgent'; readonly message: string };
+  /** By managed member that has yet to join: the members that its host cannot connect to. */
+  readonly unreachable?: Readonly<Record<string, readonly ExternalMemberFacts[]>>;
+  /** Of the seed. */
+  readonly clients?: readonly ExternalClient[];
+}
+
+/** Commands on the primary, which need not be a managed member. `primary` is its `host:port`. */
+export type AdoptionStep = { readonly replicaSet: string; readonly primary: string } & (
+  | { readonly kind: 'addSystemUsers' }
+  | { readonly kind: 'dropSystemUsers' }
+  | { readonly kind: 'setWriteConcern'; readonly w: 1 | 'majority' }
+  | { readonly kind: 'changeMembers'; readonly config: ReplSetConfig; readonly copies?: Bytes }
+  | { readonly kind: 'movePrimary' }
+);

@@ -1,0 +1,228 @@
+/** What prevents watching or taking over an external deployment, each with its fix. */
+import { splitHostPort } from '../../../../base/address.ts';
+import { formatBytes } from '../../../../base/units.ts';
+import { resolveVersion } from '../../../../model/catalog.ts';
+import { textAt } from '../../../../model/paths.ts';
+import { SUPPORTED_SERIES, seriesOf } from '../../../../model/series.ts';
+import type { Finding } from '../../../../protocol/discovery.ts';
+import { majority } from '../../core/availability/check.ts';
+import { secretNames, tlsModeOf } from './document.ts';
+import {
+  blocker,
+  type ConnectionFailure,
+  type DiscoveryInput,
+  type Survey,
+  type SurveyedServer,
+  warning,
+} from './types.ts';
+
+const UPGRADE = `upgrade the replica set to one of ${SUPPORTED_SERIES.join(', ')} first`;
+const COPY = 'create a new database and copy the data with mongodump and mongorestore';
+
+const FAILURES: Readonly<Record<ConnectionFailure['cause'], readonly [code: string, fix: string]>> = {
+  name: ['NameNotResolved', 'add the name to DNS or /etc/hosts of the control plane and of all hosts'],
+  refused: ['MemberUnreachable', 'start it, and check its port and net.bindIp'],
+  other: ['MemberUnreachable', 'check that it runs, and that no firewall blocks the control plane'],
+  tls: [
+    'TlsFailed',
+    'match the members with tls, tlsCAFile and tlsCertificateKeyFile in the connection string',
+  ],
+  credentials: ['LoginFailed', 'put a user with the role clusterMonitor into the connection string'],
+  version: ['VersionUnsupported', UPGRADE],
+};
+
+const KINDS: Readonly<Record<string, readonly [code: string, what: string, fix: string]>> = {
+  standalone: [
+    'Standalone',
+    'is a standalone server',
+    'restart it with replication.replSetName and security.keyFile, and run rs.initiate()',
+  ],
+  uninitiated: ['NotInitiated', 'has no replica set configuration', 'run rs.initiate() on it'],
+  router: ['Sharded', 'is a router, and sharded clusters cannot be adopted or watched', COPY],
+};
+
+/** Needs no login, so it also explains why nothing could be read. */
+export function connectionFindings(input: DiscoveryInput, survey: Survey | null): readonly Finding[] {
+  const { servers, expectedSet } = input;
+  const sets = [...new Set([expectedSet, ...servers.map(({ setName }) => setName)].filter(Boolean))];
+  const rejecting = servers.filter(({ keyRejected }) => keyRejected).map(({ host }) => host);
+  const findings = servers.flatMap((server) => serverFindings(server, survey));
+  if (sets.length > 1)
+    findings.push(
+      blocker(
+        'WrongReplicaSet',
+        `the connection string and its hosts name different replica sets: ${sets.join(', ')}`,
+        'correct its hosts or its replicaSet option',
+      ),
+    );
+  if (rejecting.length > 0)
+    findings.push(
+      blocker(
+        'WrongKey',
+        `the key is rejected by ${rejecting.join(', ')}`,
+        'use the file that security.keyFile names on the members; if it has two keys, finish that rotation first',
+      ),
+    );
+  if (survey === null && findings.length === 0)
+    findings.push(blocker('MemberUnreachable', 'only an arbiter answered', 'list a data-bearing member'));
+  return findings;
+}
+
+function serverFindings(server: SurveyedServer, survey: Survey | null): Finding[] {
+  const { host, kind, failure, keyRejected } = server;
+  const unusable = KINDS[kind ?? ''];
+  if (unusable !== undefined) return [blocker(unusable[0], `${host} ${unusable[1]}`, unusable[2])];
+  if (failure === null || (keyRejected && failure.cause === 'credentials')) return [];
+  const [code, fix] = FAILURES[failure.cause];
+  const message = `${host}: ${failure.message}`;
+  if (survey === null) return [blocker(code, message, fix)];
+  const peer = survey.reference.peers.find((each) => each.host === host);
+  if (peer === undefined)
+    return [warning(code, message, 'it is not a member; remove it from connection strings')];
+  if (peer.healthy) return [blocker(code, `${message}, although the other members reach it`, fix)];
+  const down = `${host} is down`;
+  const repair = 'start it, or remove it with rs.remove()';
+  if (survey.watch) return [warning('MemberDown', down, repair)];
+  return takesMajorityWrites(survey)
+    ? [warning('MemberDown', down, 'none is needed, because the adoption replaces it')]
+    : [blocker('MemberDown', `${down}, and the others cannot acknowledge majority writes`, repair)];
+}
+
+/** A takeover begins with such writes. Arbiters raise the majority, but not above the data-bearing voters. */
+function takesMajorityWrites({ reference: { config }, servers }: Survey): boolean {
+  const voters = config.members.filter(({ votes }) => votes === 1);
+  const bearing = voters.filter(({ arbiterOnly }) => !arbiterOnly);
+  const prompt = bearing.filter(
+    (row) => !row.secondaryDelaySecs && !servers.some(({ host, failure }) => host === row.host && failure),
+  );
+  return prompt.length >= Math.min(majority(voters.length), bearing.length);
+}
+
+/** Applies to watching too. */
+export function setFindings({ reference, ownerOf }: Survey): readonly Finding[] {
+  const { config, options, version } = reference;
+  const owner = config.members.map(({ host }) => ownerOf(host)).find((name) => name !== undefined);
+  const findings: Finding[] = [];
+  if (options.has('sharding.clusterRole'))
+    findings.push(
+      blocker('Sharded', `${config._id} is part of a sharded cluster, which is unsupported`, COPY),
+    );
+  if (resolveVersion(seriesOf(version) ?? '').kind === 'refused')
+    findings.push(blocker('VersionUnsupported', `MongoDB ${version} is not supported`, UPGRADE));
+  if (owner !== undefined)
+    findings.push(
+      blocker('AlreadyKnown', `Belay already has this replica set as ${owner}`, 'use that database'),
+    );
+  return findings;
+}
+
+export const takeoverBlockers = (survey: Survey): readonly Finding[] => [
+  ...authenticationBlockers(survey),
+  ...stateBlockers(survey),
+  ...hostBlockers(survey),
+];
+
+function authenticationBlockers(survey: Survey): readonly Finding[] {
+  const { reference, servers, hasKey, hasCertificate, name } = survey;
+  const anyHas = (key: string): boolean => servers.some(({ details }) => details?.options.get(key));
+  const mode = textAt(reference.parameters, 'clusterAuthMode') ?? 'undefined';
+  const findings: Finding[] = [];
+  if (mode === 'undefined')
+    findings.push(
+      blocker(
+        'NoAuthentication',
+        'the replica set runs without authentication',
+        'create users; restart each member with security.keyFile and security.transitionToAuth; give the clients credentials; then restart each without transitionToAuth',
+      ),
+    );
+  else if (anyHas('security.transitionToAuth'))
+    findings.push(
+      blocker(
+        'NoAuthentication',
+        'a member still accepts anonymous clients, which new members would reject',
+        'give the clients credentials, then restart each member without security.transitionToAuth',
+      ),
+    );
+  else if (mode !== 'keyFile')
+    findings.push(
+      blocker(
+        'ClusterAuthMode',
+        `the members authenticate with clusterAuthMode ${mode}, and Belay uses a keyfile`,
+        'give them a keyfile, and move them to keyFile in rolling restarts through sendX509 and sendKeyFile',
+      ),
+    );
+  else if (!hasKey)
+    findings.push(
+      blocker(
+        'KeyfileMissing',
+        'new members need the keyfile to join',
+        `pass a copy of ${reference.options.get('security.keyFile')} with --keyfile, or use --watch to only watch the set`,
+      ),
+    );
+  if (tlsModeOf(reference) !== 'disabled' && !hasCertificate)
+    findings.push(
+      blocker(
+        'CertificateMissing',
+        'the set uses TLS, so new members need a certificate from its CA',
+        `issue one for the addresses of Belay's hosts, and pass key and certificate with --certificate and the CA as tlsCAFile; or apply the Secret ${secretNames(name).certificate}`,
+      ),
+    );
+  const external = [reference.parameters['authenticationMechanisms']]
+    .flat()
+    .filter((mechanism) => !/^(SCRAM-|MONGODB-X509)/.test(String(mechanism)));
+  if (external.length > 0)
+    findings.push(
+      blocker(
+        'MechanismUnsupported',
+        `clients may log in with ${external.join(', ')}, which Belay does not support`,
+        'move them to SCRAM or X.509, and remove the mechanism from authenticationMechanisms',
+      ),
+    );
+  return findings;
+}
+
+function stateBlockers({ reference, servers }: Survey): readonly Finding[] {
+  const { config, parameters } = reference;
+  const details = servers.flatMap((server) => server.details ?? []);
+  const series = [...new Set(details.map(({ version }) => seriesOf(version)))];
+  const modes = [...new Set(details.map(tlsModeOf))];
+  const target = textAt(parameters, 'featureCompatibilityVersion', 'targetVersion');
+  const checks: readonly (readonly [boolean, code: string, message: string, fix: string])[] = [
+    [!servers.some(({ primary }) => primary), 'NoPrimary', 'no primary answered', 'restore a majority first'],
+    [series.length > 1, 'VersionsDiffer', `the members run ${series.join(' and ')}`, 'finish that upgrade'],
+    [modes.length > 1, 'TlsModesDiffer', `the members use ${modes.join(' and ')}`, 'give them one TLS mode'],
+    [
+      target !== undefined,
+      'FcvChanging',
+      `the feature compatibility version is changing to ${target}`,
+      'run setFeatureCompatibilityVersion again to finish the change',
+    ],
+    [
+      config.members.some(({ horizons }) => horizons !== undefined),
+      'Horizons',
+      'the members have horizons, which every new member would need too',
+      'remove them with rs.reconfig(); after the adoption, set spec.connectivity',
+    ],
+  ];
+  return checks.flatMap(([applies, ...finding]) => (applies ? blocker(...finding) : []));
+}
+
+const isLoopback = (address: string): boolean => /^(localhost$|127\.|::1$)/.test(address);
+
+function hostBlockers({ hosts, reference: { config, dataBytes } }: Survey): readonly Finding[] {
+  if (hosts.length === 0)
+    return [blocker('NoHosts', 'no host can take a new member', 'connect hosts with belay agent')];
+  const local = config.members.some(({ host }) => isLoopback(splitHostPort(host).address));
+  const usable = hosts.filter(({ address }) => isLoopback(address) === local);
+  if (usable.length === 0)
+    return [
+      blocker(
+        'LocalhostMembers',
+        `MongoDB does not mix localhost with other member names, and ${local ? 'the members use' : "Belay's hosts use"} localhost`,
+        local ? 'give the members real hostnames with rs.reconfig()' : 'start the agents with --address NAME',
+      ),
+    ];
+  const most = Math.max(...usable.map(({ freeBytes }) => freeBytes));
+  const message = `the data takes ${formatBytes(dataBytes)}, and no host has more than ${formatBytes(most)} free`;
+  return most < dataBytes ? [blocker('DiskTooSmall', message, 'free space, or add a larger host')] : [];
+}

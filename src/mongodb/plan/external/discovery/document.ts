@@ -1,0 +1,186 @@
+/** The spec for a surveyed replica set, and how the result will differ from that set. */
+import { GIB } from '../../../../base/units.ts';
+import { memberSettings } from '../../../../model/kinds/mongodb.ts';
+import { type Loose, listAt, textAt } from '../../../../model/paths.ts';
+import { seriesOf } from '../../../../model/series.ts';
+import type { Finding } from '../../../../protocol/discovery.ts';
+import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { certificateSecret } from '../../changes/tls/supplied.ts';
+import { carriedOptions } from './options.ts';
+import { type MemberDetails, type Survey, warning } from './types.ts';
+
+const CERTIFICATE_PREFIX = 'adopted';
+const DEFAULT_VOLUME_GIB = 10;
+
+export const secretNames = (name: string): Readonly<Record<'watch' | 'keyfile' | 'certificate', string>> => ({
+  watch: `${name}-watch`,
+  keyfile: `${name}-adopted-keyfile`,
+  certificate: certificateSecret(CERTIFICATE_PREFIX, name),
+});
+
+export const tlsModeOf = ({ parameters }: MemberDetails): string =>
+  textAt(parameters, 'tlsMode') ?? 'disabled';
+
+const common = ({ reference }: Survey, members: number): Loose => ({
+  type: 'ReplicaSet',
+  version: seriesOf(reference.version),
+  replicaSetName: reference.config._id,
+  members,
+});
+
+export const watchSpec = (survey: Survey): Loose => ({
+  ...common(survey, survey.reference.config.members.length),
+  watch: { secretRef: { name: secretNames(survey.name).watch } },
+});
+
+export function takeoverSpec(survey: Survey): {
+  readonly spec: Loose;
+  readonly findings: readonly Finding[];
+} {
+  const { reference, name } = survey;
+  const data = reference.config.members.filter(({ arbiterOnly }) => !arbiterOnly);
+  const added = data.filter(({ votes }) => votes === 1).length % 2 === 0 ? 1 : 0;
+  const memberConfig = data.map(memberConfigOf);
+  const listed = memberConfig.findLastIndex((entry) => Object.keys(entry).length > 0) + 1;
+  const volumeGib = Math.ceil((2 * reference.dataBytes) / GIB);
+  const base = {
+    ...common(survey, data.length + added),
+    ...(listed > 0 && { memberConfig: memberConfig.slice(0, listed) }),
+    adoption: { seeds: seedsOf(survey), keyFileSecretRef: { name: secretNames(name).keyfile } },
+    security: securityOf(reference),
+    ...(volumeGib > DEFAULT_VOLUME_GIB && { storage: { size: `${volumeGib}Gi` } }),
+  };
+  const { config, findings } = carriedOptions(survey, base);
+  return {
+    spec: { ...base, ...(Object.keys(config).length > 0 && { additionalMongodConfig: config }) },
+    findings: [...memberWarnings(survey, data, added), ...setWarnings(survey), ...findings],
+  };
+}
+
+/** Only what differs from the defaults. */
+function memberConfigOf({ votes, priority, hidden, secondaryDelaySecs, tags = {} }: ConfigMember): Loose {
+  const entry = {
+    ...(votes === 0 && { votes }),
+    ...(hidden && { hidden }),
+    ...(secondaryDelaySecs ? { secondaryDelaySecs } : {}),
+    ...(Object.keys(tags).length > 0 && { tags }),
+  };
+  return priority === memberSettings(entry).priority ? entry : { ...entry, priority };
+}
+
+/** In the order of the connection string, because the first one stays for the clients that use that string. */
+function seedsOf({ servers, reference }: Survey): readonly string[] {
+  const data = reference.config.members.filter(({ arbiterOnly }) => !arbiterOnly).map(({ host }) => host);
+  const given = servers.map(({ me, host }) => me ?? host).filter((host) => data.includes(host));
+  return [...new Set([...given, ...data])];
+}
+
+function securityOf(reference: MemberDetails): Loose {
+  const { options, parameters, users } = reference;
+  const mode = tlsModeOf(reference);
+  const accepts = (mechanism: string): boolean =>
+    listAt(parameters, 'authenticationMechanisms').includes(mechanism);
+  const x509 =
+    mode !== 'disabled' && accepts('MONGODB-X509') && users.some(({ name }) => name.startsWith('$external.'));
+  const mutual =
+    mode === 'requireTLS' &&
+    options.has('net.tls.CAFile') &&
+    options.get('net.tls.allowConnectionsWithoutCertificates') !== true;
+  return {
+    tls: { mode, ...(mode !== 'disabled' && { certsSecretPrefix: CERTIFICATE_PREFIX }) },
+    authentication: {
+      modes: ['SCRAM-SHA-256', ...(accepts('SCRAM-SHA-1') ? ['SCRAM-SHA-1'] : []), ...(x509 ? ['X509'] : [])],
+      ...(mutual && { requireClientTLSAuthentication: true }),
+    },
+  };
+}
+
+type Check = readonly [applies: boolean, code: string, message: string, fix: string];
+const warnings = (checks: readonly Check[]): readonly Finding[] =>
+  checks.flatMap(([applies, ...finding]) => (applies ? warning(...finding) : []));
+
+function memberWarnings(
+  { reference, hosts }: Survey,
+  data: readonly ConfigMember[],
+  added: number,
+): readonly Finding[] {
+  const named = (matches: (row: ConfigMember) => unknown): string =>
+    reference.config.members
+      .filter(matches)
+      .map(({ host }) => host)
+      .join(', ');
+  const arbiters = named(({ arbiterOnly }) => arbiterOnly);
+  const delayed = named(({ secondaryDelaySecs }) => secondaryDelaySecs);
+  const unindexed = named(({ buildIndexes }) => buildIndexes === false);
+  const members = data.length + added;
+  const roomy = hosts.filter(({ freeBytes }) => freeBytes >= reference.dataBytes).length;
+  return warnings([
+    [
+      arbiters !== '',
+      'ArbiterRetired',
+      `Belay runs no arbiters, so it removes ${arbiters}`,
+      'stop it afterwards',
+    ],
+    [
+      added > 0,
+      'MemberAdded',
+      'the document has one more data-bearing member, so that the number of votes is odd',
+      'check that the hosts have room for another copy of the data',
+    ],
+    [
+      arbiters !== '' && !reference.hasWriteConcern,
+      'WriteConcernImplicit',
+      'with an arbiter, the implicit default write concern can be w:1; the adoption keeps the current value and makes it explicit',
+      'for the safer default, set spec.adoption.defaultWriteConcern: majority',
+    ],
+    [
+      delayed !== '',
+      'DelayRestarts',
+      `the replacement of ${delayed} starts from current data, so it protects only after its delay has passed`,
+      'keep the old data directory until then',
+    ],
+    [
+      unindexed !== '',
+      'IndexesBuilt',
+      `the replacement of ${unindexed} builds indexes`,
+      'allow space for them',
+    ],
+    [
+      data.filter(({ votes }) => votes === 1).length + added === 1,
+      'SingleVoter',
+      'finishing the adoption restarts each member, which interrupts a set with one voter',
+      'add two members, or set spec.maintenance.interruption: Allowed',
+    ],
+    [
+      roomy > 0 && roomy < members,
+      'FewHosts',
+      `only ${roomy} of Belay's hosts can hold the data, so some of the ${members} members would share a host`,
+      'connect more hosts with belay agent',
+    ],
+  ]);
+}
+
+function setWarnings({ reference: { users, enterprise, parameters, version } }: Survey): readonly Finding[] {
+  const restricted = users.filter(({ restrictsServer }) => restrictsServer).map(({ name }) => name);
+  const fcv = textAt(parameters, 'featureCompatibilityVersion', 'version');
+  return warnings([
+    [
+      restricted.length > 0,
+      'UserRestricted',
+      `${restricted.join(', ')} may log in only to certain server addresses`,
+      "add the addresses of Belay's hosts to serverAddress in their authenticationRestrictions",
+    ],
+    [
+      enterprise,
+      'Enterprise',
+      'the members run MongoDB Enterprise, and the new ones run Community or Percona Server',
+      'check that you use no Enterprise feature, such as auditing or encryption at rest',
+    ],
+    [
+      fcv !== seriesOf(version),
+      'FcvKept',
+      `the feature compatibility version stays ${fcv}, below the release series ${seriesOf(version)}`,
+      'raise it after the adoption with belay raise-fcv',
+    ],
+  ]);
+}

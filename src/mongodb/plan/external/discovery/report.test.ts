@@ -1,0 +1,127 @@
+import { expect, test } from 'vitest';
+import { GIB } from '../../../../base/units.ts';
+import type { ConfigMember, PeerFacts } from '../../../../protocol/facts.ts';
+import { discoveryReport } from './report.ts';
+import type { DiscoveryInput, MemberDetails } from './types.ts';
+
+const PARAMETERS = {
+  tlsMode: 'disabled',
+  clusterAuthMode: 'keyFile',
+  authenticationMechanisms: ['SCRAM-SHA-256'],
+  featureCompatibilityVersion: { version: '8.0' },
+};
+
+interface Case {
+  readonly rows?: readonly Partial<ConfigMember>[];
+  readonly details?: (index: number) => Partial<MemberDetails>;
+  readonly input?: Partial<DiscoveryInput>;
+  /** The index of a member that is down. */
+  readonly down?: number;
+}
+
+function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType<typeof discoveryReport> {
+  const members = rows.map(
+    (row, _id): ConfigMember => ({ _id, host: `old${_id}:27017`, votes: 1, priority: 1, ...row }),
+  );
+  const servers = members.map(({ host }, i) => ({
+    host,
+    kind: 'member' as const,
+    setName: 'rs0',
+    me: host,
+    primary: i === 0,
+    keyRejected: false,
+    failure: i === down ? { cause: 'refused' as const, message: 'connection refused' } : null,
+    details: {
+      config: { _id: 'rs0', version: 1, members },
+      peers: members.map((row, j) => ({ host: row.host, healthy: j !== down }) as PeerFacts),
+      options: new Map([['security.keyFile', '/etc/key']]),
+      parameters: PARAMETERS,
+      version: '8.0.23',
+      enterprise: false,
+      hasWriteConcern: false,
+      dataBytes: GIB,
+      oplogBytes: null,
+      users: [],
+      ...details?.(i),
+    },
+  }));
+  return discoveryReport({
+    name: 'orders',
+    namespace: 'default',
+    watch: false,
+    servers,
+    expectedSet: undefined,
+    hasKey: true,
+    hasCertificate: false,
+    hosts: ['db1', 'db2', 'db3'].map((name) => ({ name, address: name, freeBytes: 50 * GIB })),
+    ownerOf: () => undefined,
+    ...input,
+  });
+}
+
+const withParameters = (parameters: object): Case => ({
+  details: () => ({ parameters: { ...PARAMETERS, ...parameters } }),
+});
+
+test.each<[string[], Case]>([
+  [[], {}],
+  [['VersionUnsupported'], { details: () => ({ version: '5.0.30' }) }],
+  [['VersionsDiffer'], { details: (i) => (i === 2 ? { version: '7.0.34' } : {}) }],
+  [['ClusterAuthMode'], withParameters({ clusterAuthMode: 'x509' })],
+  [['MechanismUnsupported'], withParameters({ authenticationMechanisms: ['PLAIN'] })],
+  [
+    ['FcvChanging'],
+    withParameters({ featureCompatibilityVersion: { version: '7.0', targetVersion: '8.0' } }),
+  ],
+  [['NoAuthentication'], { details: () => ({ options: new Map([['security.transitionToAuth', true]]) }) }],
+  [['Horizons'], { rows: [{ horizons: { public: 'a:1' } }] }],
+  [['LocalhostMembers'], { rows: [{ host: 'localhost:27017' }] }],
+  [['DiskTooSmall'], { details: () => ({ dataBytes: 60 * GIB }) }],
+  [['NoHosts'], { input: { hosts: [] } }],
+  [['DocumentInvalid'], { input: { name: '7orders' } }],
+])('the blockers are %j', (codes, given) => {
+  const blockers = report(given).findings.filter(({ level }) => level === 'blocker');
+  expect(blockers.map(({ code }) => code)).toEqual(codes);
+});
+
+test.each<[number, Partial<ConfigMember>[]]>([
+  [3, [{}, {}, { arbiterOnly: true, priority: 0 }]],
+  [3, [{}, {}, {}, { arbiterOnly: true, priority: 0 }]],
+  [5, [{}, {}, {}, {}]],
+  [4, [{}, {}, {}, { votes: 0, priority: 0 }]],
+])('a valid document has %i members for %j', (members, rows) => {
+  const { document, findings } = report({ rows });
+  expect(document).toMatchObject({ spec: { members } });
+  expect(findings.filter(({ level }) => level === 'blocker')).toEqual([]);
+});
+
+test.each<[string, Partial<ConfigMember>[]]>([
+  ['warning', [{}, {}, {}]],
+  ['warning', [{}, { votes: 0, priority: 0 }]],
+  ['warning', [{}, { arbiterOnly: true, priority: 0 }, {}]],
+  ['blocker', [{}, {}, { arbiterOnly: true, priority: 0 }]],
+  ['blocker', [{}, {}, { hidden: true, priority: 0, secondaryDelaySecs: 3600 }]],
+])('a second member that is down is a %s in %j', (level, rows) => {
+  const { findings } = report({ rows, down: 1 });
+  expect(findings.filter(({ code }) => code === 'MemberDown')).toMatchObject([{ level }]);
+});
+
+test('options that may be secret are named, and their values never shown', () => {
+  const options = new Map<string, unknown>([
+    ['security.ldap.bind.queryPassword', 'canary'],
+    ['net.tls.certificateKeyFilePassword', 'canary'],
+    ['setParameter.ldapQueryPassword', 'canary'],
+    ['security.enableEncryption', true],
+    ['storage.directoryPerDB', true],
+  ]);
+  const result = report({ details: () => ({ options }) });
+  expect(JSON.stringify(result)).not.toContain('canary');
+  expect(result.document).toMatchObject({
+    spec: { additionalMongodConfig: { 'storage.directoryPerDB': true } },
+  });
+  expect(result.findings.map(({ message }) => message)).toEqual([
+    'security.ldap.bind.queryPassword is not carried over',
+    'setParameter.ldapQueryPassword is not carried over',
+    expect.stringContaining('unencrypted'),
+  ]);
+});

@@ -1,0 +1,80 @@
+/** What discovery has read from an external deployment. It contains server options, which can be secret. */
+import type { Bytes } from '../../../../base/units.ts';
+import type { Loose } from '../../../../model/paths.ts';
+import type { Finding } from '../../../../protocol/discovery.ts';
+import type { PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+
+export interface ConnectionFailure {
+  readonly cause: 'name' | 'refused' | 'tls' | 'credentials' | 'version' | 'other';
+  readonly message: string;
+}
+
+export interface SurveyedUser {
+  /** `db.user`. */
+  readonly name: string;
+  /** May log in only to certain server addresses. */
+  readonly restrictsServer: boolean;
+}
+
+/** What a login reveals. */
+export interface MemberDetails {
+  readonly config: ReplSetConfig;
+  readonly peers: readonly PeerFacts[];
+  /** The parsed startup options, by dotted name. */
+  readonly options: ReadonlyMap<string, unknown>;
+  readonly parameters: Loose;
+  readonly version: string;
+  readonly enterprise: boolean;
+  /** False if the default write concern is implicit. */
+  readonly hasWriteConcern: boolean;
+  readonly dataBytes: Bytes;
+  readonly oplogBytes: Bytes | null;
+  /** Empty if the login may not list them. */
+  readonly users: readonly SurveyedUser[];
+}
+
+export interface SurveyedServer {
+  readonly host: string;
+  /** Null if it did not answer. */
+  readonly kind: 'member' | 'arbiter' | 'standalone' | 'uninitiated' | 'router' | null;
+  readonly setName: string | null;
+  /** Its name in the configuration, which a connection string need not use. */
+  readonly me: string | null;
+  readonly primary: boolean;
+  readonly keyRejected: boolean;
+  readonly details: MemberDetails | null;
+  readonly failure: ConnectionFailure | null;
+}
+
+export interface DiscoveryInput {
+  readonly name: string;
+  readonly namespace: string;
+  readonly watch: boolean;
+  /** The seeds of the connection string, then the other members. */
+  readonly servers: readonly SurveyedServer[];
+  /** The `replicaSet` option of the connection string. */
+  readonly expectedSet: string | undefined;
+  readonly hasKey: boolean;
+  /** The new members' certificate was given, or its Secret exists. */
+  readonly hasCertificate: boolean;
+  /** The connected hosts that accept new members. */
+  readonly hosts: readonly { readonly name: string; readonly address: string; readonly freeBytes: Bytes }[];
+  /** The database in Belay that has this member, as `namespace/name`. */
+  readonly ownerOf: (host: string) => string | undefined;
+}
+
+/** The input with the replica set's most authoritative member. */
+export interface Survey extends DiscoveryInput {
+  readonly reference: MemberDetails;
+}
+
+export const blocker = (code: string, message: string, fix: string): Finding => ({
+  level: 'blocker',
+  code,
+  message,
+  fix,
+});
+export const warning = (code: string, message: string, fix: string): Finding => ({
+  ...blocker(code, message, fix),
+  level: 'warning',
+});

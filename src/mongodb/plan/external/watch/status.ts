@@ -1,0 +1,201 @@
+/** The status of a watched replica set. It contains no elapsed times, so that an idle one causes no writes. */
+import { hostPort, splitHostPort } from '../../../../base/address.ts';
+import type { MemberStatus, MongoDBStatus, ReplicaSetStatus } from '../../../../model/kinds/mongodbStatus.ts';
+import type { Timing } from '../../../../model/kinds/timing.ts';
+import type { Condition, Phase } from '../../../../model/meta.ts';
+import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { checkAvailability } from '../../core/availability/check.ts';
+import { lagOf } from '../../core/interpret.ts';
+import type { InMaintenance } from '../../core/types.ts';
+import { maintenanceStatus, settingsOf } from '../../status/memberStatus.ts';
+import {
+  isStopped,
+  type WatchedHealth,
+  type WatchObservation,
+  watchedHealth,
+  watchedName,
+} from './health.ts';
+
+export interface WatchInput {
+  readonly name: string;
+  readonly generation: number;
+  readonly expected: { readonly members: number; readonly version: string };
+  readonly timing: Timing;
+  readonly observation: WatchObservation;
+  /** Why the Secret cannot be used. */
+  readonly problem?: string;
+  readonly before: MongoDBStatus | null;
+  /** The name under which a member's host is locked. */
+  readonly hostOf: (address: string, port: number) => string;
+  readonly holderOf: (member: string) => Omit<InMaintenance, 'member'> | null;
+}
+
+/** The engine adds the transition times of the conditions. */
+export type WatchStatus = Omit<MongoDBStatus, 'conditions'> & {
+  readonly conditions: readonly Omit<Condition, 'lastTransitionTime'>[];
+};
+
+export function watchedStatus(input: WatchInput): WatchStatus {
+  const { name, observation, timing, expected } = input;
+  const health = watchedHealth(name, observation, timing);
+  if (health === null || observation.config === null) return unobserved(input);
+  const { _id: setName, members: rows, version: configVersion } = observation.config;
+  const members = rows.map((row) => memberStatus(row, setName, health, input));
+  const primary = members.find(({ state, health }) => state === 'PRIMARY' && health === 'healthy');
+  const leader = [...health.views.values()].find(({ member }) => member.name === primary?.name)?.database;
+  const { voters, availableVoters, majority, writeProblem } = checkAvailability(health.model);
+  const { writeConcern, writeConcernTags } = health.model;
+  const fcv = leader?.featureCompatibilityVersion ?? input.before?.featureCompatibilityVersion;
+  const set: ReplicaSetStatus = {
+    name: setName,
+    role: 'replica',
+    stage: 'ready',
+    ...(primary && { primary: primary.name, configVersion }),
+    ...(leader?.term != null && { term: leader.term }),
+    voters,
+    healthyVoters: availableVoters,
+    majority,
+    ...(writeConcern !== 'majority' && { defaultWriteConcern: writeConcern }),
+    ...(writeConcernTags && { writeConcernTags }),
+  };
+  const unhealthy = members.filter((member) => member.health !== 'healthy');
+  const writes = primary === undefined ? 'no primary is known' : writeProblem;
+  const planned = writes === null && unhealthy.every(({ maintenance }) => maintenance !== undefined);
+  const phase = !planned ? 'Degraded' : unhealthy.length === 0 ? 'Ready' : 'Reconciling';
+  const faults = unhealthy.map((member) => `${member.name} ${faultOf(member)}`);
+  const ready = members.length - unhealthy.length;
+  const summary = `${ready} of ${members.length} members healthy (watched only)`;
+  const [version, ...others] = new Set(members.flatMap((member) => member.version ?? []));
+  const visible = rows.filter(({ hidden, arbiterOnly }) => !hidden && !arbiterOnly).map(({ host }) => host);
+  return {
+    ...header(input, phase, [summary, ...(writes === null ? [] : [writes]), ...faults].join('; '), null),
+    warnings: [
+      ...(rows.length === expected.members
+        ? []
+        : [`${setName} has ${rows.length} members, but spec.members is ${expected.members}`]),
+      ...(version === undefined || `${version}.`.startsWith(`${expected.version}.`)
+        ? []
+        : [`${setName} runs ${version}, but spec.version is ${expected.version}`]),
+    ],
+    ...(version !== undefined && others.length === 0 && { version }),
+    ...(fcv !== undefined && { featureCompatibilityVersion: fcv }),
+    readyMembers: ready,
+    totalMembers: members.length,
+    ...(primary && { primary: primary.name }),
+    members,
+    replicaSets: [set],
+    endpoints: visible
+      .map(splitHostPort)
+      .map(({ address, port }) => ({ kind: 'private', host: address, port })),
+  };
+}
+
+const faultOf = ({ maintenance, message, state }: MemberStatus): string =>
+  maintenance === undefined
+    ? `is ${state === 'SECONDARY' ? 'lagging or cut off' : state}${message === undefined ? '' : `: ${message}`}`
+    : `is in maintenance (task ${maintenance.task})`;
+
+/** The last known members stay listed, so that their hosts are not mistaken for empty ones and locked. */
+function unobserved(input: WatchInput): WatchStatus {
+  const { before, observation, problem } = input;
+  const failures = [...observation.readings].flatMap(([host, reading]) =>
+    reading.kind === 'failed' ? `${host}: ${reading.message}` : [],
+  );
+  const cause = problem ?? (failures.slice(0, 3).join('; ') || 'no data-bearing member is listed');
+  const message = `the replica set cannot be observed: ${cause}`;
+  const members = (before?.members ?? []).map(
+    ({ lagMillis: _, maintenance: __, message: ___, ...member }): MemberStatus => ({
+      ...member,
+      ...lockOf(member.name, input),
+      state: 'UNKNOWN',
+      health: 'unknown',
+    }),
+  );
+  return {
+    ...header(input, members.length === 0 ? 'Failed' : 'Degraded', message, 'WatchFailed'),
+    warnings: [],
+    readyMembers: 0,
+    totalMembers: members.length || input.expected.members,
+    members,
+    replicaSets: (before?.replicaSets ?? []).map(({ primary: _, ...set }) => ({ ...set, healthyVoters: 0 })),
+    endpoints: before?.endpoints ?? [],
+  };
+}
+
+function header(
+  { generation: observedGeneration }: WatchInput,
+  phase: Phase,
+  message: string,
+  block: 'WatchFailed' | null,
+): Pick<WatchStatus, 'observedGeneration' | 'phase' | 'message' | 'conditions'> {
+  const reason = phase === 'Ready' ? 'AllMembersHealthy' : phase === 'Reconciling' ? 'InMaintenance' : phase;
+  const conditions: WatchStatus['conditions'] = [
+    { type: 'Ready', status: phase === 'Ready' ? 'True' : 'False', reason, message },
+    block === null
+      ? {
+          type: 'Blocked',
+          status: 'False',
+          reason: 'NothingInTheWay',
+          message: 'the members can be observed',
+        }
+      : { type: 'Blocked', status: 'True', reason: block, message },
+  ];
+  return {
+    observedGeneration,
+    phase,
+    message,
+    conditions: conditions.map((condition) => ({ ...condition, observedGeneration })),
+  };
+}
+
+function lockOf(member: string, { holderOf }: WatchInput): Pick<MemberStatus, 'maintenance'> {
+  const holder = holderOf(member);
+  return holder === null ? {} : { maintenance: maintenanceStatus({ ...holder, member }) };
+}
+
+function memberStatus(
+  row: ConfigMember,
+  replicaSet: string,
+  health: WatchedHealth,
+  input: WatchInput,
+): MemberStatus {
+  const name = watchedName(input.name, row._id);
+  const { address, port } = splitHostPort(row.host);
+  const reading = input.observation.readings.get(row.host);
+  const traits = health.model.members.find((member) => member.name === name);
+  const view = health.views.get(row.host);
+  const lagMillis = view?.database ? lagOf(view, [...health.views.values()]) : null;
+  const stopped = isStopped(row.host, input.observation, health);
+  const known = stopped || (reading !== undefined && reading.kind !== 'failed');
+  const unread = stopped ? 'DOWN' : row.arbiterOnly && known ? 'ARBITER' : 'UNKNOWN';
+  return {
+    name,
+    index: row._id,
+    role: 'replica',
+    replicaSet,
+    external: true,
+    hostName: input.hostOf(address, port),
+    host: address,
+    port,
+    state: view?.database?.state ?? unread,
+    health: traits?.healthy ? 'healthy' : known ? 'unhealthy' : 'unknown',
+    stage: 'active',
+    ...settingsOf(row),
+    ...(row.arbiterOnly && { arbiter: true }),
+    ...(reading?.kind === 'data' && {
+      version: reading.database.binaryVersion,
+      startedAt: new Date(reading.startedAt).toISOString(),
+    }),
+    ...(traits?.newlyAdded && { newlyAdded: true }),
+    ...(traits?.frozen && { frozen: true }),
+    ...(traits?.fsyncLocked && { fsyncLocked: true }),
+    ...(traits?.syncBlocked && { syncBlocked: true }),
+    ...(lagMillis !== null && { lagMillis }),
+    ...(reading?.kind === 'failed' && { message: reading.message }),
+    ...lockOf(name, input),
+  };
+}
+
+/** The members of the last status, as `host:port`. */
+export const knownHosts = (status: MongoDBStatus | null): readonly string[] =>
+  (status?.members ?? []).flatMap(({ host, port }) => (host && port ? hostPort(host, port) : []));

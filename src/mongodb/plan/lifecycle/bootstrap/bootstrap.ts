@@ -1,0 +1,153 @@
+import { formatCount } from '../../../../base/units.ts';
+import { manual } from '../../../../model/remedy.ts';
+import type { Decision } from '../../core/decisions.ts';
+import {
+  initiated,
+  type MemberView,
+  primaryOf,
+  replicaSetIds,
+  runsAssignedConfig,
+} from '../../core/interpret.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  mergeActions,
+  type Planner,
+  type PlannerInput,
+  recoverData,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { pendingOf } from '../../core/state.ts';
+import { initialConfig, memberHost } from '../../core/topology.ts';
+import type { ReplicaSetState } from './types.ts';
+
+/** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
+export const planIdentity: Planner = (input) => {
+  for (const set of input.state.replicaSets) {
+    const members = input.all.filter((v) => v.member.replicaSet === set.name);
+    const ids = replicaSetIds(members, set.replicaSetId);
+    if (ids.length > 1) {
+      const who = members.filter(
+        (v) => v.database?.replicaSetId && v.database.replicaSetId !== set.replicaSetId,
+      );
+      const detail = `${who.map((v) => v.member.name).join(', ')} belongs to another replica set called ${set.name} (ids ${ids.join(', ')})`;
+      return verdict(
+        [
+          blocked(
+            'SplitIdentity',
+            'person',
+            detail,
+            manual('stop that member and move its data directory elsewhere'),
+          ),
+        ],
+        true,
+      );
+    }
+    const lost =
+      set.stage !== 'bootstrap' &&
+      members.length > 0 &&
+      members.every((v) => v.database?.initiated === false);
+    if (lost) {
+      const detail = `${set.name} was already initiated, but every member has an empty data directory`;
+      return verdict(
+        [blocked('ForeignData', 'person', detail, manual('restore the volumes'), recoverData())],
+        true,
+      );
+    }
+  }
+  return null;
+};
+
+/** Initiates with all members at once, always through the same member, when all are running and uninitiated. */
+export const planInitiate: Planner = (input) => {
+  const decisions = mergeActions(bootstrapping(input).map((set) => initiate(input, set)));
+  return verdict(
+    decisions,
+    decisions.some((d) => d !== null),
+  );
+};
+
+const bootstrapping = (input: PlannerInput): readonly ReplicaSetState[] =>
+  input.desired.deleting !== null || input.desired.suspend
+    ? []
+    : input.state.replicaSets.filter((r) => r.stage === 'bootstrap');
+
+function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name && v.member.stage !== 'removing');
+  // The shard was removed from the spec before initiation.
+  if (members.length === 0 || initiated(members) === true) return null;
+  // A pending deployment would restart the member after initiation.
+  const missing = members.filter(
+    (v) => !runsAssignedConfig(v) || pendingOf(input.state, v.member.name) !== null,
+  );
+  if (missing.length > 0) {
+    return wait(
+      'WaitingForMembers',
+      soon(input),
+      `waiting for all members to start before initiating ${set.name}; missing: ${missing.map((v) => v.member.name).join(', ')}`,
+    );
+  }
+  const strangers = members.filter((v) => v.database?.usersExist === true);
+  if (strangers.length > 0) {
+    const detail = `${strangers.map((v) => v.member.name).join(', ')} already has users, but ${set.name} was never initiated`;
+    return blocked(
+      'ForeignData',
+      'person',
+      detail,
+      manual('move the existing data elsewhere; Belay initiates only empty members'),
+    );
+  }
+  const held = backingOff(input, 'initiate', set.name);
+  if (held !== null) return held;
+  const config = initialConfig(input.state, input.desired, set.name);
+  // The server lets only a member that may become primary initiate its set.
+  const electable = new Set(config?.members.filter((row) => row.priority > 0).map((row) => row.host));
+  const first = set.initiating ? (set.initiatedVia ?? null) : null;
+  const via = members.find((v) =>
+    first === null ? electable.has(memberHost(v.member) ?? '') : v.member.name === first,
+  );
+  if (config === null || via === undefined)
+    return wait('WaitingForMembers', soon(input), `members of ${set.name} have not been scheduled yet`);
+  return act(
+    'Bootstrapping',
+    [{ kind: 'initiate', replicaSet: set.name, via: via.member.name, config }],
+    `initiate ${set.name} with ${formatCount(members.length, 'member')}`,
+  );
+}
+
+/** Creates the first user through the primary's localhost exception. */
+export const planFirstUser: Planner = (input) => {
+  const decisions = mergeActions(bootstrapping(input).map((set) => firstUser(input, set)));
+  return verdict(
+    decisions,
+    decisions.some((d) => d !== null),
+  );
+};
+
+function firstUser(input: PlannerInput, set: ReplicaSetState): Decision | null {
+  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+  if (initiated(members) !== true) return null;
+  const primary = primaryOf(members);
+  if (primary === null) return noPrimary(input, set, members);
+  const held = backingOff(input, 'createFirstUser', set.name);
+  return (
+    held ??
+    act(
+      'UsersMissing',
+      [{ kind: 'createFirstUser', replicaSet: set.name, via: primary.member.name }],
+      `create the first user on ${primary.member.name}`,
+    )
+  );
+}
+
+export function noPrimary(
+  input: PlannerInput,
+  set: ReplicaSetState,
+  members: readonly MemberView[],
+): Decision {
+  const states = members.map((v) => `${v.member.name} ${v.database?.state ?? 'unknown'}`).join(', ');
+  return wait('WaitingForPrimary', soon(input), `${set.name} has no primary (${states})`);
+}

@@ -1,0 +1,138 @@
+import { formatDuration, HOUR, type Millis } from '../../../../base/units.ts';
+import { manual } from '../../../../model/remedy.ts';
+import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { Decision, Step } from '../../core/decisions.ts';
+import { type MemberView, majority, primaryOf, stateOf } from '../../core/interpret.ts';
+import { runningWork } from '../../core/operations/running.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { memberHost } from '../../core/topology.ts';
+
+/** A replica set that cannot elect a primary. */
+export interface LostQuorum {
+  readonly config: ReplSetConfig;
+  /** Reachable members, newest write first. */
+  readonly up: readonly MemberView[];
+  /** Lost voters, by member name if known. */
+  readonly down: readonly string[];
+  /** Lost voters with no agent report. */
+  readonly silent: readonly string[];
+  readonly voters: number;
+}
+
+/** A voter is lost only if its agent reports it down or no reachable member can reach it. Null unless a majority is lost. */
+export function lostQuorum(members: readonly MemberView[]): LostQuorum | null {
+  const up = members.filter(isUp).sort(byNewestWrite);
+  const config = up[0]?.database?.config ?? null;
+  if (config === null || primaryOf(members) !== null || up.some((v) => v.database?.primary != null))
+    return null;
+  const rows = config.members.filter((row) => row.votes === 1);
+  const down = rows.filter((row) => isLost(row, members, up));
+  if (rows.length - down.length >= majority(rows.length)) return null;
+  const viewOf = ({ host }: ConfigMember) => members.find((v) => memberHost(v.member) === host);
+  const nameOf = (row: ConfigMember): string => viewOf(row)?.member.name ?? row.host;
+  const silent = down.filter((row) => (viewOf(row)?.facts ?? null) === null).map(nameOf);
+  return { config, up, down: down.map(nameOf), silent, voters: rows.length };
+}
+
+const isUp = (view: MemberView): boolean =>
+  !view.member.excluded &&
+  view.database?.initiated === true &&
+  ['SECONDARY', 'RECOVERING', 'ROLLBACK'].includes(stateOf(view) ?? '');
+
+const byNewestWrite = (a: MemberView, b: MemberView): number =>
+  (b.database?.lastAppliedAt ?? 0) - (a.database?.lastAppliedAt ?? 0) || a.member.index - b.member.index;
+
+function isLost(row: ConfigMember, members: readonly MemberView[], up: readonly MemberView[]): boolean {
+  const own = members.find((v) => memberHost(v.member) === row.host);
+  if (own !== undefined && up.includes(own)) return false;
+  const reportedDown = own !== undefined && own.facts !== null && own.database === null;
+  return (
+    reportedDown || up.every((v) => v.database?.peers.some((p) => p.host === row.host && !p.healthy) === true)
+  );
+}
+
+export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): Decision {
+  const [freshest] = lost.up;
+  const newest = freshest?.database?.lastAppliedAt;
+  const who = lost.up.map((v) => v.member.name).join(', ');
+  const write =
+    newest === undefined
+      ? ''
+      : `; the latest write is on ${freshest?.member.name}, ${ageText(input.now - newest)} old`;
+  return blocked(
+    'QuorumLost',
+    'person',
+    `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
+    manual('recover one of the members'),
+    { recover: 'replicaSet', name: set },
+  );
+}
+
+function lostText({ down, silent }: LostQuorum): string {
+  const ended = down.filter((name) => !silent.includes(name));
+  return [
+    ...(ended.length === 0 ? [] : [`${ended.join(', ')} down`]),
+    ...(silent.length === 0 ? [] : [`${silent.join(', ')} not reporting and unreachable`]),
+  ].join(', ');
+}
+
+/** Whole hours keep the status message stable. */
+const ageText = (age: Millis): string =>
+  age < HOUR ? 'less than an hour' : formatDuration(age - (age % HOUR));
+
+/** The surviving members, with the first made electable. */
+export function survivorsOnly(config: ReplSetConfig, keep: readonly string[]): readonly ConfigMember[] {
+  return config.members
+    .filter((row) => keep.includes(row.host))
+    .map((row) => {
+      if (row.host !== keep[0] || (row.votes === 1 && row.priority > 0)) return row;
+      return { ...row, votes: 1 as const, priority: 1, hidden: false, secondaryDelaySecs: 0 };
+    });
+}
+
+export const isReduced = (config: ReplSetConfig | null, keep: readonly string[]): boolean =>
+  config?.members.every((row) => keep.includes(row.host)) === true;
+
+/** Runs a forced reconfiguration, only after a user has acknowledged it. */
+export const planForcedReconfig: Planner = (input) => {
+  const operation = runningWork(input.state, 'ForceReconfig');
+  if (operation?.work.kind !== 'ForceReconfig' || input.desired.deleting !== null || input.desired.suspend)
+    return null;
+  const { replicaSet, via, keep } = operation.work;
+  const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
+  if (primaryOf(members) !== null) return null;
+  const config = members.find((v) => v.member.name === via)?.database?.config ?? null;
+  if (config === null)
+    return verdict([wait('AgentNotConnected', soon(input), `the state of ${via} is unknown`, via)], false);
+  if (isReduced(config, keep))
+    return verdict(
+      [
+        wait(
+          'WaitingForPrimary',
+          soon(input),
+          `waiting for the remaining members of ${replicaSet} to elect a primary`,
+        ),
+      ],
+      true,
+    );
+  const left = survivorsOnly(config, keep);
+  const change = `force a reconfiguration of ${replicaSet} to ${left.length} of ${config.members.length} members on ${via}`;
+  const step: Step = {
+    kind: 'reconfig',
+    replicaSet,
+    via,
+    config: { ...config, version: config.version + 1, members: left },
+    change,
+    forcedBy: operation.uid,
+  };
+  return verdict([backingOff(input, 'reconfig', replicaSet) ?? act('QuorumLost', [step], change)], true);
+};

@@ -1,0 +1,177 @@
+import type { ReplSetConfig } from '../../../../protocol/facts.ts';
+import { type Cluster, viewsOfSet } from '../../core/cluster.ts';
+import type { StepOf } from '../../core/decisions.ts';
+import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../../core/guard.ts';
+import { configOf, hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
+import { MAX_VOTERS } from '../../core/limits.ts';
+import { holderOf } from '../../core/maintenanceLocks.ts';
+import { runningWork } from '../../core/operations/running.ts';
+import {
+  databaseOf,
+  type Model,
+  membersOfSet,
+  modelSetId,
+  updateDatabases,
+  withSetConfig,
+} from '../../core/prediction/model.ts';
+import { healthyPeer } from '../../core/prediction/recovery.ts';
+import { withReplicaSet } from '../../core/state.ts';
+import {
+  NO_CONFLICTS,
+  NO_IMPACT,
+  replicaSetTarget,
+  type StepTable,
+  strongLock,
+  withWork,
+} from '../../core/stepDefinition.ts';
+import { memberHost } from '../../core/topology.ts';
+import type { MemberState, State } from '../../core/types.ts';
+import { peerInContact } from '../../repair/damage.ts';
+import { healthyMajorities } from './membership.ts';
+import { lostQuorum } from './quorum.ts';
+import type { MembershipStep } from './types.ts';
+
+type Reconfig = StepOf<'reconfig'>;
+
+export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
+  reconfig: {
+    target: replicaSetTarget,
+    guard: (step, input) =>
+      step.forcedBy === undefined
+        ? (guardPrimary(step, input) ?? guardReconfig(step, input))
+        : guardForced(step, input),
+    conflicts: { ...NO_CONFLICTS, interruptsBackup: ({ forcedBy }) => forcedBy !== undefined },
+    disruptions: (step, cluster) =>
+      removedVoters(step, cluster).map((v) => strongLock(v.member.name, 'removal from the replica set')),
+    onIntent: (state, step, { now }) =>
+      step.forcedBy !== undefined && runningWork(state, 'ForceReconfig') !== undefined
+        ? withWork(state, 'ForceReconfig', () => ({ sentAt: now }))
+        : withVotesSent(state, step),
+    onCancel: withoutVotesSent,
+    onFailure: withoutVotesSent,
+    onSuccess: (state, { config, replicaSet, forcedBy }, result) => {
+      // The server chooses the version of a forced configuration.
+      if (forcedBy !== undefined) return state;
+      const term = result.term ?? config.term ?? null;
+      return withReplicaSet(state, replicaSet, { reconfigured: { version: config.version, term } });
+    },
+    predictResult: () => ({}),
+    predict: (model, { config, forcedBy, via }) => {
+      const next = predictReconfig(model, config);
+      if (forcedBy === undefined) return next;
+      return updateDatabases(next, [{ name: via }], () => ({ state: 'PRIMARY', writablePrimary: true }));
+    },
+    describe: (step) => ({ impact: NO_IMPACT, copies: step.copies, reconfigures: step.replicaSet }),
+  },
+};
+
+const votingHosts = (config: ReplSetConfig | null): readonly string[] =>
+  (config?.members ?? []).filter((row) => row.votes === 1).map((row) => row.host);
+
+const contains = (config: ReplSetConfig, member: MemberState): boolean =>
+  config.members.some((row) => row.host === memberHost(member));
+
+function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
+  const members = viewsOfSet(cluster, step.replicaSet);
+  const config = configOf(members);
+  if (
+    config === null ||
+    config.version + 1 !== step.config.version ||
+    predatesReconfig(cluster, step.replicaSet)
+  )
+    return refuse('Stale', 'the replica set configuration has changed');
+  const [before, after] = [votingHosts(config), votingHosts(step.config)];
+  if ([...before, ...after].filter((host) => before.includes(host) !== after.includes(host)).length > 1)
+    return refuse('VotesChanged', 'a reconfiguration can change only one voting member at a time');
+  if (after.length > MAX_VOTERS)
+    return refuse('VotesChanged', `a replica set can have at most ${MAX_VOTERS} voting members`);
+  const primary = primaryOf(members);
+  if (primary !== null && !contains(step.config, primary.member))
+    return refuse('NotSecondary', `${primary.member.name} is primary and must step down first`);
+  const safe = healthyMajorities(cluster.state, members, config.members, step.config.members);
+  return safe ? null : refuse('WouldLoseMajority', 'no healthy majority before or after the change');
+}
+
+/** The acknowledged operation is running, the majority is still lost, and only lost members are removed. */
+function guardForced(step: Reconfig, cluster: Cluster): Refusal | null {
+  const { work, uid } = runningWork(cluster.state, 'ForceReconfig') ?? {};
+  if (uid !== step.forcedBy || work?.kind !== 'ForceReconfig')
+    return refuse('NotAcknowledged', 'a forced reconfiguration is no longer requested');
+  const members = viewsOfSet(cluster, step.replicaSet);
+  const lost = lostQuorum(members);
+  if (lost === null) return refuse('NotAcknowledged', 'the loss of the majority is no longer confirmed');
+  const config = members.find((v) => v.member.name === step.via)?.database?.config ?? null;
+  if (config === null || config.version + 1 !== step.config.version)
+    return refuse('Stale', `the replica set configuration on ${step.via} has changed`);
+  const dropped = lost.up.find((v) => !contains(step.config, v.member));
+  return dropped === undefined
+    ? null
+    : refuse('NotAcknowledged', `${dropped.member.name} is reachable again`);
+}
+
+/**
+ * A set of two voters never gets a lock, yet one must leave when a single member is replaced or the set shrinks to one.
+ * That needs no lock: the old member serves until both have accepted the new configuration.
+ */
+export function isShrinkingToOneVoter(cluster: Cluster, set: string): boolean {
+  const members = viewsOfSet(cluster, set);
+  const leaving = members.some(
+    ({ member }) => member.replacement !== undefined || member.stage === 'removing',
+  );
+  return leaving && votingHosts(configOf(members)).length <= 2;
+}
+
+/** Running voters that the new configuration omits. */
+function removedVoters({ replicaSet, config }: Reconfig, cluster: Cluster): readonly MemberView[] {
+  if (isShrinkingToOneVoter(cluster, replicaSet)) return [];
+  const members = viewsOfSet(cluster, replicaSet);
+  const voters = votingHosts(configOf(members));
+  // Removing a voter that acknowledges no writes costs nothing, whatever the state of the others.
+  const isUseless = ({ member, database }: MemberView): boolean =>
+    holderOf(cluster.observed, member.name) === null || member.lost
+      ? database?.tooStale === true ||
+        (database === null && peerInContact({ all: members }, member) === undefined)
+      : false;
+  return members
+    .filter((v) => v.member.serviceId !== null && !hasEnded(v) && !isUseless(v))
+    .filter(({ member }) => voters.includes(memberHost(member) ?? '') && !contains(config, member));
+}
+
+/** New voters count toward the majority from the intent on, before an observation shows their vote. */
+function withVotesSent(state: State, step: Reconfig): State {
+  const voters = votingHosts(step.config);
+  const gainsVote = (m: MemberState): boolean =>
+    m.replicaSet === step.replicaSet &&
+    (m.stage === 'healthy' || m.stage === 'syncing') &&
+    voters.includes(memberHost(m) ?? '');
+  if (!state.members.some(gainsVote)) return state;
+  return { ...state, members: state.members.map((m) => (gainsVote(m) ? { ...m, voteSent: true } : m)) };
+}
+
+function withoutVotesSent(state: State, { replicaSet }: Reconfig): State {
+  const members = state.members.map((m) =>
+    m.voteSent && m.replicaSet === replicaSet ? { ...m, voteSent: false } : m,
+  );
+  return { ...state, members };
+}
+
+/** Every member has the new configuration, and initial sync finishes at once. */
+function predictReconfig(model: Model, config: ReplSetConfig): Model {
+  const known = model.observed.members.flatMap((m) => databaseOf(m.facts)?.peers ?? []);
+  const peers = config.members.map(
+    ({ _id, host }) => known.findLast((peer) => peer.host === host) ?? healthyPeer(_id, host, false),
+  );
+  const joined = {
+    initiated: true,
+    setName: config._id,
+    replicaSetId: modelSetId(model, config._id),
+    state: 'SECONDARY',
+    usersExist: true,
+    authenticated: true,
+  } as const;
+  return updateDatabases(withSetConfig(model, config), membersOfSet(model, config._id), (database, member) =>
+    contains(config, member)
+      ? { ...(database.initiated ? {} : joined), config, peers }
+      : { state: 'REMOVED' },
+  );
+}

@@ -1,0 +1,364 @@
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { upgradeStep } from '../../../../model/index.ts';
+import { editSpec, manual } from '../../../../model/remedy.ts';
+import type { ProcessFacts } from '../../../../protocol/facts.ts';
+import { hasExpired } from '../../changes/tls/certificates.ts';
+import { missingCertificate } from '../../changes/tls/suppliedPlanner.ts';
+import { goalHash } from '../../core/configInputs.ts';
+import type { Decision, Reason, Step } from '../../core/decisions.ts';
+import {
+  hasUnacknowledgedConfig,
+  initiated,
+  isHealthy,
+  isJoining,
+  type MemberView,
+  primaryOf,
+} from '../../core/interpret.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  blockForFailure,
+  blockForRetry,
+  freeDisk,
+  type Planner,
+  type PlannerInput,
+  recover,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { pendingOf, retryOf } from '../../core/state.ts';
+import { stepText } from '../../core/stepNames.ts';
+import { isBeforeInitiate, isRouter } from '../../core/topology.ts';
+import type { Desired, MemberState, State } from '../../core/types.ts';
+import { firstVersion } from '../../core/versions.ts';
+import { autoReplaceNote } from '../../repair/autoReplace.ts';
+import { failedOnOldData } from '../../repair/resync.ts';
+import { EXIT_PORT, isDiskFull, keepsFailing } from './exits.ts';
+
+/** Creates the CA, keyfile, system passwords and owner key before any external change. */
+export const planCredentials: Planner = (input) => {
+  if (input.state.credentialsReady || input.desired.deleting !== null) return null;
+  const held = backingOff(input, 'ensureCredentials', 'cluster');
+  const members = input.state.members.map((m) => m.name);
+  return verdict(
+    [
+      held ??
+        act(
+          'Creating',
+          [{ kind: 'ensureCredentials', members }],
+          'generate the keyfile, system user passwords and certificates',
+        ),
+    ],
+    true,
+  );
+};
+
+/** Waits for pending platform operations. A member has at most one. */
+export const planPending: Planner = (input) => {
+  const waits = input.state.pending
+    .filter((p) => !isLeftBehind(input, p.member))
+    .map((p) => {
+      const facts = input.observed.operations[p.stepId];
+      const told = facts?.kind === 'running' && facts.detail !== p.action ? facts.detail : '';
+      const detail = told === '' ? '' : `: ${told}`;
+      const since = formatDuration(Math.max(0, input.now - p.startedAt));
+      return wait(
+        'OperationRunning',
+        soon(input),
+        `${stepText(p.action, p.member)} has been running for ${since}${detail}`,
+        p.member,
+      );
+    });
+  return verdict(waits, false);
+};
+
+/** A retired member on an unreachable host is not waited for. */
+const isLeftBehind = ({ state, observed }: PlannerInput, name: string): boolean => {
+  const member = state.retired?.find((m) => m.name === name);
+  return member !== undefined && !observed.hosts.some((h) => h.name === member.host && h.connected);
+};
+
+/** Provisions all planned members in parallel. */
+export const planProvisioning: Planner = (input) => {
+  const todo = free(input, 'planned');
+  if (todo.length === 0 || !wantsRuntime(input)) return null;
+  const held = todo.map((m) => backingOff(input, 'import', m.name) ?? awaitOwnHost(input, m));
+  const ready = todo.filter((_, i) => held[i] === null);
+  const help = todo.map((m) => blockForRetry(input, 'import', m.name));
+  if (ready.length === 0) return verdict([...held, ...help], false);
+  const places = input.observed.place(input, ready);
+  if (!places.ok) return verdict([places.error, ...held], false);
+  const steps = ready.map(
+    (m): Step => ({ kind: 'import', member: m.name, placement: places.value.get(m.name) ?? null }),
+  );
+  return verdict([act(reasonFor(input, ready), steps, names(ready)), ...held, ...help], false);
+};
+
+function awaitOwnHost(input: PlannerInput, member: MemberState): Decision | null {
+  if (!input.observed.capabilities.fixedPlacement) return null;
+  const placed = input.observed.place(input, [member]);
+  return placed.ok ? null : placed.error;
+}
+
+/** After this many port conflicts the cause is probably elsewhere, so the member blocks. */
+const OTHER_PORTS = 3;
+
+/**
+ * The member's port is taken, possibly by a suspended member, and can still change: it is neither fixed by the spec nor
+ * in a replica set configuration.
+ */
+export function hasPortConflict(
+  view: MemberView,
+  all: readonly MemberView[],
+  state: State,
+  desired: Desired,
+): boolean {
+  if (desired.port !== null || view.member.process !== undefined || view.member.serviceId === null)
+    return false;
+  const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
+  // Clients know a router's port once it has served.
+  const known = set === undefined ? view.member.stage === 'active' : !isBeforeInitiate(set);
+  if (known || initiated(all.filter((v) => v.member.replicaSet === view.member.replicaSet)) === true)
+    return false;
+  const process = view.facts?.process;
+  const refused = retryOf(state, 'deploy', view.member.name)?.code === 'PortTaken';
+  return (
+    refused ||
+    (process?.kind === 'exited' && process.exitCode === EXIT_PORT) ||
+    isPortReserved(state, view.member)
+  );
+}
+
+/** Another member of an initiated replica set has the same host and port. */
+function isPortReserved({ members, replicaSets }: State, { name, host, port }: MemberState): boolean {
+  const there = members.filter((m) => m.name !== name && m.host === host && m.port === port);
+  return there.some((m) => replicaSets.some((r) => r.name === m.replicaSet && !isBeforeInitiate(r)));
+}
+
+/** Recreates the runtime with another port on the same host. The volume is kept. */
+export const planOtherPort: Planner = (input) => {
+  if (!wantsRuntime(input)) return null;
+  const unlucky = input.all.filter((view) => hasPortConflict(view, input.all, input.state, input.desired));
+  const steps = unlucky
+    .filter(({ member }) => pendingOf(input.state, member.name) === null)
+    .filter(({ member }) => (member.lostPorts ?? []).length < OTHER_PORTS)
+    .filter(({ member }) => backingOff(input, 'deleteRuntime', member.name) === null)
+    .map(
+      ({ member: { name, port } }): Step => ({
+        kind: 'deleteRuntime',
+        member: name,
+        ...(port === null ? {} : { lostPort: port }),
+      }),
+    );
+  if (steps.length === 0) return null;
+  const ports = unlucky.map(({ member }) => `${member.name} ${member.port}`).join(', ');
+  return verdict([act('PortTaken', steps, `port already in use: ${ports}`)], true);
+};
+
+/** Deploys all provisioned members in parallel, and joining members whose version has changed. */
+export const planDeploy: Planner = (input) => {
+  const { desired, state } = input;
+  const older = joiningMembers(input).filter(
+    (m) => m.deployedVersion !== desired.version && m.deployedVersion !== firstVersion(desired, state, m),
+  );
+  const todo = [...free(input, 'imported').filter((m) => mayStart(input, m)), ...older];
+  if (todo.length === 0 || !wantsRuntime(input)) return null;
+  const held = todo.map((m) => olderThanData(input, m) ?? backingOff(input, 'deploy', m.name));
+  const ready = todo.filter((_, i) => held[i] === null);
+  const help = todo.map((m) => blockForRetry(input, 'deploy', m.name));
+  const steps = ready.map(
+    (m): Step => ({ kind: 'deploy', member: m.name, version: firstVersion(desired, state, m) }),
+  );
+  const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
+  return verdict([go, ...held, ...help], false);
+};
+
+/** Even a recreated runtime must not open data files with an older release series. */
+export function olderThanData(input: PlannerInput, { name, newestRun }: MemberState): Decision | null {
+  const { version } = input.desired;
+  if (newestRun === undefined || upgradeStep(newestRun, version) !== 'down') return null;
+  return blocked(
+    'VersionStep',
+    'spec',
+    `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
+    editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
+  );
+}
+
+/**
+ * Sends deployed members their first config, which starts them. None is serving, so they get it in parallel, as do
+ * joining members whose config has changed.
+ */
+export const planFirstPublish: Planner = (input) => {
+  const { goal } = input.state;
+  const first = input.state.members.filter((m) => m.stage === 'deployed' && m.activated === null && !m.lost);
+  const stale = joiningMembers(input).filter(
+    (m) =>
+      m.activated !== null &&
+      goal !== null &&
+      (hasUnacknowledgedConfig(m) ||
+        missedConfigs(input.state, m) ||
+        m.activated.configHash !== goalHash(goal, m)),
+  );
+  const todo = [...first, ...stale];
+  if (todo.length === 0 || !wantsRuntime(input)) return null;
+  const held = todo.map(
+    (m) =>
+      missingCertificate(input, m) ?? servesAlone(input, m, todo) ?? backingOff(input, 'publish', m.name),
+  );
+  const ready = todo.filter((_, i) => held[i] === null);
+  const steps = ready.map(
+    (m): Step => ({ kind: 'publish', member: m.name, configVersion: input.state.configVersion }),
+  );
+  const go = steps.length > 0 ? act(reasonFor(input, ready), steps, names(ready)) : null;
+  return verdict([go, ...held], false);
+};
+
+/**
+ * A router may already serve with a configuration whose acknowledgement was lost. Publishing again can restart it, so the
+ * last serving router of the batch waits until one outside the batch serves and is not about to restart.
+ */
+function servesAlone(
+  input: PlannerInput,
+  { name }: MemberState,
+  batch: readonly MemberState[],
+): Decision | null {
+  const routers = input.all.filter((v) => isRouter(v.member));
+  const serving = routers.filter((v) => isHealthy(v, input.all));
+  const inBatch = serving.filter((v) => batch.some((m) => m.name === v.member.name));
+  if (routers.length < 2 || inBatch.at(-1)?.member.name !== name) return null;
+  if (serving.some((v) => !inBatch.includes(v) && !restartsSoon(v))) return null;
+  const detail = `${name} is the only available router; it will be reconfigured when another one is available`;
+  return wait('WaitingForRouter', soon(input), detail, name);
+}
+
+/** Password rotations skip an excluded member. */
+const missedConfigs = ({ configVersion }: State, { excluded, activated }: MemberState): boolean =>
+  excluded === true && (activated?.configVersion ?? 0) < configVersion;
+
+const restartsSoon = ({ member, facts }: MemberView): boolean =>
+  member.stage === 'upgrading' ||
+  hasUnacknowledgedConfig(member) ||
+  (facts?.configVersion ?? 0) < (member.activated?.configVersion ?? 0);
+
+const joiningMembers = (input: PlannerInput): readonly MemberState[] =>
+  input.all
+    .filter((v) => v.facts !== null || !(v.member.excluded || v.member.lost))
+    .filter((v) => isJoining(v, input.all) && pendingOf(input.state, v.member.name) === null)
+    .filter((v) => input.state.replicaSets.find((r) => r.name === v.member.replicaSet)?.stage !== 'bootstrap')
+    .map((v) => v.member);
+
+/** Routers start once the config server replica set has users and a primary. */
+function mayStart(input: PlannerInput, member: MemberState): boolean {
+  if (!isRouter(member)) return true;
+  const config = input.state.replicaSets.find((r) => r.role === 'configServer');
+  const servers = input.all.filter((v) => v.member.role === 'configServer');
+  return config?.stage === 'ready' && primaryOf(servers) !== null;
+}
+
+function reasonFor({ state }: PlannerInput, members: readonly MemberState[]): Reason {
+  if (state.phase === 'suspended') return 'Resuming';
+  return members.find((m) => m.replacement)?.replacement?.because ?? 'Creating';
+}
+
+const wantsRuntime = (input: PlannerInput): boolean =>
+  input.desired.deleting === null && !input.desired.suspend;
+
+const free = (input: PlannerInput, stage: MemberState['stage']): readonly MemberState[] =>
+  input.state.members.filter((m) => m.stage === stage && !m.lost && pendingOf(input.state, m.name) === null);
+
+export const names = (members: readonly { readonly name: string }[]): string =>
+  members.map((m) => m.name).join(', ');
+
+/** Reports why deployed members are not running yet: the process, its config or its agent. */
+export const planStarting: Planner = (input) =>
+  verdict(
+    input.all.map((view) => starting(input, view)),
+    false,
+  );
+
+function starting(input: PlannerInput, view: MemberView): Decision | null {
+  const { member, facts } = view;
+  const { name, host, serviceId, activated } = member;
+  if (serviceId === null || activated === null || member.lost) return null;
+  if (facts === null) {
+    const where = host === null ? '' : ` on host ${host}`;
+    const detail = `the state of ${name} is unknown: no agent${where} reports it${autoReplaceNote(input, view)}`;
+    return wait('AgentNotConnected', soon(input), detail, name);
+  }
+  const { configError, process, database } = facts;
+  if (failedOnOldData(view)) return null;
+  if (hasExpired(member, input.now) && view.database === null)
+    return wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name);
+  if (configError !== null)
+    return blocked(
+      'SnapshotRejected',
+      'spec',
+      `${name} rejected its configuration: ${configError}`,
+      editSpec(
+        'correct the reported option or revert the last change; this member is updated first, and the others only after it starts',
+      ),
+    );
+  if (process.kind === 'exited') return exited(input, member, process, isDiskFull(facts));
+  if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
+    const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
+    const what =
+      member.unresponsiveSince === undefined ? unresponsiveText(process, input.now) : NOT_RESPONDING;
+    return wait('ProcessStarting', soon(input), `${name} ${what}${what === STOPPING ? '' : why}`, name);
+  }
+  if (facts.configVersion >= activated.configVersion) return null;
+  const detail = `${name} is applying configuration ${activated.configVersion}`;
+  return wait('SnapshotNotAcknowledged', soon(input), detail, name);
+}
+
+/** Describes an unresponsive process. */
+function unresponsiveText(process: ProcessFacts, now: Millis): string {
+  if (process.kind !== 'running') return 'is starting';
+  if (process.stopping === true) return STOPPING;
+  return now - process.since > STARTS_WITHIN ? NOT_RESPONDING : 'is starting';
+}
+const NOT_RESPONDING = 'is running but not responding';
+const STOPPING = 'is being stopped';
+/** After this time, an unresponsive process is no longer reported as starting. */
+const STARTS_WITHIN: Millis = MINUTE;
+
+function exited(
+  input: PlannerInput,
+  { name, host }: MemberState,
+  process: Extract<ProcessFacts, { kind: 'exited' }>,
+  diskFull: boolean,
+): Decision {
+  // The agent retries at least every 30 seconds, so freeing the port is enough.
+  if (process.exitCode === EXIT_PORT)
+    return blocked(
+      'PortTaken',
+      'person',
+      `${name} on host ${host} cannot start: ${process.message}`,
+      manual('stop the process that uses the port; the member then starts automatically within 30 s'),
+    );
+  // With a code, the process never ran and the message is the agent's.
+  const refused = `${name} on host ${host} was not started: ${process.message}`;
+  const help = process.code === undefined ? null : blockForFailure(input, process.code, name, refused);
+  if (help !== null) return help;
+  const detail = `${name} stopped: ${process.message}`;
+  if (keepsFailing(process)) {
+    const description = `find the cause in the log of ${name}, and correct it or revert the change that led to it`;
+    return diskFull
+      ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
+      : blocked(
+          'ProcessFailing',
+          'person',
+          detail,
+          { action: 'ReadLogs', member: name, description },
+          recover(name),
+        );
+  }
+  return wait(
+    'ProcessStarting',
+    process.nextStartAt !== null && process.nextStartAt > input.now ? process.nextStartAt : soon(input),
+    `${detail}; restarting`,
+    name,
+  );
+}

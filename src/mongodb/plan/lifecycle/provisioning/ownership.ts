@@ -1,0 +1,111 @@
+import { manual } from '../../../../model/remedy.ts';
+import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
+import type { Decision, Step } from '../../core/decisions.ts';
+import { act, blocked, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { pendingOf } from '../../core/state.ts';
+import { serviceHostname } from '../../core/topology.ts';
+import type { MemberState } from '../../core/types.ts';
+
+/**
+ * Checks existing services before provisioning. A foreign service with any planned member's name blocks the whole
+ * cluster. Services and volumes are adopted by owner marker, never by name.
+ */
+export const planOwnership: Planner = (input) => {
+  const unplaced = input.state.members.filter(
+    (m) => m.stage === 'planned' && pendingOf(input.state, m.name) === null,
+  );
+  if (unplaced.length === 0 || input.desired.deleting !== null || input.desired.suspend) return null;
+  const services = input.observed.services;
+  if (services === null) {
+    // This text is the first event of a change, so it describes the work rather than the missing observation.
+    const who = unplaced.map((m) => m.name).join(', ');
+    const detail = input.observed.servicesError ?? `checking for existing services before creating ${who}`;
+    return verdict([wait('ObservationStale', soon(input), detail)], true);
+  }
+  const conflicts = unplaced.map((m) => conflict(input, m, services)).filter((d) => d !== null);
+  if (conflicts.length > 0) return verdict(conflicts, true);
+  const steps = unplaced.map((m) => adoption(input, m, services)).filter((s): s is Step => s !== null);
+  return steps.length === 0
+    ? null
+    : verdict([act('Adopting', steps, 'adopt the services created by an earlier reconcile')], true);
+};
+
+/** Blocks if a service with this member's name is not known to belong to it. */
+export function conflict(
+  input: PlannerInput,
+  member: MemberState,
+  services: readonly ServiceFacts[],
+): Extract<Decision, { kind: 'blocked' }> | null {
+  const hostname = serviceHostname(input.desired, member.name);
+  for (const service of services) {
+    if (service.hostname !== hostname) continue;
+    if (service.masked && member.serviceId !== service.id) {
+      return blocked(
+        'OwnershipUnreadable',
+        'person',
+        `service ${hostname} (${service.id}) exists, but its owner cannot be read`,
+        manual(
+          'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
+        ),
+      );
+    }
+    if (
+      !isOwned(input, member, service.owner) &&
+      service.id !== member.volumeId &&
+      service.id !== member.serviceId
+    ) {
+      const owner =
+        service.owner === null ? 'has no owner marker' : `belongs to cluster ${service.owner.clusterUid}`;
+      return blocked(
+        'OwnershipConflict',
+        'person',
+        `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
+        member.process === undefined
+          ? manual('move it elsewhere or choose another name; Belay does not adopt resources by name')
+          : manual(
+              `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
+            ),
+      );
+    }
+  }
+  return null;
+}
+
+export function isOwned(
+  { state }: Pick<PlannerInput, 'state'>,
+  member: MemberState,
+  owner: OwnerMarker | null,
+): boolean {
+  return owner !== null && owner.clusterUid === state.uid && owner.member === member.name;
+}
+
+/** Describes a member's volume that lacks its owner marker and so must not be deleted; otherwise null. */
+export function foreignVolume(
+  input: Pick<PlannerInput, 'state' | 'observed'>,
+  member: MemberState,
+): string | null {
+  const listed = input.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
+  if (member.volumeId === null || listed === undefined || isOwned(input, member, listed.owner)) return null;
+  const whose = listed.owner === null ? 'has no readable owner marker' : "has another owner's marker";
+  return `volume ${member.volumeId} of ${member.name} on host ${member.host} ${whose}, so it is not deleted`;
+}
+
+export const REMOVE_BY_HAND = manual(
+  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host, or delete its Zerops service",
+);
+
+function adoption(input: PlannerInput, member: MemberState, services: readonly ServiceFacts[]): Step | null {
+  const ours = services.filter((s) => isOwned(input, member, s.owner));
+  const runtime = ours.find((s) => s.kind === 'runtime');
+  if (runtime === undefined || runtime.host === null || runtime.port === null) return null;
+  const volume = ours.find((s) => s.kind === 'volume');
+  const host = input.observed.hosts.find((h) => h.name === runtime.host);
+  if (host === undefined) return null;
+  return {
+    kind: 'adopt',
+    member: member.name,
+    serviceId: runtime.id,
+    volumeId: volume?.id ?? member.volumeId,
+    placement: { host: host.name, address: host.address, port: runtime.port, portFixed: true },
+  };
+}

@@ -1,0 +1,101 @@
+/** Platforms with dedicated runtimes: their CPU and memory, and services that exist or vanish without an agent's report. */
+
+import type { ServiceFacts } from '../../../../protocol/facts.ts';
+import { cacheGb } from '../../core/configInputs.ts';
+import type { Decision, Step } from '../../core/decisions.ts';
+import {
+  act,
+  backingOff,
+  blockForRetry,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { pendingOf, withMember } from '../../core/state.ts';
+import { componentOf } from '../../core/topology.ts';
+import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
+import { isOwned } from './ownership.ts';
+
+function wanted(desired: Desired, member: MemberState): Pick<Desired, 'cpus' | 'memoryBytes'> {
+  const { cpus, memoryBytes } = componentOf(desired, member) ?? desired;
+  return { cpus, memoryBytes };
+}
+
+function outdated({ observed, state, desired }: PlannerInput): readonly MemberState[] {
+  if (!observed.capabilities.dedicatedRuntimes) return [];
+  return state.members.filter((member) => {
+    const { serviceId, stage, resources } = member;
+    if (serviceId === null || stage === 'removing') return false;
+    const { cpus, memoryBytes } = wanted(desired, member);
+    return !(
+      resources?.confirmed &&
+      resources.serviceId === serviceId &&
+      resources.cpus === cpus &&
+      resources.memoryBytes === memoryBytes
+    );
+  });
+}
+
+const cacheGrowth = (desired: Desired, member: MemberState): number =>
+  member.activated === null ? 0 : cacheGb(wanted(desired, member)) - member.activated.cacheGb;
+
+/** Memory is added before a member restarts with a larger cache, and removed after it has restarted with a smaller one. */
+export const planResources: Planner = (input) => {
+  const { state, desired } = input;
+  const todo = outdated(input).filter((member) => {
+    const growth = cacheGrowth(desired, member);
+    return (
+      pendingOf(state, member.name) === null && (growth > 0 || (growth === 0 && member.stage !== 'reloading'))
+    );
+  });
+  const held = todo.map((m) => backingOff(input, 'resize', m.name));
+  const ready = todo.filter((_, i) => held[i] === null);
+  const steps = ready.map((m): Step => ({ kind: 'resize', member: m.name, ...wanted(desired, m) }));
+  const reason = ready.some((m) => m.activated !== null) ? 'ConfigurationChanged' : 'Creating';
+  const go =
+    ready.length === 0
+      ? null
+      : act(reason, steps, `set the CPU and memory of ${ready.map((m) => m.name).join(', ')}`);
+  return verdict([go, ...held, ...todo.map((m) => blockForRetry(input, 'resize', m.name))], false);
+};
+
+/** Holds a rollout while a runtime is being resized or is too small for its new cache. */
+export function awaitResources(input: PlannerInput): Decision | null {
+  const member = outdated(input).find(
+    (m) => cacheGrowth(input.desired, m) > 0 || pendingOf(input.state, m.name)?.action === 'resize',
+  );
+  return member === undefined
+    ? null
+    : wait('OperationRunning', soon(input), `waiting for the CPU and memory of ${member.name}`, member.name);
+}
+
+/** The runtime was deleted outside Belay, or an interrupted deletion has removed its member. */
+export function isRuntimeLost(
+  { serviceId, deployedVersion, stage }: MemberState,
+  services: readonly ServiceFacts[],
+): boolean {
+  const runtime = services.find(({ id }) => id === serviceId);
+  return (
+    runtime === undefined ||
+    (runtime.withoutMember === true && deployedVersion !== null && stage !== 'removing')
+  );
+}
+
+/** An import can fail after creating only the volume, which must be deleted with the database. */
+export function recordStrayVolumes(
+  state: State,
+  desired: Desired,
+  { capabilities, services }: Observed,
+): State {
+  if (!capabilities.dedicatedRuntimes || desired.deleting === null) return state;
+  return state.members
+    .filter(({ name, host }) => host === null && pendingOf(state, name) === null)
+    .reduce((next, member) => {
+      const volume = services?.find(
+        ({ kind, owner }) => kind === 'volume' && isOwned({ state }, member, owner),
+      );
+      return volume?.host ? withMember(next, member.name, { volumeId: volume.id, host: volume.host }) : next;
+    }, state);
+}

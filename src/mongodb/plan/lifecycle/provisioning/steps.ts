@@ -1,0 +1,227 @@
+import { hostPort } from '../../../../base/address.ts';
+import type { ServiceFacts } from '../../../../protocol/facts.ts';
+import type { Cluster } from '../../core/cluster.ts';
+import {
+  predictConfigResult,
+  withConfigAccepted,
+  withConfigRejected,
+  withConfigSent,
+  withoutConfigSent,
+} from '../../core/configDelivery.ts';
+import type { StepOf } from '../../core/decisions.ts';
+import { guardMemberIdle, guardNoDowngrade, type Refusal, refuse } from '../../core/guard.ts';
+import { isJoining, views } from '../../core/interpret.ts';
+import { FIRST_PORT } from '../../core/limits.ts';
+import {
+  type Model,
+  modelId,
+  withObserved,
+  withOperationDone,
+  withoutService,
+  withStarted,
+} from '../../core/prediction/model.ts';
+import { memberOf, withMember, withoutRetry } from '../../core/state.ts';
+import {
+  type Attempt,
+  alwaysAllowed,
+  clusterTarget,
+  memberTarget,
+  NO_CONFLICTS,
+  NO_IMPACT,
+  NO_STATE_UPDATES,
+  nextStage,
+  noImpact,
+  notDisruptive,
+  type OperationResult,
+  PENDING_OPERATION,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import { isBeforeInitiate, serviceHostname } from '../../core/topology.ts';
+import type { PendingOperation, State } from '../../core/types.ts';
+import type { Placement, ProvisioningStep } from './types.ts';
+
+export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
+  ensureCredentials: {
+    target: clusterTarget,
+    guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state) => ({ ...state, credentialsReady: true }),
+    predict: unchanged,
+    describe: noImpact,
+  },
+  import: {
+    target: memberTarget,
+    guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onIntent: withImportSent,
+    onCompletion: withProvisioned,
+    predict: predictProvisioned,
+    describe: (_, __, batch) => ({
+      impact: NO_IMPACT,
+      detail: `create service and volume: ${batch.map((step) => (step.placement === null ? step.member : placementText(step.placement))).join(', ')}`,
+    }),
+  },
+  adopt: {
+    target: memberTarget,
+    guard: guardAdopt,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: withAdopted,
+    predict: unchanged,
+    describe: noImpact,
+  },
+  deploy: {
+    target: memberTarget,
+    guard: (step, input) => guardMemberIdle(step, input) ?? guardNoDowngrade(step, input),
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onCompletion: (state, { member, version }) =>
+      withMember(state, member, { stage: nextStage(state, member, 'deployed'), deployedVersion: version }),
+    predict: (model, _, stepId) => withOperationDone(model, stepId),
+    describe: (step) => ({ impact: NO_IMPACT, detail: `deploy ${step.version}` }),
+  },
+  publish: {
+    target: memberTarget,
+    guard: (step, input) => guardMemberIdle(step, input) ?? guardPublish(step, input),
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    onIntent: withConfigSent,
+    onCancel: withoutConfigSent,
+    onFailure: withConfigRejected,
+    onSuccess: withConfigAccepted,
+    predictResult: predictConfigResult,
+    predict: (model, step) => withStarted(model, step.member),
+    describe: () => ({
+      impact: NO_IMPACT,
+      detail: 'write the configuration and start the processes',
+    }),
+  },
+  resize: {
+    target: memberTarget,
+    guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onIntent: (state, step, attempt) => {
+      const { member, cpus, memoryBytes } = step;
+      const resources = {
+        serviceId: memberOf(state, member)?.serviceId ?? null,
+        cpus,
+        memoryBytes,
+        confirmed: false,
+      };
+      return PENDING_OPERATION.onIntent(withMember(state, member, { resources }), step, attempt);
+    },
+    onCompletion: (state, { member }) => {
+      const resources = memberOf(state, member)?.resources;
+      return resources ? withMember(state, member, { resources: { ...resources, confirmed: true } }) : state;
+    },
+    predict: (model, _, stepId) => withOperationDone(model, stepId),
+    describe: noImpact,
+  },
+  growVolume: {
+    target: memberTarget,
+    guard: guardMemberIdle,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...PENDING_OPERATION,
+    onCompletion: (state, { member, volumeBytes = null }) => withMember(state, member, { volumeBytes }),
+    predict: (model, _, stepId) => withOperationDone(model, stepId),
+    describe: noImpact,
+  },
+};
+
+/** The planner's cached service list may still name a runtime that has just been deleted. */
+function guardAdopt({ member, serviceId }: StepOf<'adopt'>, { observed, state }: Cluster): Refusal | null {
+  if (observed.services === null) return refuse('Stale', 'the platform has not listed its services');
+  const listed = observed.services.find((s) => s.kind === 'runtime' && s.id === serviceId);
+  if (listed === undefined) return refuse('Stale', `service ${serviceId} of ${member} no longer exists`);
+  const owned = listed.owner?.clusterUid === state.uid && listed.owner.member === member;
+  return owned ? null : refuse('NotOwned', `service ${serviceId} does not have this cluster's owner marker`);
+}
+
+/** A changed config restarts the process, so a member that may vote gets it through a rollout. */
+function guardPublish({ member }: StepOf<'publish'>, { observed, state }: Cluster): Refusal | null {
+  const all = views(state, observed);
+  const view = all.find((v) => v.member.name === member);
+  if (!view?.member.serviceId) return refuse('NotPlaced', `${member} has no service`);
+  if (view.member.activated === null || view.member.role === 'router') return null;
+  const set = state.replicaSets.find((r) => r.name === view.member.replicaSet);
+  const mayVote = set !== undefined && !isBeforeInitiate(set) && !isJoining(view, all);
+  return mayVote
+    ? refuse('OperationPending', `${member} may now be a voting member and requires a rolling change`)
+    : null;
+}
+
+/** Records the host, so that the operation can be found there if the reply is lost. */
+function withImportSent(state: State, step: StepOf<'import'>, attempt: Attempt): State {
+  const sent = PENDING_OPERATION.onIntent(state, step, attempt);
+  if (step.placement === null) return sent;
+  const { host } = step.placement;
+  return { ...sent, pending: sent.pending.map((p) => (p.member === step.member ? { ...p, host } : p)) };
+}
+
+function withProvisioned(state: State, { member }: PendingOperation, result: OperationResult): State {
+  const text = (key: string): string | null => (result[key] === undefined ? null : String(result[key]));
+  return withMember(state, member, {
+    stage: nextStage(state, member, 'imported'),
+    serviceId: text('serviceId'),
+    volumeId: text('volumeId'),
+    host: text('host'),
+    address: text('address'),
+    port: result['port'] === undefined ? null : Number(result['port']),
+    volumeBytes: result['volumeBytes'] === undefined ? null : Number(result['volumeBytes']),
+  });
+}
+
+/** A known address is kept, because the replica set configuration may contain it. */
+function withAdopted(state: State, { member, serviceId, volumeId, placement }: StepOf<'adopt'>): State {
+  const known = memberOf(state, member);
+  const address = known?.address ?? placement.address;
+  const port = placement.port > 0 ? placement.port : (known?.port ?? null);
+  return withMember(withoutRetry(state, 'import', member), member, {
+    stage: 'imported',
+    serviceId,
+    volumeId,
+    host: placement.host,
+    address,
+    port,
+  });
+}
+
+function predictProvisioned(model: Model, { member, placement }: StepOf<'import'>, stepId: string): Model {
+  const { host, address, port } = placement ?? { host: member, address: member, port: FIRST_PORT };
+  const serviceId = modelId(member);
+  const volumeId = memberOf(model.state, member)?.volumeId ?? serviceId;
+  const hostname = serviceHostname(model.desired, member);
+  const runtime: ServiceFacts = {
+    id: serviceId,
+    hostname,
+    host,
+    kind: 'runtime',
+    owner: { installation: 'preview', clusterUid: model.state.uid, member, hostname, proof: '' },
+    masked: false,
+    deployed: false,
+    port,
+    dataPath: null,
+    sizeBytes: null,
+  };
+  // The platform may already list the runtime of a pending operation.
+  const others = withoutService(model, 'runtime', member).observed.services ?? [];
+  const listed = withObserved(model, { services: [...others, runtime] });
+  return withOperationDone(listed, stepId, { serviceId, volumeId, host, address, port });
+}
+
+function placementText({ host, address, port, portFixed }: Placement): string {
+  const where = host === address ? '' : ` (host ${host})`;
+  return portFixed
+    ? `${hostPort(address, port)}${where}`
+    : `${address} on the first free port from ${port}${where}`;
+}

@@ -1,0 +1,77 @@
+/** Deletes a database's backups before its members. */
+
+import { manual, type Remedy } from '../../../../model/remedy.ts';
+import type { Decision } from '../../core/decisions.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { retryOf } from '../../core/state.ts';
+import { backupsOf } from './catalog.ts';
+import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
+import { backupState } from './state.ts';
+
+const KEEP: Remedy = {
+  action: 'DeleteDatabase',
+  keepBackups: true,
+  description: 'delete the database and keep its backups',
+};
+
+/** Needs only a host agent, so it also works for a suspended or broken database. */
+export const planBackupCleanup: Planner = (input) => {
+  const { desired, state } = input;
+  const [storage] = backupState(state).used;
+  if (desired.deleting === null || desired.deleting.keepBackups === true || storage === undefined)
+    return null;
+  return verdict(planPbmGoals(input)?.decisions ?? [nextDecision(input, storage)], true);
+};
+
+function nextDecision(input: PlannerInput, storage: string): Decision {
+  const away = input.all.find(
+    ({ member, observed }) => member.activated !== null && observed?.connected !== true,
+  );
+  if (away !== undefined) {
+    const { name, host } = away.member;
+    return wait(
+      'AgentNotConnected',
+      soon(input),
+      `host ${host} is not connected, and ${name} may still write backups`,
+      name,
+    );
+  }
+  if (!pbmGoalsAcknowledged(input))
+    return wait(
+      'SnapshotNotAcknowledged',
+      soon(input),
+      'pbm-agent is stopping before the backups are deleted',
+    );
+  const needed = backupsOf(input).find(({ neededBy }) => neededBy !== null);
+  if (needed !== undefined)
+    return blocked(
+      'BackupCleanup',
+      'person',
+      `${needed.neededBy} needs backup ${needed.name}`,
+      manual('wait for it to finish'),
+      KEEP,
+    );
+  if (backingOff(input, 'purgeBackups', storage) === null)
+    return act('Deleting', [{ kind: 'purgeBackups', storage }], `delete the backups and oplog on ${storage}`);
+  const failure = retryOf(input.state, 'purgeBackups', storage);
+  return blocked(
+    'BackupCleanup',
+    'person',
+    `the backups on ${storage} could not be deleted: ${failure?.message}`,
+    manual(
+      failure?.code === 'AgentNotConnected'
+        ? 'start the agent of a host that can reach the storage'
+        : 'repair the storage',
+    ),
+    KEEP,
+  );
+}

@@ -1,0 +1,88 @@
+/** Describes the backups found on a storage as Backup objects. */
+
+import { hash } from '../../../../base/rng.ts';
+import { formatMoment } from '../../../../base/units.ts';
+import type { Backup } from '../../../../model/kinds/backup.ts';
+import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
+import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
+import { succeededStatus, timeText, withChecks } from './catalog.ts';
+import { rangeAfter } from './ranges.ts';
+import { completeStatus } from './status.ts';
+import type { BackupStatus } from './types.ts';
+
+export interface DiscoveredBackup {
+  readonly name: string;
+  readonly spec: Backup['spec'];
+  readonly status: BackupStatus;
+}
+
+/** Leaves out unfinished and failed backups, and types that Belay cannot restore. */
+export function discoveredBackups(
+  storage: string,
+  destination: string,
+  { prefix, backups, ranges }: StoredBackups,
+): readonly DiscoveredBackup[] {
+  return backups.flatMap(({ problem, ...backup }) => {
+    const { restoreTo } = backup;
+    const type = BACKUP_TYPES.find((known) => known === backup.type);
+    if (backup.state !== 'succeeded' || type === undefined) return [];
+    const source = sourceOf(backup, `${storage}/${prefix}`);
+    const stamp = formatMoment(backup.startedAt).replace(/[-:Z]/g, '').replace('T', '-');
+    const status: Partial<BackupStatus> = {
+      ...succeededStatus(backup),
+      source,
+      storage,
+      prefix,
+      destination,
+      startedAt: timeText(backup.startedAt),
+      finishedAt: timeText(backup.finishedAt),
+      ...rangeAfter(ranges, restoreTo),
+      replicaSets: source.replicaSets.map(({ name }) => name),
+    };
+    return {
+      name: `${source.name.slice(0, 40)}-${stamp}-${hash(`${source.uid}/${backup.name}`).toString(36).slice(-6)}`,
+      spec: { mongodbResourceRef: { name: source.name }, storage, type },
+      status: completeStatus(withChecks({ uid: '', status }, { findings: [{ uid: '', problem }] }), false),
+    };
+  });
+}
+
+/** The uid is that of no database, so no retention policy or database deletion applies to an imported backup. */
+function sourceOf({ replicaSets, snapshot }: PbmBackup, folder: string): NonNullable<BackupStatus['source']> {
+  const uid = `imported/${folder}`;
+  if (snapshot !== undefined) {
+    const { name, type, fileLayout } = snapshot.source;
+    return {
+      uid,
+      name: label(name),
+      type,
+      replicaSets: [{ name: snapshot.replicaSet, role: 'replicaSet', fileLayout }],
+    };
+  }
+  const config = replicaSets.find((set) => set.configServer)?.name;
+  const others = replicaSets
+    .flatMap((set) => (set.configServer ? [] : set.name))
+    .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  if (config === undefined)
+    return {
+      uid,
+      name: label(others[0] ?? ''),
+      type: 'ReplicaSet',
+      replicaSets: others.map((name) => ({ name, role: 'replicaSet' })),
+    };
+  const shards = others.map((name, shardIndex) => ({ name, role: 'shardServer' as const, shardIndex }));
+  return {
+    uid,
+    name: label(config.replace(/-(cfg|config)$/, '')),
+    type: 'ShardedCluster',
+    replicaSets: [{ name: config, role: 'configServer' }, ...shards],
+  };
+}
+
+/** Backups that Belay did not take may have any replica set name. */
+const label = (name: string): string =>
+  name
+    .toLowerCase()
+    .replace(/[^a-z0-9-]/g, '-')
+    .slice(0, 63)
+    .replace(/^-+|-+$/g, '') || 'unknown';

@@ -1,0 +1,126 @@
+/** Follows the one running PBM job to its end. */
+
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import { silence } from '../../core/agentJob.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { withFailure, withoutRetry } from '../../core/state.ts';
+import type { State } from '../../core/types.ts';
+import { foundInStorage, succeededStatus, timeText } from './catalog.ts';
+import { inventoryOf } from './goals.ts';
+import { lockObstacle } from './snapshots.ts';
+import { backupState, FAILED_JOB, snapshotMember, taskTarget, withBackup, withUsedStorage } from './state.ts';
+import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
+
+/** A job that no agent reports for this long has failed. */
+const SILENCE_LIMIT: Millis = 5 * MINUTE;
+
+type JobReport = Pick<PbmRequest, 'state' | 'message' | 'name' | 'backup' | 'progress'>;
+
+/** From the member that runs the job or, if that is unreachable, from the primary's list of backups or the storage. */
+export function reportOf(input: PlannerInput, job: RunningJob): JobReport | undefined {
+  const own = input.all
+    .find(({ member }) => member.name === job.via)
+    ?.facts?.pbm?.requests.find(({ id }) => id === job.requestId);
+  const backup =
+    inventoryOf(input)?.backups.find(({ name }) => name === job.pbmName) ??
+    (job.task.kind === 'backup' ? foundInStorage(input, job.task.storage, job.task.uid) : undefined);
+  return (
+    own ??
+    (backup && { state: backup.state, message: backup.error ?? backup.state, name: backup.name, backup })
+  );
+}
+
+/** Why the member of a snapshot may not be locked now. */
+function lockWait(input: PlannerInput, { via }: RunningJob): string | null {
+  const view = input.all.find(({ member }) => member.name === via);
+  return view === undefined ? `${via} was removed` : lockObstacle(input, view);
+}
+
+export function followJob(input: PlannerInput): State {
+  const { state, desired, now } = input;
+  const known = backupState(state).job;
+  if (known === null) return state;
+  const report = reportOf(input, known);
+  const ofPbm = snapshotMember(state) === null;
+  const failed = input.all.find(({ facts }) => ofPbm && facts?.pbm?.agent === 'failed');
+  const silent = report === undefined ? silence(known.silentSince, now, SILENCE_LIMIT) : null;
+  const job: RunningJob = {
+    ...(failed && { agentFailure: `${failed.member.name}: ${failed.facts?.pbm?.message}` }),
+    ...known,
+    ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
+    ...(known.locked && report?.progress?.stage === 'confirming' && { locked: false }),
+    ...(report?.progress && {
+      lockWait: report.progress.stage === 'awaitingLock' ? lockWait(input, known) : null,
+    }),
+    silentSince: silent?.since ?? null,
+  };
+  if (report !== undefined && report.state !== 'running') {
+    // The agent does not know why it was never allowed to lock.
+    const reason = report.state === 'failed' && known.lockWait ? `; ${known.lockWait}` : '';
+    return endJob(state, job, { ...report, message: report.message + reason }, now);
+  }
+  if (desired.deleting !== null)
+    return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
+  if (!silent?.overdue) return withBackup(state, { job });
+  const message = `the agent of ${job.via} has not reported it for ${formatDuration(SILENCE_LIMIT)}`;
+  return endJob(state, job, { state: 'failed', message }, now);
+}
+
+function endJob(before: State, job: RunningJob, report: JobReport, now: Millis): State {
+  const { task } = job;
+  const idle = withBackup(before, { job: null });
+  if (task.kind === 'backup') return endBackup(idle, job, task, report, now);
+  if (report.state !== 'succeeded') {
+    // A failed job may have changed the config all the same.
+    const unsure = task.kind === 'configure' ? withBackup(idle, { applied: null }) : idle;
+    return withFailure(unsure, FAILED_JOB, taskTarget(task), 'PbmJobFailed', report.message, now);
+  }
+  const state = withoutRetry(idle, FAILED_JOB, taskTarget(task));
+  switch (task.kind) {
+    case 'configure':
+      return withBackup(withUsedStorage(state, task.config.storage), {
+        applied: { config: task.config, at: now },
+      });
+    case 'addProfile':
+      return withBackup(withUsedStorage(state, task.name), {
+        profiles: { ...backupState(state).profiles, [task.name]: task.revision },
+      });
+    case 'deletePitr':
+      return withBackup(state, { oplogPrunedTo: task.olderThan });
+    default:
+      return state;
+  }
+}
+
+export const startedStatus = (job: RunningJob, task: BackupTask): Partial<BackupStatus> => ({
+  ...task.provenance,
+  storage: task.storage,
+  startedAt: timeText(job.startedAt),
+  ...(task.snapshot && { pbmName: task.snapshot.name }),
+  ...(job.pbmName === undefined ? {} : { pbmName: job.pbmName }),
+});
+
+export const withResult = (state: State, uid: string, status: Partial<BackupStatus>, now: Millis): State =>
+  withBackup(state, {
+    ended: [...backupState(state).ended, { uid, status: { ...status, finishedAt: timeText(now) } }],
+  });
+
+function endBackup(before: State, job: RunningJob, task: BackupTask, report: JobReport, now: Millis): State {
+  const status = { ...startedStatus(job, task), ...resultOf(report, job) };
+  const state = withResult(withBackup(before, { idleSince: now }), task.uid, status, now);
+  if (!task.balancerWasOn || state.balancer !== null) return state;
+  return status.state === 'Succeeded'
+    ? { ...state, balancerSet: { on: true, at: now } }
+    : { ...state, balancer: { wasEnabled: true, confirmed: false } };
+}
+
+function resultOf(
+  { state, message, backup }: JobReport,
+  { agentFailure }: RunningJob,
+): Partial<BackupStatus> {
+  if (state === 'cancelled') return { state: 'Cancelled', message: message || 'cancelled on request' };
+  if (state !== 'succeeded' || backup === undefined)
+    return { state: 'Failed', message: agentFailure === undefined ? message : `${message}; ${agentFailure}` };
+  return succeededStatus(backup);
+}

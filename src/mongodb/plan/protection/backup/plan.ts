@@ -1,0 +1,203 @@
+/** Adds backup steps to a plan. They run beside the other planners' steps, and leave the database Ready. */
+
+import { timingOf } from '../../../../model/kinds/timing.ts';
+import { storageOfProfile } from '../../../../model/pbmSupport.ts';
+import type { Plan, Step } from '../../core/decisions.ts';
+import { BALANCER_PROPAGATION } from '../../core/limits.ts';
+import { backingOff, type PlannerInput, soon } from '../../core/planner.ts';
+import { componentOf } from '../../core/topology.ts';
+import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import { targetOf } from '../../steps.ts';
+import { fileLayoutOf } from '../restore/fileLayout.ts';
+import { restoreOwnsPbm } from '../restore/state.ts';
+import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
+import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
+import { reportOf } from './jobs.ts';
+import { policyOf } from './policy.ts';
+import {
+  conflictsWithJobs,
+  databaseObstacle,
+  holdForBackup,
+  holdForJob,
+  otherWork,
+  queueReason,
+} from './queue.ts';
+import { expiredBackups, oplogPruning } from './retention.ts';
+import { creationSteps } from './schedules.ts';
+import { snapshotTask } from './snapshots.ts';
+import { backupState, FAILED_JOB, taskTarget } from './state.ts';
+import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
+import { unknownBackups } from './uncatalogued.ts';
+
+export function planBackups(input: PlannerInput, others: Plan): Plan {
+  const { observed, desired, state, now } = input;
+  if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
+  const busy = otherWork(input, others);
+  const steps = backupSteps(input, busy).filter(
+    (step) => !(step.kind === 'pbmJob' && !step.resend && conflictsWithJobs(others)),
+  );
+  const running = activeBackup(input, steps);
+  const plan = running === null ? holdForJob(input, others) : holdForBackup(input, others, running);
+  const { job, schedules } = backupState(state);
+  const pending = job !== null || state.retries.length > 0 || unfinishedBackups(input).length > 0;
+  const times = [
+    plan.retryAt ?? 0,
+    pending ? soon(input) : now + timingOf(input.desired).convergedInterval,
+    ...schedules.map(({ next }) => next),
+  ];
+  const timed = {
+    ...plan,
+    backup: { steps, busy },
+    retryAt: Math.min(...times.filter((time) => time > now)),
+  };
+  if (steps.length === 0) return timed;
+  const act = plan.act ?? { kind: 'act', because: 'Backup', detail: 'backups', steps: [] };
+  return { ...timed, act: { ...act, steps: [...act.steps, ...steps] }, converged: false };
+}
+
+/** The plan as the database's status shows it. */
+export function withoutBackupSteps(plan: Plan): Plan {
+  const own: readonly Step[] = plan.backup?.steps ?? [];
+  if (plan.act === null || own.length === 0) return plan;
+  const steps = plan.act.steps.filter((step) => !own.includes(step));
+  if (steps.length === 0)
+    return { ...plan, act: null, converged: plan.waits.length + plan.blocks.length === 0 };
+  return { ...plan, act: { ...plan.act, steps } };
+}
+
+/** The Backup that is running, or that these steps start. */
+export function activeBackup({ state }: PlannerInput, steps: readonly Step[]): string | null {
+  const task = (backupState(state).job ?? steps.find((step) => step.kind === 'pbmJob'))?.task;
+  return task?.kind === 'backup' ? task.name : null;
+}
+
+function backupSteps(input: PlannerInput, busy: string | null): readonly BackupStep[] {
+  const due = (steps: readonly BackupStep[]): readonly BackupStep[] =>
+    steps.filter((step) => backingOff(input, step.kind, targetOf(step)) === null);
+  const { job } = backupState(input.state);
+  const following = job === null ? [] : jobSteps(input, job);
+  if (restoreOwnsPbm(input.state) || input.desired.suspend) return due(following);
+  // A changed goal restarts pbm-agent, so goals and jobs never overlap.
+  const goals = job === null ? due(goalSteps(input)) : [];
+  return due([
+    ...following,
+    ...goals,
+    ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),
+    ...creationSteps(input),
+    ...(unknownBackups(input) ?? []).slice(0, 1).map(
+      (backup): BackupStep => ({
+        kind: 'adoptBackup',
+        storage: storageOfProfile(backup.profile ?? input.desired.backup?.storage ?? ''),
+        backup,
+      }),
+    ),
+    ...expiredBackups(input).map(({ uid, name }): BackupStep => ({ kind: 'expireBackup', uid, name })),
+  ]);
+}
+
+function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
+  const { via, requestId, task } = job;
+  if (!input.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
+  if (task.kind === 'backup') {
+    const backup = backupsOf(input).find(({ uid }) => uid === task.uid);
+    if (backup === undefined || backup.cancelRequested || backup.deleting)
+      return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
+  }
+  const report = reportOf(input, job);
+  if (report?.progress?.stage === 'awaitingLock' && !job.lockWait)
+    return [{ kind: 'lockSnapshot', member: via, requestId, resend: job.locked === true }];
+  const lost = report === undefined && Math.abs(input.now - job.startedAt) >= RESEND_AFTER;
+  return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
+}
+
+/** An agent normally reports a job that it has accepted within this time. */
+const RESEND_AFTER = 3_000;
+
+function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[] {
+  const via = pbmLeader(input)?.member.name;
+  const main = policyOf(input)?.storage ?? '';
+  if (via === undefined || (databaseObstacle(input) ?? storageObstacle(input, main)) !== null) return [];
+  const task = candidateTasks(input, busy)
+    .filter((candidate) => candidate !== null)
+    .find((candidate) =>
+      ['pbmJob', FAILED_JOB].every((action) => backingOff(input, action, taskTarget(candidate)) === null),
+    );
+  if (task === undefined) return [];
+  const requestId = `${task.kind}-${task.kind === 'backup' ? task.uid : input.now}`;
+  const member = task.kind === 'backup' ? task.snapshot?.member : undefined;
+  return [{ kind: 'pbmJob', via: member ?? via, requestId, task, resend: false }];
+}
+
+/** In order of precedence. Nothing is written or deleted until PBM points at the database's own folder. */
+function candidateTasks(input: PlannerInput, busy: string | null): readonly (PbmTask | null)[] {
+  const config = configTask(input);
+  if (config !== null) return isRepeatedRepair(input, config) ? [] : [config];
+  const on = (backup: BackupRequest, task: PbmTask | null): PbmTask | null => {
+    const storage = storageNameOf(input, backup);
+    return storageObstacle(input, storage) === null ? (profileTask(input, storage) ?? task) : null;
+  };
+  const backups = unfinishedBackups(input).map((backup) =>
+    on(backup, queueReason(input, backup, busy) === null ? backupTask(input, backup) : null),
+  );
+  const cleanup = [
+    ...backupsOf(input)
+      .filter(isDeletable)
+      .map((backup) => {
+        const task = deletionTask(input, backup);
+        return task && on(backup, task);
+      }),
+    oplogPruning(input),
+  ];
+  // Deletions go first, so that a busy schedule cannot fill the storage, unless they keep failing.
+  return input.state.retries.some(({ action }) => action === FAILED_JOB)
+    ? [...backups, ...cleanup]
+    : [...cleanup, ...backups];
+}
+
+const isDeletable = ({ deleting, neededBy, status }: BackupRequest): boolean =>
+  deleting && neededBy === null && !isUnfinished(status);
+
+/** Null if PBM does not list the backup. */
+export function deletionTask(input: PlannerInput, { status }: BackupRequest): PbmTask | null {
+  const listed = inventoryOf(input)?.backups.find(({ name }) => name === status.pbmName);
+  return listed === undefined ? null : { kind: 'deleteBackup', name: listed.name };
+}
+
+function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
+  const { desired, state, now } = input;
+  const storage = storageNameOf(input, backup);
+  const replicaSets = state.replicaSets
+    .filter(({ role, registered }) => role !== 'shardServer' || registered)
+    .map(({ name, role, shardIndex }) => ({
+      name,
+      role,
+      ...(shardIndex === null ? {} : { shardIndex }),
+      ...(backup.spec.type !== 'logical' && {
+        fileLayout: fileLayoutOf(componentOf(desired, { role, shardIndex })?.mongodConfig),
+      }),
+    }));
+  const hosts = [
+    ...new Set(state.members.flatMap(({ host, role }) => (role === 'router' ? [] : (host ?? [])))),
+  ];
+  const switched =
+    state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_PROPAGATION
+      ? state.balancerSet.on
+      : null;
+  return {
+    kind: 'backup',
+    uid: backup.uid,
+    name: backup.name,
+    type: backup.spec.type,
+    compression: backup.spec.compression ?? desired.backup?.compression ?? 's2',
+    storage,
+    profile: storage !== policyOf(input)?.storage,
+    provenance: {
+      source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts },
+      prefix: state.backupPrefix,
+      destination: storageOf(input, storage)?.location ?? '',
+    },
+    balancerWasOn: switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full',
+    ...snapshotTask(input, backup),
+  };
+}

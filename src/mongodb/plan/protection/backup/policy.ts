@@ -1,0 +1,13 @@
+import { MINUTE } from '../../../../base/units.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { awaitsSafetyBackup } from '../restore/state.ts';
+import type { DesiredBackup } from './types.ts';
+
+/** How PBM is set up: by `spec.backup`, or without it for the safety backup of a restore whose source has been checked. */
+export function policyOf({ desired, state }: PlannerInput): DesiredBackup | undefined {
+  const { safetyStorage: storage, stage } = state.restore?.active ?? {};
+  if (desired.backup !== undefined || storage === undefined) return desired.backup;
+  return stage !== 'verifyBackup' && awaitsSafetyBackup(state)
+    ? { storage, schedules: [], compression: 's2', pitr: false, oplogSpan: 10 * MINUTE }
+    : undefined;
+}

@@ -1,0 +1,105 @@
+/**
+ * Orders backups and other work. Disruptive steps wait for a running backup, which waits for nothing. A queued backup
+ * waits for other work, but only for a limited time, so that a stuck rollout cannot stop backups.
+ */
+import { HOUR, type Millis } from '../../../../base/units.ts';
+import type { Plan, Step } from '../../core/decisions.ts';
+import { hasEnded } from '../../core/interpret.ts';
+import { busyText } from '../../core/operations/busy.ts';
+import { type PlannerInput, soon } from '../../core/planner.ts';
+import { definitionOf, disruptionsOf } from '../../steps.ts';
+import { awaitsSafetyBackup, restoreOwnsPbm } from '../restore/state.ts';
+import { storageNameOf } from './catalog.ts';
+import { configObstacle } from './config.ts';
+import { agentObstacle } from './goals.ts';
+import { pbmMountObstacle } from './mounts.ts';
+import { policyOf } from './policy.ts';
+import { isSnapshot, snapshotWait } from './snapshots.ts';
+import { backupState } from './state.ts';
+import type { BackupRequest, Obstacle } from './types.ts';
+
+const YIELD_LIMIT: Millis = HOUR;
+
+function conflicts({ state, observed, desired, all }: PlannerInput, step: Step): boolean {
+  const { pbm, interruptsBackup } = definitionOf(step).conflicts;
+  if (interruptsBackup(step)) return false;
+  return (
+    pbm !== 'none' ||
+    disruptionsOf(step, state, observed, desired).some(({ member }) =>
+      all.some((view) => view.member.name === member && !hasEnded(view)),
+    )
+  );
+}
+
+/** Replaces an act that would break the named backup with a wait. */
+export function holdForBackup(input: PlannerInput, plan: Plan, backup: string): Plan {
+  if (plan.act === null || !plan.act.steps.some((step) => conflicts(input, step))) return plan;
+  const detail = `waiting for backup ${backup} to finish or be cancelled; next: ${plan.act.detail}`;
+  return {
+    ...plan,
+    act: null,
+    waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(input), detail }, ...plan.waits],
+  };
+}
+
+export const conflictsWithJobs = ({ act }: Plan): boolean =>
+  act?.steps.some((step) => definitionOf(step).conflicts.pbm === 'allJobs') === true;
+
+/** Jobs other than backups are retried, so a step waits no longer than this for one. */
+const JOB_GRACE: Millis = 120_000;
+
+export function holdForJob(input: PlannerInput, plan: Plan): Plan {
+  const { job } = backupState(input.state);
+  if (job === null || !conflictsWithJobs(plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
+    return plan;
+  const detail = `waiting for a PBM job to finish; next: ${plan.act?.detail}`;
+  return {
+    ...plan,
+    act: null,
+    waits: [{ kind: 'wait', on: 'BackupRunning', until: soon(input), detail }, ...plan.waits],
+  };
+}
+
+/** The rollout, operation or maintenance task that goes before a queued backup. */
+export function otherWork(input: PlannerInput, plan: Plan): string | null {
+  const { state, observed } = input;
+  if (awaitsSafetyBackup(state)) return null;
+  const task =
+    observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
+  if (task != null) return `maintenance task ${task}`;
+  const closed = plan.waits.some(({ on }) => on === 'MaintenanceWindow');
+  if (state.operation !== null && !closed) return `operation ${state.operation.name}`;
+  const member = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
+  if (member !== undefined) return `a rollout: ${busyText(member)}`;
+  if (plan.act?.steps.some((step) => conflicts(input, step))) return `a rollout: ${plan.act.detail}`;
+  const between = plan.waits.find(({ on }) => on === 'ClientsLookAgain' || on === 'BalancerFinishing');
+  return between === undefined ? null : `a rollout: ${between.detail}`;
+}
+
+export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
+  now - Math.max(createdAt, backupState(state).idleSince);
+
+/** Why the database can run no PBM job of the backup planner. */
+export function databaseObstacle(input: PlannerInput): Obstacle | null {
+  const { desired, state } = input;
+  if (policyOf(input) === undefined)
+    return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
+  if (desired.deleting !== null) return { reason: 'Deleting', message: 'the database is being deleted' };
+  if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };
+  if (desired.suspend) return { reason: 'Suspended', message: 'the database is suspended' };
+  if (restoreOwnsPbm(state)) return { reason: 'Restoring', message: 'a restore is in progress' };
+  return agentObstacle(input);
+}
+
+/** Why a queued backup does not start; null if it can. */
+export function queueReason(input: PlannerInput, backup: BackupRequest, busy: string | null): string | null {
+  const task = backupState(input.state).job?.task;
+  if (task?.kind === 'backup') return `waiting for backup ${task.name}`;
+  if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
+  const storage = storageNameOf(input, backup);
+  const obstacle = databaseObstacle(input) ?? configObstacle(input, storage);
+  return (
+    obstacle?.message ??
+    (isSnapshot(backup) ? snapshotWait(input, storage) : (pbmMountObstacle(input, storage)?.message ?? null))
+  );
+}

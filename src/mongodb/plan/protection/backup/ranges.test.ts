@@ -1,0 +1,115 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { DAY, HOUR, MINUTE } from '../../../../base/units.ts';
+import type { PbmBackup, PbmRange } from '../../../../protocol/pbm.ts';
+import { backupsOf, timeText } from './catalog.ts';
+import { restorableRanges } from './ranges.ts';
+import { selectBackup } from './selection.ts';
+import { withBackup } from './state.ts';
+import { backupCondition, backupWarnings } from './status.ts';
+
+function withBase(): BackupFixture {
+  const fixture = new BackupFixture({ pitr: true });
+  fixture.add('base', 'Succeeded');
+  fixture.configure();
+  return fixture;
+}
+
+function addRange(fixture: BackupFixture, fields: Partial<PbmRange> = {}): void {
+  const { inventory, now } = fixture;
+  const ranges = [...inventory.pitr.ranges, { start: now, end: now + MINUTE, ...fields }];
+  fixture.inventory = { ...inventory, pitr: { enabled: true, running: true, ranges } };
+}
+
+const listed = (time: number): PbmBackup => ({
+  name: timeText(time),
+  type: 'logical',
+  state: 'succeeded',
+  sizeBytes: 1,
+  startedAt: time,
+  finishedAt: time,
+  restoreTo: time,
+  mongodbVersion: '8.0.23',
+  fcv: '8.0',
+  replicaSets: [],
+});
+
+test('a range that keeps ending gets a new base at once, then ever less often, down to one a day', () => {
+  const fixture = withBase();
+  const start = fixture.now;
+  const hours: number[] = [];
+  addRange(fixture, { endReason: 'an unknown operation' });
+  while (fixture.now < start + 4 * DAY) {
+    fixture.now += 20 * MINUTE;
+    const [step] = fixture.perform(fixture.steps().filter(({ kind }) => kind === 'createBackup'));
+    if (step?.kind !== 'createBackup') continue;
+    hours.push(Math.floor((fixture.now - start) / HOUR));
+    fixture.add(step.name, 'Succeeded');
+    addRange(fixture, { endReason: 'an unknown operation' });
+  }
+  expect(hours).toEqual([0, 1, 3, 7, 15, 31, 55, 79]);
+  expect(restorableRanges(fixture.scene())).toHaveLength(9);
+  expect(backupCondition(fixture.scene())).toMatchObject({
+    reason: 'PitrRangeEnded',
+    message: expect.stringContaining('an unknown operation'),
+  });
+  fixture.add('manual', 'Succeeded');
+  expect(backupCondition(fixture.scene()).status).toBe('True');
+});
+
+test('the storage shortens the range at a missing chunk, and extends it while PBM cannot report', () => {
+  const fixture = withBase();
+  const [earlier, later] = [timeText(fixture.now + 5_000), timeText(fixture.now + HOUR)];
+  addRange(fixture);
+  fixture.storage = { findings: [{ uid: 'base', restorableUntil: earlier, rangeEndReason: 'gap' }] };
+  expect(restorableRanges(fixture.scene())).toMatchObject([{ to: earlier, endReason: 'gap' }]);
+  fixture.state = withBackup(fixture.state, { applied: null });
+  fixture.storage = { findings: [{ uid: 'base', restorableUntil: later }] };
+  expect(restorableRanges(fixture.scene())).toMatchObject([{ to: later }]);
+});
+
+test('a backup that a drill could not restore replaces no good one', () => {
+  const fixture = new BackupFixture({
+    schedules: [{ name: 'daily', cron: '0 3 * * *', keep: 1, type: 'logical' }],
+  });
+  expect(backupWarnings(fixture.scene())).toHaveLength(1);
+  fixture.add('good', 'Succeeded', { schedule: 'daily' });
+  fixture.add('bad', 'Succeeded', { schedule: 'daily' }, { drillFailure: 'failed' });
+  expect([fixture.expired(), backupWarnings(fixture.scene())]).toEqual([[], []]);
+  expect(backupCondition(fixture.scene()).reason).toBe('LastBackupDrillFailed');
+  fixture.add('next', 'Succeeded', { schedule: 'daily' });
+  expect(fixture.expired()).toEqual(['bad', 'good']);
+});
+
+test('a failed backup that PBM finishes later succeeds, and an unknown one is adopted once', () => {
+  const fixture = new BackupFixture();
+  fixture.add('late', 'Failed');
+  const [unknown, late] = [listed(fixture.now + HOUR), listed(fixture.now)];
+  fixture.inventory = { ...fixture.inventory, backups: [unknown, late] };
+  expect(backupsOf(fixture.scene())[0]?.status.state).toBe('Succeeded');
+  expect(fixture.perform()).toEqual([{ kind: 'adoptBackup', storage: 'main', backup: unknown }]);
+  fixture.backups = [];
+  expect(fixture.steps()).toEqual([]);
+});
+
+test('a time before a database was recreated selects a kept backup', () => {
+  const source = { uid: 'old', name: 'shop', type: 'ReplicaSet', replicaSets: [] } as const;
+  const kept = {
+    name: 'kept',
+    status: { state: 'Succeeded', source, restoreTo: timeText(0), restorableUntil: timeText(HOUR) },
+  } as const;
+  expect(selectBackup([kept], { database: 'shop', uid: 'new', time: MINUTE })).toEqual({
+    ok: true,
+    value: kept,
+  });
+  expect(selectBackup([kept], { database: 'shop', uid: 'new' }).ok).toBe(false);
+});
+
+test('the new base waits until resharding has finished', () => {
+  const fixture = withBase();
+  addRange(fixture, { endReason: 'resharded' });
+  fixture.inventory = { ...fixture.inventory, resharding: true };
+  expect(fixture.steps()).toEqual([]);
+  fixture.inventory = { ...fixture.inventory, resharding: false };
+  expect(fixture.steps()).toMatchObject([{ kind: 'createBackup' }]);
+});

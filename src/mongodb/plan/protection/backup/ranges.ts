@@ -1,0 +1,88 @@
+/** The times to which a database can be restored. */
+import type { Millis } from '../../../../base/units.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
+import { OPLOG_NOT_SAVED, type PbmInventory, type PbmRange } from '../../../../protocol/pbm.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { goodBackups, storageOf, storedBackups, timeOf, timeText } from './catalog.ts';
+import { inventoryOf } from './goals.ts';
+import { backupState } from './state.ts';
+import type { BackupRequest, BackupStatus } from './types.ts';
+
+/** How far the oplog continues a backup. */
+type RangeEnd = Pick<BackupStatus, 'restorableUntil' | 'rangeEndReason'>;
+type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
+
+export function rangeAfter(ranges: readonly PbmRange[], restoreTo: Millis): RangeEnd {
+  const range = ranges.findLast(({ start }) => start <= restoreTo);
+  if (range === undefined || (range === ranges.at(-1) && range.end < restoreTo)) return {};
+  return {
+    ...(range.end > restoreTo && { restorableUntil: timeText(range.end) }),
+    ...(range.endReason !== undefined && { rangeEndReason: range.endReason }),
+  };
+}
+
+/** Combines what is known with the last listing of the storage, which may be older but shows missing files. */
+export function withListedRange(known: RangeEnd, listed: RangeEnd = {}): RangeEnd {
+  const later = timeOf(listed.restorableUntil) > timeOf(known.restorableUntil);
+  const preferListed = later
+    ? known.rangeEndReason === undefined
+    : listed.rangeEndReason !== undefined &&
+      (known.rangeEndReason === undefined || listed.restorableUntil !== known.restorableUntil);
+  const { restorableUntil, rangeEndReason } = preferListed ? listed : known;
+  return { ...(restorableUntil && { restorableUntil }), ...(rangeEndReason && { rangeEndReason }) };
+}
+
+export const withRange = (
+  { restorableUntil: _, rangeEndReason: __, ...status }: Partial<BackupStatus>,
+  range: RangeEnd,
+): Partial<BackupStatus> => ({ ...status, ...range });
+
+/** PBM's inventory, if it describes the database's own folder on this storage. */
+export function inventoryOn(input: PlannerInput, storage: string | undefined): PbmInventory | null {
+  const { applied, job } = backupState(input.state);
+  const inventory = inventoryOf(input);
+  const current = applied !== null && applied.config.storage === storage && job?.task.kind !== 'configure';
+  return current && inventory?.storage === storageOf(input, storage)?.location ? inventory : null;
+}
+
+export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd {
+  const range = reportedRangeEnd(input, backup);
+  if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
+  const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
+  const restore = backupState(input.state).restores?.find((time) => time >= end);
+  // A backup between the two began another range, and that is the one which the restore ended.
+  const isBetween = ({ status }: BackupRequest): boolean =>
+    timeOf(status.startedAt) > end && timeOf(status.startedAt) < (restore ?? 0);
+  return restore === undefined || storedBackups(input).some(isBetween)
+    ? range
+    : { ...range, rangeEndReason: 'the database was restored' };
+}
+
+/** From PBM or, while it cannot report, from the storage. */
+function reportedRangeEnd(input: PlannerInput, { uid, status }: BackupRequest): RangeEnd {
+  if (status.state !== 'Succeeded') return {};
+  const pitr = inventoryOn(input, status.storage)?.pitr;
+  const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
+  if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
+  const reported = rangeAfter(pitr.ranges, timeOf(status.restoreTo));
+  return timeOf(listed?.restorableUntil) > timeOf(reported.restorableUntil)
+    ? reported
+    : withListedRange(reported, listed);
+}
+
+export function restorableRanges(input: PlannerInput): readonly Range[] {
+  const fcv = input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
+  const ranges: Range[] = [];
+  for (const backup of goodBackups(input)) {
+    const { restorableUntil: to, rangeEndReason: endReason } = rangeEndOf(input, backup);
+    const { restoreTo: from = '', featureCompatibilityVersion = fcv } = backup.status;
+    if (to === undefined) continue;
+    const cloneOnly = backup.spec.type !== 'snapshot' && fcv != null && featureCompatibilityVersion !== fcv;
+    const range = { from, to, ...(endReason && { endReason }), ...(cloneOnly && { cloneOnly }) };
+    const last = ranges.at(-1);
+    if (last === undefined || timeOf(from) > timeOf(last.to) || last.cloneOnly !== range.cloneOnly)
+      ranges.push(range);
+    else if (timeOf(to) > timeOf(last.to)) ranges[ranges.length - 1] = { ...range, from: last.from };
+  }
+  return ranges;
+}

@@ -1,0 +1,115 @@
+/** Which backups and how much oplog are no longer kept. */
+
+import { DAY, type Millis } from '../../../../base/units.ts';
+import { parseDuration } from '../../../../model/index.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import {
+  BASE_SCHEDULE,
+  backupsOf,
+  goodBackups,
+  mainBackups,
+  storedBackups,
+  timeOf,
+  wasChecked,
+} from './catalog.ts';
+import { inventoryOf } from './goals.ts';
+import { rangeEndOf } from './ranges.ts';
+import { isSnapshot, outdatedAgent } from './snapshots.ts';
+import { backupState } from './state.ts';
+import type { BackupRequest, PbmTask } from './types.ts';
+
+/** Failed and cancelled runs of schedules stay for diagnosis, up to this age and number. */
+const FAILED_AGE: Millis = 7 * DAY;
+const FAILED_KEPT = 10;
+
+/** When `spec.expireAfter` ends; infinite if it is not set or the backup is unfinished. */
+export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis {
+  const lifetime = parseDuration(spec.expireAfter ?? '');
+  return lifetime.ok && status.finishedAt !== undefined
+    ? timeOf(status.finishedAt) + lifetime.value
+    : Number.POSITIVE_INFINITY;
+}
+
+export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
+  const live = backupsOf(input).filter(({ deleting }) => !deleting);
+  const failed = live.filter(
+    ({ spec, status }) =>
+      spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
+  );
+  const start = windowStart(input);
+  const expired = new Set([
+    ...live.filter((backup) => expiryOf(backup) <= input.now),
+    ...live.filter(({ name }) =>
+      input.state.restore?.kept?.some((kept) => kept.expired && kept.backup === name),
+    ),
+    ...failed.slice(0, -FAILED_KEPT),
+    ...failed.filter(({ status }) => input.now - timeOf(status.finishedAt) > FAILED_AGE),
+    ...scheduleRuns(input).flatMap(({ name, runs, keep }) => [
+      ...runs.slice(0, -keep),
+      ...storedBackups(input).filter(
+        ({ spec, status }) =>
+          spec.schedule === name &&
+          status.problem !== undefined &&
+          timeOf(status.restoreTo) < timeOf(runs.at(-keep)?.status.restoreTo),
+      ),
+    ]),
+    ...storedBackups(input).filter(
+      ({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start,
+    ),
+  ]);
+  const bases = pitrBases(input);
+  return [...expired].filter((backup) => backup.neededBy === null && !bases.includes(backup));
+}
+
+/** A backup replaces an older one only after a storage check has found its files. */
+function scheduleRuns(
+  input: PlannerInput,
+): readonly { readonly name: string; readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
+  const confirmed = goodBackups(input).filter((backup) => wasChecked(input, backup));
+  return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
+    name,
+    keep,
+    runs: confirmed.filter(({ spec }) => spec.schedule === name),
+  }));
+}
+
+/** The oldest backup that the schedules keep on the main storage; 0 until one of them has its full count. */
+function windowStart(input: PlannerInput): Millis {
+  const kept = scheduleRuns(input).map(({ runs, keep }) => ({
+    keep,
+    runs: runs.slice(-keep).filter(({ status }) => status.storage === input.desired.backup?.storage),
+  }));
+  if (!kept.some(({ runs, keep }) => runs.length === keep)) return 0;
+  return Math.min(
+    ...kept.flatMap(({ runs }) => runs.slice(0, 1)).map(({ status }) => timeOf(status.restoreTo)),
+  );
+}
+
+/** The newest backup, and the one before it until oplog follows the newest. */
+function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] {
+  if (input.desired.backup?.pitr !== true) return [];
+  const backups = mainBackups(input).filter(({ status }) => status.problem === undefined);
+  return [
+    mainBackups(input).at(-1),
+    backups.at(-1),
+    backups.findLast((backup) => rangeEndOf(input, backup).restorableUntil),
+  ];
+}
+
+/** An old on-demand backup stays restorable, but does not keep the oplog from being pruned. */
+export function oplogPruning(input: PlannerInput): PbmTask | null {
+  const start = windowStart(input);
+  const bases = pitrBases(input);
+  const oldest = mainBackups(input).find(
+    (backup) =>
+      timeOf(backup.status.restoreTo) >= start || backup.neededBy !== null || bases.includes(backup),
+  );
+  const olderThan = timeOf(oldest?.status.restoreTo);
+  const first = inventoryOf(input)?.pitr.ranges[0];
+  if (first === undefined || olderThan <= backupState(input.state).oplogPrunedTo) return null;
+  // The oplog begins with the writes made during its base backup.
+  if (first.start >= timeOf(oldest?.status.startedAt) - 1000) return null;
+  if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
+  if (oldest === undefined || !isSnapshot(oldest)) return { kind: 'deletePitr', olderThan };
+  return outdatedAgent(input) === null ? { kind: 'deletePitr', olderThan, snapshot: true } : null;
+}

@@ -1,0 +1,97 @@
+/** Chooses a backup to restore, and the shape of a database that can hold it. */
+
+import { err, ok, type Result } from '../../../../base/result.ts';
+import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
+import type { Backup } from '../../../../model/kinds/backup.ts';
+
+type Status = Partial<NonNullable<Backup['status']>>;
+
+export interface Candidate {
+  readonly name: string;
+  readonly status: Status;
+}
+
+/** `uid` is absent if the database no longer exists. */
+export interface Wanted {
+  readonly database: string;
+  readonly uid?: string | undefined;
+  readonly backup?: string | undefined;
+  readonly time?: Millis | undefined;
+  /** Also chooses a backup with a known problem, which is otherwise the last resort. */
+  readonly retest?: boolean;
+}
+
+const startOf = ({ status }: Candidate): Millis => Date.parse(status.restoreTo ?? '');
+const endOf = ({ status }: Candidate): Millis => Date.parse(status.restorableUntil ?? '');
+
+/** The named backup, or the newest one of the database that can reach `time`. */
+export function selectBackup(
+  all: readonly Candidate[],
+  { database, uid, backup, time, retest = false }: Wanted,
+): Result<Candidate, string> {
+  const named = all
+    .filter(
+      ({ status }) =>
+        status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
+    )
+    .filter(({ name }) => backup === undefined || name === backup)
+    .sort((a, b) => startOf(a) - startOf(b));
+  const own = named.filter(({ status }) => status.source?.uid === uid);
+  const second = Math.floor((time ?? 0) / SECOND) * SECOND;
+  const reaches = (each: Candidate): boolean =>
+    time === undefined || (startOf(each) < second && second <= endOf(each));
+  // A time before the database's first backup may be covered by an earlier database of the same name.
+  const earlier = time !== undefined && own.every((each) => second <= startOf(each));
+  const good = uid === undefined || backup !== undefined || earlier ? named : own;
+  if (good.length === 0)
+    return err(`${database} has no successful backup${backup === undefined ? '' : ` named ${backup}`}`);
+  const reaching = good.filter(reaches);
+  const sources = new Map(
+    reaching.map(({ name, status }) => [status.source?.uid, `${name} in ${status.prefix}`]),
+  );
+  if (sources.size > 1)
+    return err(
+      `there are backups of several databases named ${database}; specify the backup, such as ${[...sources.values()].join(' or ')}`,
+    );
+  const found = reaching.findLast(({ status }) => retest || status.problem === undefined) ?? reaching.at(-1);
+  if (found !== undefined) return ok(found);
+  const ranges = good
+    .filter(
+      (each, i) =>
+        endOf(each) > startOf(each) && good.findIndex((other) => endOf(other) === endOf(each)) === i,
+    )
+    .map(
+      (each) =>
+        `${formatMoment(startOf(each) + SECOND)} to ${formatMoment(endOf(each))}${each.status.rangeEndReason ? ` (then ${each.status.rangeEndReason})` : ''}`,
+    );
+  const available = ranges.length === 0 ? 'no oplog has been saved' : `restorable: ${ranges.join(', ')}`;
+  return err(`${database} cannot be restored to ${formatMoment(second)}; ${available}`);
+}
+
+/** The topology and version fields of a clone's spec. */
+export function cloneShape(
+  { source, featureCompatibilityVersion: version }: Status,
+  members: number,
+): Readonly<Record<string, unknown>> {
+  const shardCount = source?.replicaSets.filter(({ role }) => role === 'shardServer').length ?? 0;
+  // A single member cannot be restarted without downtime.
+  const common = { version, ...(members === 1 && { maintenance: { interruption: 'Allowed' } }) };
+  return shardCount === 0
+    ? { type: 'ReplicaSet', ...common, members }
+    : {
+        type: 'ShardedCluster',
+        ...common,
+        shardCount,
+        mongodsPerShardCount: members,
+        configServerCount: members,
+        mongosCount: Math.min(members, 2),
+      };
+}
+
+/** The text that follows the times of a restorable range. */
+export const rangeNote = ({
+  endReason,
+  cloneOnly,
+}: NonNullable<MongoDBStatus['backup']>['restorable'][number]): string =>
+  `${cloneOnly ? ', only as a clone' : ''}${endReason ? `; then ${endReason}` : ''}`;

@@ -1,0 +1,142 @@
+/** Chooses the member of a snapshot, and decides when it may be locked. */
+import { formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
+import { noPasswordText, SHARDED_SNAPSHOT } from '../../../../model/kinds/snapshotRules.ts';
+import { checkAvailability, fullyHealthy } from '../../core/availability/check.ts';
+import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { componentOf } from '../../core/topology.ts';
+import { fileLayoutOf } from '../restore/fileLayout.ts';
+import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
+import { mountObstacle } from './mounts.ts';
+import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
+
+/** A member that is only restarting is back within this time. */
+export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
+
+export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
+
+/** Why no snapshot can be taken to this storage until a spec changes. */
+export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
+  const { desired, state } = input;
+  const refusal = (message: string): Obstacle => ({ reason: 'SnapshotRefused', message });
+  if (desired.sharded !== null) return refusal(SHARDED_SNAPSHOT);
+  if (storageOf(input, storage)?.encrypted === false) return refusal(noPasswordText(storage));
+  const members = (state.replicaSets[0] && componentOf(desired, state.replicaSets[0]))?.members ?? [];
+  const spare = members.length > 2 || members.some(({ votes }) => votes === 0);
+  return spare || members.length === 0 || desired.interruption
+    ? null
+    : refusal(
+        `writes to ${desired.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`,
+      );
+}
+
+/** An older agent would overlook the snapshots when it configures PBM or deletes oplog. */
+export function outdatedAgent({ observed }: PlannerInput): Obstacle | null {
+  const [host] = observed.backup?.hostsWithoutSnapshots ?? [];
+  return host === undefined
+    ? null
+    : { reason: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
+}
+
+/** Why the member cannot be locked now; null if it can. */
+export function lockObstacle({ all, desired }: PlannerInput, view: MemberView): string | null {
+  const { name, stage } = view.member;
+  const row = configRowOf(view, all);
+  if (stage !== 'active' || row === null || !isHealthy(view, all)) return `${name} is not healthy`;
+  if (row.secondaryDelaySecs || row.buildIndexes === false) return `${name} is delayed or has no indexes`;
+  if (view.database?.replication?.fsyncLocked) return `${name} is under fsyncLock`;
+  const set = replicaSetOf(view, all);
+  const { problem, writeProblem, copies } = checkAvailability(set, [name]);
+  const unavoidable = checkAvailability(fullyHealthy(set), [name]).problem;
+  if (primaryOf(all) === view && unavoidable !== 'WouldLoseMajority') return `${name} is the primary`;
+  if (problem === null) return null;
+  const accepted =
+    desired.interruption && problem === unavoidable && (copies > 0 || set.members.length === 1);
+  return accepted ? null : `writes would stall without ${name}${writeProblem ? `: ${writeProblem}` : ''}`;
+}
+
+/** The files of two members have little in common, so within a class the member of the last snapshot comes first. */
+function candidates(input: PlannerInput, storage: string): readonly MemberView[] {
+  const { all } = input;
+  const used = storedBackups(input).flatMap(({ status }) =>
+    status.storage === storage ? (status.snapshot?.member ?? []) : [],
+  );
+  const classOf = (view: MemberView): number => {
+    const row = configRowOf(view, all);
+    return primaryOf(all) === view ? 2 : row?.hidden || row?.votes === 0 ? 0 : 1;
+  };
+  const priorityOf = (view: MemberView): number => configRowOf(view, all)?.priority ?? 0;
+  return all.toSorted(
+    (a, b) =>
+      classOf(a) - classOf(b) ||
+      used.lastIndexOf(b.member.name) - used.lastIndexOf(a.member.name) ||
+      priorityOf(a) - priorityOf(b),
+  );
+}
+
+const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
+  lockObstacle(input, view) ??
+  mountObstacle(input, storage, [view])?.message ??
+  (view.facts?.pbm === undefined ? `${view.member.name} is starting` : null);
+
+/** Why a snapshot cannot start now; null if it can. */
+export function snapshotWait(input: PlannerInput, storage: string): string | null {
+  const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
+  if (obstacle !== null) return obstacle.message;
+  const reasons = candidates(input, storage).map((view) => memberObstacle(input, view, storage));
+  return reasons.includes(null)
+    ? null
+    : `no member can be locked (${reasons.join('; ')}); a logical backup needs no lock`;
+}
+
+const snapshotName = (uid: string, now: Millis): string =>
+  `snapshot-${formatMoment(now).replace(/[-:]/g, '')}-${uid.replace(/\W/g, '').slice(-6)}`;
+
+/** Requires that `snapshotWait` is null. */
+export function snapshotTask(input: PlannerInput, backup: BackupRequest): Pick<BackupTask, 'snapshot'> {
+  const { desired, state, all } = input;
+  const storage = storageNameOf(input, backup);
+  const view = candidates(input, storage).find((one) => memberObstacle(input, one, storage) === null);
+  if (!isSnapshot(backup) || view === undefined) return {};
+  const last = storedBackups(input).findLast((one) => isSnapshot(one) && one.status.storage === storage);
+  const component = state.replicaSets[0] && componentOf(desired, state.replicaSets[0]);
+  const snapshot: SnapshotTask = {
+    name: snapshotName(backup.uid, backup.createdAt),
+    member: view.member.name,
+    source: {
+      uid: desired.uid,
+      name: desired.name,
+      type: desired.type === 'Standalone' ? 'Standalone' : 'ReplicaSet',
+      fileLayout: fileLayoutOf(component?.mongodConfig),
+    },
+    interrupts: checkAvailability(replicaSetOf(view, all), [view.member.name]).writeProblem !== null,
+    readData: last?.status.problem !== undefined,
+  };
+  return { snapshot };
+}
+
+function canSnapshotToMain(input: PlannerInput): boolean {
+  return (snapshotRefusal(input, input.desired.backup?.storage ?? '') ?? outdatedAgent(input)) === null;
+}
+
+function schedulesSnapshots({ desired: { backup } }: PlannerInput): boolean {
+  return (backup?.schedules ?? []).some(
+    ({ type, storage = backup?.storage }) => type === 'snapshot' && storage === backup?.storage,
+  );
+}
+
+/** The oplog may have to follow a snapshot, which PBM does not know as a base backup. */
+export function savesOplogOnly(input: PlannerInput): boolean {
+  const policy = input.desired.backup;
+  if (policy?.pitr !== true) return false;
+  if (mainBackups(input).some(isSnapshot)) return true;
+  const requested = backupsOf(input).some(
+    (backup) =>
+      isSnapshot(backup) && isUnfinished(backup.status) && storageNameOf(input, backup) === policy.storage,
+  );
+  return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
+}
+
+/** Whether automatic and advised backups should be snapshots. Only they are encrypted with the storage's password. */
+export const prefersSnapshots = (input: PlannerInput): boolean =>
+  storageOf(input, input.desired.backup?.storage)?.encrypted === true && canSnapshotToMain(input);

@@ -1,0 +1,314 @@
+/** The status of each Backup, and the backup part of the database's status. */
+
+import { formatMoment } from '../../../../base/units.ts';
+import type { Condition, MongoDBStatus, Phase } from '../../../../model/index.ts';
+import type { Plan } from '../../core/decisions.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { backUpText } from '../../core/remedyScope.ts';
+import type { EventDraft } from '../../status/events.ts';
+import {
+  backupsOf,
+  goodBackups,
+  hasBase,
+  isUnfinished,
+  storageNameOf,
+  timeOf,
+  timeText,
+  unfinishedBackups,
+} from './catalog.ts';
+import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
+import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
+import { inventoryOf } from './goals.ts';
+import { reportOf, startedStatus } from './jobs.ts';
+import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
+import { pbmPolicyRefusal } from './pbmVersions.ts';
+import { activeBackup, deletionTask } from './plan.ts';
+import { databaseObstacle, queueReason } from './queue.ts';
+import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
+import { nextRenewal, renewalReason } from './renewal.ts';
+import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
+import {
+  isSnapshot,
+  outdatedAgent,
+  prefersSnapshots,
+  SNAPSHOT_PATIENCE,
+  snapshotRefusal,
+  snapshotWait,
+} from './snapshots.ts';
+import { backupState, isBackupAction, snapshotMember } from './state.ts';
+import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
+
+const PHASES: Readonly<Record<NonNullable<BackupStatus['state']>, Phase>> = {
+  Waiting: 'Pending',
+  Running: 'Reconciling',
+  Succeeded: 'Ready',
+  Failed: 'Failed',
+  Cancelled: 'Failed',
+  Missing: 'Failed',
+  Deleting: 'Deleting',
+};
+
+/** Adds the fields that every status has. The spec of a Backup never changes. */
+export const completeStatus = (status: Partial<BackupStatus>, deleting: boolean): BackupStatus => ({
+  conditions: [],
+  warnings: [],
+  ...status,
+  observedGeneration: 1,
+  phase: deleting ? 'Deleting' : PHASES[status.problem ? 'Failed' : (status.state ?? 'Waiting')],
+});
+
+export const backupStatuses = (input: PlannerInput, plan: Plan): readonly BackupRequest[] =>
+  backupsOf(input).map((backup) => ({
+    ...backup,
+    status: completeStatus(
+      { ...statusOf(input, plan, backup), warnings: backupEncryptionWarnings(input, backup) },
+      backup.deleting,
+    ),
+  }));
+
+function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
+  const { job } = backupState(input.state);
+  if (job?.task.kind === 'backup' && job.task.uid === backup.uid) {
+    const report = reportOf(input, job);
+    const stage = report?.message ?? `waiting for a report from the agent of ${job.via}`;
+    const progress = job.lockWait ? `${stage}: ${job.lockWait}` : stage;
+    const { doneBytes = 0, totalBytes = 0 } = report?.progress ?? {};
+    return {
+      ...startedStatus(job, job.task),
+      state: 'Running',
+      ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
+      message: backup.cancelRequested ? `cancelling: ${progress}` : progress,
+    };
+  }
+  if (isUnfinished(backup.status))
+    return { state: 'Waiting', message: queueReason(input, backup, plan.backup?.busy ?? null) ?? 'queued' };
+  if (backup.deleting) {
+    const reason = deletionWait(input, backup);
+    // The state Deleting passes the object to the reconciler that removes the remaining files.
+    return reason === null
+      ? { ...backup.status, state: 'Deleting', message: 'deleting its files' }
+      : { ...backup.status, message: `deletion is pending: ${reason}` };
+  }
+  return withRange(backup.status, rangeEndOf(input, backup));
+}
+
+function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
+  if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
+  if (isSnapshot(backup) || bypassesPbm(input, backup)) return null;
+  if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
+    return null;
+  const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
+  const task = deletionTask(input, backup);
+  if (obstacle !== null || task === null) return obstacle?.message ?? null;
+  return (
+    configObstacle(input, storageNameOf(input, backup))?.message ?? failureOf(input, task) ?? 'queued in PBM'
+  );
+}
+
+export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStatus, 'backup'> {
+  const running = activeBackup(input, plan.backup?.steps ?? []);
+  if (input.desired.backup === undefined && running === null) return {};
+  const last = goodBackups(input).at(-1);
+  const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
+  const member = snapshotMember(input.state);
+  return {
+    backup: {
+      ...(running === null ? {} : { running }),
+      ...(member === null ? {} : { member }),
+      ...(last?.status.restoreTo === undefined
+        ? {}
+        : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
+      ...(snapshot && {
+        lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
+      }),
+      restorable: restorableRanges(input),
+      pitr: pitrState(input),
+      schedules: backupState(input.state).schedules.map(({ name, next, skipped }) => ({
+        name,
+        next: timeText(next),
+        skipped,
+      })),
+    },
+  };
+}
+
+function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
+  if (input.desired.backup?.pitr !== true) return 'Disabled';
+  if (!hasBase(input) || awaitsBaseCheck(input)) return 'WaitingForBase';
+  return inventoryOf(input)?.pitr.running === true ? 'Running' : 'Starting';
+}
+
+export function backupCondition(
+  input: PlannerInput,
+): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
+  const type = 'BackupReady';
+  const obstacle =
+    unreachableStorage(input) ??
+    databaseObstacle(input) ??
+    mountObstacles(input)[0] ??
+    policyObstacle(input) ??
+    lastBackupObstacle(input) ??
+    pitrObstacle(input) ??
+    snapshotObstacle(input);
+  if (obstacle !== null) {
+    const failure =
+      obstacle.reason === 'Starting'
+        ? input.state.retries.find(({ action }) => isBackupAction(action))
+        : undefined;
+    return {
+      type,
+      status: 'False',
+      ...obstacle,
+      ...(failure && { message: `${obstacle.message}; last error: ${failure.message}` }),
+    };
+  }
+  const last = goodBackups(input).at(-1);
+  const message =
+    last === undefined
+      ? 'no backup has been taken yet'
+      : `the last good backup is ${last.name}, with data as of ${last.status.restoreTo}`;
+  return { type, status: 'True', reason: 'Configured', message };
+}
+
+/** No host sees the main storage. Its own status says what to do if it was replaced. */
+function unreachableStorage(input: PlannerInput): Obstacle | null {
+  const obstacle = input.desired.backup && storageObstacle(input, input.desired.backup.storage);
+  return obstacle?.reason === NOT_MOUNTED ? obstacle : null;
+}
+
+export const backupWarnings = (input: PlannerInput): readonly string[] => [
+  ...protectionWarnings(input),
+  ...encryptionWarnings(input),
+];
+
+function protectionWarnings(input: PlannerInput): readonly string[] {
+  const { backup, name, deleting } = input.desired;
+  if (backup === undefined || deleting !== null) return [];
+  if (goodBackups(input).length > 0) return snapshotWarnings(input);
+  const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
+  const command = backUpText(input.desired, prefersSnapshots(input));
+  return [`${name} has no usable backup${unscheduled}; take one with: ${command}`];
+}
+
+/** The first snapshot for which no member can be locked. */
+function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; readonly why: string } | null {
+  const backup = unfinishedBackups(input).find(isSnapshot);
+  if (backup === undefined || snapshotMember(input.state) !== null || databaseObstacle(input)) return null;
+  const why = snapshotWait(input, storageNameOf(input, backup));
+  return why === null ? null : { backup, why };
+}
+
+function snapshotWarnings(input: PlannerInput): readonly string[] {
+  const { name } = stuckSnapshot(input)?.backup ?? {};
+  if (name === undefined) return [];
+  return [
+    `snapshot ${name} cannot start, and its status says why; take a logical backup with: ${backUpText(input.desired)}`,
+  ];
+}
+
+/** Any backup that has succeeded since the snapshot was due covers for it. */
+function snapshotObstacle(input: PlannerInput): Obstacle | null {
+  const stuck = stuckSnapshot(input);
+  if (stuck === null || input.now - stuck.backup.createdAt < SNAPSHOT_PATIENCE) return null;
+  if (timeOf(goodBackups(input).at(-1)?.status.startedAt) > stuck.backup.createdAt) return null;
+  return { reason: 'SnapshotWaiting', message: `snapshot ${stuck.backup.name} cannot start: ${stuck.why}` };
+}
+
+function policyObstacle(input: PlannerInput): Obstacle | null {
+  const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
+  const obstacle =
+    configObstacle(input, main) ??
+    schedules.flatMap(
+      ({ storage = main, type }) =>
+        storageObstacle(input, storage) ??
+        (type === 'snapshot' ? (snapshotRefusal(input, storage) ?? outdatedAgent(input)) : null) ??
+        [],
+    )[0];
+  if (obstacle !== undefined) return obstacle;
+  const unsupported = pbmPolicyRefusal(input);
+  if (unsupported !== null) return { reason: 'PbmTooOld', message: unsupported };
+  const attempts = backupState(input.state).base?.attempts ?? 0;
+  return needsBase(input) && attempts >= BASE_ATTEMPTS && unfinishedBackups(input).length === 0
+    ? {
+        reason: 'BaseBackupFailed',
+        message: `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${main} does`,
+      }
+    : null;
+}
+
+function lastBackupObstacle(input: PlannerInput): Obstacle | null {
+  const last = backupsOf(input)
+    .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
+    .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt))
+    .at(-1);
+  const state = last?.status.problem?.reason ?? last?.status.state;
+  if (last === undefined || state === 'Succeeded') return null;
+  return { reason: `LastBackup${state}`, message: `backup ${last.name}: ${last.status.message}` };
+}
+
+function pitrObstacle(input: PlannerInput): Obstacle | null {
+  if (needsBase(input)) return { reason: 'WaitingForBase', message: 'waiting for a new base backup' };
+  if (awaitsBaseCheck(input))
+    return { reason: 'WaitingForBase', message: 'waiting for the storage check to find the new base backup' };
+  const ended = renewalReason(input);
+  if (ended !== null) {
+    const next = nextRenewal(input.state);
+    const when =
+      next > input.now && unfinishedBackups(input).length === 0
+        ? `is due at ${formatMoment(next)}; any earlier backup also starts a new range`
+        : inventoryOf(input)?.resharding
+          ? 'follows when resharding has finished'
+          : 'is being taken';
+    return {
+      reason: 'PitrRangeEnded',
+      message: `the restorable range has ended: ${ended}; a new base backup ${when}`,
+    };
+  }
+  const { applied, job, idleSince } = backupState(input.state);
+  if (pitrState(input) !== 'Starting' || job?.task.kind === 'backup') return null;
+  return input.now - Math.max(applied?.at ?? 0, idleSince) < SLICING_START
+    ? { reason: 'Starting', message: 'oplog slicing is starting' }
+    : {
+        reason: 'PitrStopped',
+        message: `the oplog is not being saved: ${inventoryOf(input)?.pitr.error ?? 'PBM reports no error, but no pbm-agent has taken over; this can follow a lost member or a forced reconfiguration; if it lasts, read the pbm-agent logs'}`,
+      };
+}
+
+/** Reasons of BackupReady that need an operator's attention. */
+const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm|Snapshot)/;
+
+export function backupEvents(
+  input: PlannerInput,
+  before: MongoDBStatus | null,
+  after: MongoDBStatus,
+): readonly EventDraft[] {
+  const events: EventDraft[] = [];
+  const [ran, runs] = [before?.backup?.running, after.backup?.running];
+  const ended =
+    ran === runs
+      ? undefined
+      : backupsOf(input).find(({ name, status }) => name === ran && !isUnfinished(status));
+  if (ended !== undefined) {
+    const { state, message } = ended.status;
+    events.push({
+      type: state === 'Succeeded' ? 'Normal' : 'Warning',
+      reason: `Backup${state}`,
+      message: `${ran}: ${message}`,
+    });
+  }
+  if (runs !== undefined && runs !== ran)
+    events.push({ type: 'Normal', reason: 'BackupStarted', message: `${runs} started` });
+  for (const { name, skipped } of after.backup?.schedules ?? [])
+    if (skipped > (before?.backup?.schedules.find((schedule) => schedule.name === name)?.skipped ?? 0))
+      events.push({
+        type: 'Warning',
+        reason: 'BackupSkipped',
+        message: `schedule ${name} skipped a run: its previous backup has not finished`,
+      });
+  const [was, is] = [before, after].map((status) =>
+    status?.conditions.find(({ type }) => type === 'BackupReady'),
+  );
+  if (is !== undefined && is.reason !== was?.reason && ALARMING.test(is.reason))
+    events.push({ type: 'Warning', reason: is.reason, message: is.message });
+  return events;
+}

@@ -1,0 +1,182 @@
+import { MINUTE } from '../../../../base/units.ts';
+import type { PbmFacts } from '../../../../protocol/pbm.ts';
+import { SNAPSHOT_LOCK_LIMIT } from '../../../../protocol/snapshot.ts';
+import type { StepOf } from '../../core/decisions.ts';
+import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
+import { views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { Model } from '../../core/prediction/model.ts';
+import {
+  alwaysAllowed,
+  clusterTarget,
+  memberTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import type { State } from '../../core/types.ts';
+import { backupsOf, storageOf, storedBackups } from './catalog.ts';
+import { inventoryOf } from './goals.ts';
+import { policyOf } from './policy.ts';
+import { withRenewal } from './renewal.ts';
+import { expiredBackups, oplogPruning } from './retention.ts';
+import { withBackupCreated } from './schedules.ts';
+import { lockObstacle } from './snapshots.ts';
+import { backupState, taskTarget, withBackup, withUsedStorage } from './state.ts';
+import type { BackupStep } from './types.ts';
+
+const COMMON = {
+  ...NO_STATE_UPDATES,
+  guard: alwaysAllowed,
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  predict: unchanged<Model>,
+  describe: noImpact,
+};
+
+const sceneOf = (input: Omit<PlannerInput, 'all'>): PlannerInput => ({
+  ...input,
+  all: views(input.state, input.observed),
+});
+
+const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State =>
+  resend ? state : withBackup(state, { job: null });
+
+function withLocked(state: State, locked: boolean): State {
+  const { job } = backupState(state);
+  return withBackup(state, { job: job && { ...job, locked } });
+}
+
+const withoutUnsentLock = (state: State, { resend }: StepOf<'lockSnapshot'>): State =>
+  resend ? state : withLocked(state, false);
+
+export const BACKUP_STEPS: StepTable<BackupStep> = {
+  pbmGoal: {
+    ...COMMON,
+    target: memberTarget,
+    onIntent: (state, { member, version, hash }) =>
+      withBackup(state, { goals: { ...backupState(state).goals, [member]: { version, hash } } }),
+    predict: predictGoal,
+  },
+  pbmJob: {
+    ...COMMON,
+    target: ({ task }) => taskTarget(task),
+    guard: guardJob,
+    onIntent: (state, { via, requestId, task, resend }, { now }) =>
+      resend
+        ? state
+        : withBackup(task.kind === 'backup' ? withUsedStorage(state, task.storage) : state, {
+            job: { via, requestId, task, startedAt: now, silentSince: now },
+          }),
+    onCancel: withoutUnsentJob,
+    onFailure: withoutUnsentJob,
+  },
+  lockSnapshot: {
+    ...COMMON,
+    target: memberTarget,
+    guard: guardLock,
+    conflicts: { ...NO_CONFLICTS, locksHeld: ({ backup }) => (backup?.job?.locked ? [backup.job.via] : []) },
+    // The agent unlocks at once if another member fails, so one that is already down need not prevent a snapshot.
+    disruptions: ({ member }) => [
+      { member, why: 'fsyncLock for a snapshot', mode: 'weak', duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE },
+    ],
+    onIntent: (state) => withLocked(state, true),
+    onCancel: withoutUnsentLock,
+    onFailure: withoutUnsentLock,
+  },
+  cancelBackup: {
+    ...COMMON,
+    target: clusterTarget,
+    onSuccess: (state) => {
+      const { job } = backupState(state);
+      return withBackup(state, { job: job && { ...job, cancelSent: true } });
+    },
+  },
+  createBackup: {
+    ...COMMON,
+    target: ({ schedule }) => schedule,
+    onSuccess: (state, { schedule, renewal }, _, { now }) =>
+      renewal ? withRenewal(state, now) : withBackupCreated(state, schedule, now),
+  },
+  adoptBackup: {
+    ...COMMON,
+    target: ({ backup }) => backup.name,
+    onSuccess: (state, { storage, backup }) =>
+      withBackup(withUsedStorage(state, storage), { cataloguedUntil: backup.startedAt }),
+  },
+  expireBackup: {
+    ...COMMON,
+    target: ({ name }) => name,
+    guard: ({ uid, name }, input) =>
+      expiredBackups(sceneOf(input)).some((backup) => backup.uid === uid)
+        ? null
+        : refuse('Stale', `backup ${name} is still needed`),
+  },
+  purgeBackups: {
+    ...COMMON,
+    target: ({ storage }) => storage,
+    guard: (_, { desired, observed }) =>
+      desired.deleting === null ||
+      desired.deleting.keepBackups === true ||
+      observed.backup?.backups.some(({ neededBy }) => neededBy !== null)
+        ? refuse('NotDeleting', 'the backups are to be kept')
+        : null,
+    onSuccess: (state, { storage }) =>
+      withBackup(state, { used: backupState(state).used.filter((name) => name !== storage) }),
+    describe: ({ storage }, cluster) => {
+      const names = storedBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
+        .filter(({ status }) => status.storage === storage)
+        .map(({ name }) => name);
+      return {
+        impact: 'cannot be undone',
+        detail: `delete the oplog and backups on ${storage}: ${names.join(', ') || 'none'}`,
+      };
+    },
+  },
+};
+
+function guardLock({ member }: StepOf<'lockSnapshot'>, input: GuardInput): Refusal | null {
+  const plannerInput = sceneOf(input);
+  const view = plannerInput.all.find((one) => one.member.name === member);
+  const obstacle = view === undefined ? `${member} was removed` : lockObstacle(plannerInput, view);
+  return obstacle === null ? null : refuse('WouldInterrupt', obstacle);
+}
+
+function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
+  if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
+  const plannerInput = sceneOf(input);
+  const own = storageOf(plannerInput, policyOf(plannerInput)?.storage);
+  if (own === undefined || inventoryOf(plannerInput)?.storage !== own.location)
+    return refuse('Stale', 'the PBM config is not confirmed');
+  if (task.kind === 'deletePitr') {
+    const allowed = oplogPruning(plannerInput);
+    return allowed?.kind === 'deletePitr' && allowed.olderThan >= task.olderThan
+      ? null
+      : refuse('Stale', 'the oplog is still needed');
+  }
+  const needed =
+    task.kind === 'deleteBackup' &&
+    backupsOf(plannerInput).some(({ status, neededBy }) => status.pbmName === task.name && neededBy !== null);
+  return needed ? refuse('Stale', `a restore needs backup ${task.name}`) : null;
+}
+
+function predictGoal(model: Model, { member, version, run }: StepOf<'pbmGoal'>): Model {
+  const members = model.observed.members.map((seen) => {
+    if (seen.name !== member || seen.facts === null) return seen;
+    const pbm: PbmFacts = {
+      version: null,
+      requests: [],
+      inventory: null,
+      ...seen.facts.pbm,
+      goalVersion: version,
+      acknowledged: version,
+      agent: run ? 'running' : 'stopped',
+      message: '',
+    };
+    return { ...seen, facts: { ...seen.facts, pbm } };
+  });
+  return { ...model, observed: { ...model.observed, members } };
+}

@@ -1,0 +1,232 @@
+import type { Millis } from '../../../../base/units.ts';
+import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
+import type { PbmBackup, PbmJob, StorageMarker } from '../../../../protocol/pbm.ts';
+import type { SnapshotSource } from '../../../../protocol/snapshot.ts';
+import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
+import type { DataStep } from '../restore/types.ts';
+
+export type BackupStatus = NonNullable<Backup['status']>;
+
+export type StorageFinding = NonNullable<NonNullable<BackupStorage['status']>['findings']>[number];
+
+export type StorageIdentity = NonNullable<NonNullable<BackupStorage['status']>['identity']>;
+
+export interface UnreportedBackup {
+  readonly uid: string;
+  readonly metadata: PbmBackup;
+}
+
+export interface DesiredBackup extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression'> {
+  readonly pitr: boolean;
+  readonly oplogSpan: Millis;
+}
+
+/** A Backup object of the database. */
+export interface BackupRequest {
+  readonly uid: string;
+  readonly name: string;
+  readonly createdAt: Millis;
+  readonly spec: Backup['spec'];
+  readonly status: Partial<BackupStatus>;
+  readonly cancelRequested: boolean;
+  readonly deleting: boolean;
+  /** Why the last drill could not restore it. */
+  readonly drillFailure?: string | undefined;
+  /** The unfinished restore or clone that depends on it. */
+  readonly neededBy: string | null;
+}
+
+export interface ObservedStorage {
+  /** URL or path of the database's own folder. */
+  readonly location: string;
+  /** Changes with the spec and the credentials. */
+  readonly revision: string;
+  /** It names a password for snapshots. */
+  readonly encrypted?: boolean;
+  /** When the last check of the current spec began; null before the first. */
+  readonly checkedAt: Millis | null;
+  readonly problem: Obstacle | null;
+  /** Uids of the Backups whose files are gone. */
+  readonly missing: readonly string[];
+  readonly findings?: readonly StorageFinding[];
+  /** Uids of the Backups that the last check skipped. */
+  readonly unchecked?: readonly string[];
+  readonly unreported?: readonly UnreportedBackup[];
+  readonly hostsWithoutMarker?: readonly string[];
+}
+
+export interface Obstacle {
+  readonly reason: string;
+  readonly message: string;
+}
+
+export interface ObservedBackups {
+  /** Oldest first. */
+  readonly backups: readonly BackupRequest[];
+  readonly storages: ReadonlyMap<string, ObservedStorage>;
+  /** The CAs of all storages that the database reads or writes. */
+  readonly caPem: string;
+  /** As in `PbmGoal`. */
+  readonly storagePaths?: readonly string[];
+  readonly storageMarkers?: readonly StorageMarker[];
+  /** Hosts whose agents cannot run PBM. */
+  readonly unsupportedHosts: readonly string[];
+  readonly hostsWithoutSnapshots?: readonly string[];
+  /** A maintenance task that was refused because of a backup and still waits. */
+  readonly waitingTask: string | null;
+}
+
+export interface PbmConfig {
+  readonly storage: string;
+  readonly revision: string;
+  readonly pitr: { readonly enabled: boolean; readonly oplogSpanMin: number; readonly compression: string };
+  readonly oplogOnly?: true;
+}
+
+/** A PBM job without its secrets, as it is stored. */
+export type PbmTask =
+  | ({ readonly kind: 'configure'; readonly config: PbmConfig; readonly resync: boolean } & Pick<
+      Extract<PbmJob, { kind: 'configure' }>,
+      'oplogOnly'
+    >)
+  | { readonly kind: 'addProfile'; readonly name: string; readonly revision: string }
+  | { readonly kind: 'removeProfile'; readonly name: string }
+  | { readonly kind: 'deleteBackup'; readonly name: string }
+  | { readonly kind: 'deletePitr'; readonly olderThan: Millis; readonly snapshot?: true }
+  | BackupTask;
+
+export interface BackupTask {
+  readonly kind: 'backup';
+  readonly uid: string;
+  readonly name: string;
+  readonly type: Backup['spec']['type'];
+  readonly compression: string;
+  readonly storage: string;
+  /** The storage is not the main one. */
+  readonly profile: boolean;
+  readonly provenance: Pick<BackupStatus, 'source' | 'prefix' | 'destination'>;
+  /** PBM stops the balancer during a backup, and leaves it stopped if pbm-agent dies. */
+  readonly balancerWasOn: boolean;
+  readonly snapshot?: SnapshotTask;
+}
+
+/** See `SnapshotJob`. */
+export interface SnapshotTask {
+  readonly name: string;
+  readonly member: string;
+  readonly source: SnapshotSource;
+  readonly interrupts: boolean;
+  readonly readData: boolean;
+}
+
+export interface RunningJob {
+  readonly requestId: string;
+  readonly via: string;
+  readonly task: PbmTask;
+  readonly startedAt: Millis;
+  readonly pbmName?: string;
+  readonly cancelSent?: true;
+  /** The member of a snapshot is, or may soon be, under `fsyncLock`. It keeps its maintenance lock meanwhile. */
+  readonly locked?: boolean;
+  /** Why a snapshot that is ready for its lock does not get it. */
+  readonly lockWait?: string | null;
+  /** The first failure of a pbm-agent during the job. PBM itself only notices a missing heartbeat. */
+  readonly agentFailure?: string;
+  /** Since when no agent has reported the job. */
+  readonly silentSince: Millis | null;
+}
+
+export interface ScheduleState {
+  readonly name: string;
+  readonly cron: string;
+  readonly next: Millis;
+  readonly skipped: number;
+}
+
+/** Tracks the backup that the saved oplog continues from. */
+export interface BaseState {
+  /** Oplog cannot be replayed across a change of this value. */
+  readonly timeline: string;
+  /** Only a backup that started at or after this time is a base. */
+  readonly since: Millis;
+  readonly attempts: number;
+}
+
+export interface BackupState {
+  /** The goal last sent to each member. */
+  readonly goals: Readonly<Record<string, { readonly version: number; readonly hash: number }>>;
+  /** The last rotation of the backup user's password. */
+  readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
+  readonly caPem: string;
+  readonly storagePaths?: readonly string[];
+  readonly storageMarkers?: readonly StorageMarker[];
+  /** The active restore, during which `caPem`, `storagePaths` and `storageMarkers` stay fixed. */
+  readonly restoreUid: string | null;
+  /** A restore has taken over PBM. */
+  readonly restoring: boolean;
+  readonly applied: { readonly config: PbmConfig; readonly at: Millis } | null;
+  /** Storage name to the revision of its PBM profile. */
+  readonly profiles: Readonly<Record<string, string>>;
+  /** Storages that PBM may have written to. */
+  readonly used: readonly string[];
+  readonly job: RunningJob | null;
+  /** Results that their Backup objects do not show yet. */
+  readonly ended: readonly { readonly uid: string; readonly status: Partial<BackupStatus> }[];
+  /** When the last backup or restore ended. Queued backups time their wait from then. */
+  readonly idleSince: Millis;
+  readonly schedules: readonly ScheduleState[];
+  readonly base: BaseState | null;
+  /** The last restore that a successful backup has followed. */
+  readonly coveredRestore: Millis | null;
+  /** When the latest restores and undos replaced the data, oldest first. */
+  readonly restores?: readonly Millis[];
+  readonly oplogPrunedTo: Millis;
+  /** The last base backup that was taken because the restorable range had ended, and the least time until the next. */
+  readonly renewal?: { readonly at: Millis; readonly delay: Millis };
+  /** Every backup that PBM started up to this time has had a Backup object. */
+  readonly cataloguedUntil?: Millis;
+}
+
+export type BackupStep =
+  | {
+      readonly kind: 'pbmGoal';
+      readonly member: string;
+      readonly version: number;
+      readonly hash: number;
+      readonly run: boolean;
+    }
+  | {
+      readonly kind: 'pbmJob';
+      readonly via: string;
+      readonly requestId: string;
+      readonly task: PbmTask;
+      /** An earlier send may have reached the agent. */
+      readonly resend: boolean;
+    }
+  | {
+      readonly kind: 'lockSnapshot';
+      readonly member: string;
+      readonly requestId: string;
+      readonly resend: boolean;
+    }
+  | { readonly kind: 'cancelBackup'; readonly via: string; readonly requestId: string }
+  | {
+      readonly kind: 'createBackup';
+      readonly name: string;
+      readonly schedule: string;
+      readonly storage: string;
+      readonly type: Backup['spec']['type'];
+      /** The restorable range has ended. */
+      readonly renewal?: true;
+    }
+  | { readonly kind: 'adoptBackup'; readonly storage: string; readonly backup: PbmBackup }
+  | { readonly kind: 'expireBackup'; readonly uid: string; readonly name: string }
+  /** Deletes the database's own folder on a storage, and the Backup objects in it. */
+  | { readonly kind: 'purgeBackups'; readonly storage: string };
+
+/** The part of a plan that concerns only backups. It does not affect the database's phase. */
+export interface BackupPlan {
+  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep)[];
+  /** The other work that queued backups wait for. */
+  readonly busy: string | null;
+}

@@ -1,0 +1,131 @@
+/** Updates `state.backup` from an observation. */
+
+import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
+import { physicalBackupProblem } from '../../../../model/kinds/backupRules.ts';
+import { views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
+import { rotationUnderWay } from '../../operations/rotateUsers.ts';
+import { leavesMongodToPbm, restoreOwnsPbm } from '../restore/state.ts';
+import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
+import { bypassesPbm } from './config.ts';
+import { followJob, withResult } from './jobs.ts';
+import { policyOf } from './policy.ts';
+import { queueReason, waitedFor } from './queue.ts';
+import { updateBase, updateSchedules } from './schedules.ts';
+import { isSnapshot, snapshotRefusal } from './snapshots.ts';
+import { backupState, isBackupAction, withBackup } from './state.ts';
+import type { BackupRequest, BackupStatus } from './types.ts';
+import { updateCatalogued } from './uncatalogued.ts';
+
+/** A queued backup that still cannot start after this long fails. */
+const START_DEADLINE: Millis = 2 * HOUR;
+/** A retry that is this overdue belongs to a step that is no longer planned. */
+const ABANDONED_RETRY: Millis = 5 * MINUTE;
+const RESTORES_KEPT = 100;
+
+const UPDATES = [
+  forgetOld,
+  updateCatalogued,
+  followJob,
+  updateGoalInputs,
+  releaseConfig,
+  endQueued,
+  updateSchedules,
+  recordRestore,
+  updateBase,
+];
+
+export function updateBackups(state: State, desired: Desired, observed: Observed, now: Millis): State {
+  if (observed.backup === undefined) return state;
+  const all = views(state, observed);
+  return UPDATES.reduce((next, update) => update({ state: next, desired, observed, now, all }), state);
+}
+
+function forgetOld({ state, observed, now }: PlannerInput): State {
+  const { ended, goals } = backupState(state);
+  const retries = state.retries.filter(
+    ({ action, nextTryAt }) => !isBackupAction(action) || now - nextTryAt < ABANDONED_RETRY,
+  );
+  return withBackup(retries.length === state.retries.length ? state : { ...state, retries }, {
+    ended: ended.filter(({ uid }) =>
+      observed.backup?.backups.some((backup) => backup.uid === uid && isUnfinished(backup.status)),
+    ),
+    goals: Object.fromEntries(
+      Object.entries(goals).filter(([member]) => state.members.some(({ name }) => name === member)),
+    ),
+  });
+}
+
+function updateGoalInputs({ state, observed, now }: PlannerInput): State {
+  const before = backupState(state);
+  const work = rotationUnderWay(state);
+  const rotation =
+    state.operation !== null && work?.staged === true && work.users.includes('backup')
+      ? { uid: state.operation.uid, staged: !work.kept }
+      : before.rotation && { ...before.rotation, staged: false };
+  const restoring = restoreOwnsPbm(state);
+  const restoreUid = state.restore?.active?.uid ?? null;
+  const reading = restoreUid === null ? leavesMongodToPbm(state) : restoreUid === before.restoreUid;
+  const storagePaths = reading ? undefined : observed.backup?.storagePaths;
+  const storageMarkers = reading ? undefined : observed.backup?.storageMarkers;
+  return withBackup(state, {
+    rotation,
+    ...(storageMarkers && (storageMarkers.length > 0 || before.storageMarkers) && { storageMarkers }),
+    ...(storagePaths && { storagePaths }),
+    restoreUid,
+    restoring,
+    // Another CA restarts pbm-agent, which would interrupt the restore.
+    caPem:
+      restoreUid !== null && restoreUid === before.restoreUid ? before.caPem : (observed.backup?.caPem ?? ''),
+    idleSince: before.restoring && !restoring ? now : before.idleSince,
+  });
+}
+
+/** In these states PBM's config or the storage can change unnoticed, so both are set and read again afterwards. */
+function releaseConfig(input: PlannerInput): State {
+  const { state } = input;
+  const released =
+    restoreOwnsPbm(state) ||
+    state.suspended ||
+    policyOf(input) === undefined ||
+    backupsOf(input).some((backup) => bypassesPbm(input, backup));
+  return released ? withBackup(state, { applied: null, profiles: {} }) : state;
+}
+
+function recordRestore({ state }: PlannerInput): State {
+  const { restores = [] } = backupState(state);
+  const at = state.restore?.restoredAt;
+  return at === undefined || restores.includes(at)
+    ? state
+    : withBackup(state, { restores: [...restores, at].slice(-RESTORES_KEPT) });
+}
+
+function endQueued(input: PlannerInput): State {
+  const task = backupState(input.state).job?.task;
+  return unfinishedBackups(input).reduce((state, backup) => {
+    const result = task?.kind === 'backup' && task.uid === backup.uid ? null : earlyResult(input, backup);
+    return result === null ? state : withResult(state, backup.uid, result, input.now);
+  }, input.state);
+}
+
+function earlyResult(input: PlannerInput, backup: BackupRequest): Partial<BackupStatus> | null {
+  const { desired, state } = input;
+  if (desired.deleting !== null) return { state: 'Cancelled', message: 'the database was deleted' };
+  if (backup.cancelRequested || backup.deleting)
+    return { state: 'Cancelled', message: 'cancelled before it started' };
+  const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
+  if (unsupported !== null) return { state: 'Failed', message: unsupported };
+  const name = storageNameOf(input, backup);
+  const refusal = isSnapshot(backup) ? snapshotRefusal(input, name) : null;
+  if (refusal !== null) return { state: 'Failed', message: refusal.message };
+  const storage = storageOf(input, name);
+  if (storage?.problem?.reason === 'StorageAccessDenied' && (storage.checkedAt ?? 0) >= backup.createdAt)
+    return { state: 'Failed', message: `BackupStorage ${name}: ${storage.problem.message}` };
+  const { job, restoring } = backupState(state);
+  if (job?.task.kind === 'backup' || restoring || waitedFor(input, backup) < START_DEADLINE) return null;
+  const reason = queueReason(input, backup, null);
+  return reason === null
+    ? null
+    : { state: 'Failed', message: `not started within ${formatDuration(START_DEADLINE)}: ${reason}` };
+}

@@ -1,0 +1,109 @@
+/** Whether a collection can be restored, and on which member. */
+
+import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { supports } from '../../../../protocol/features.ts';
+import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
+import { recoveryOf } from '../../core/agentJob.ts';
+import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { type RestoreProblem, restoreProblems } from '../restore/checks.ts';
+import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/jobMemory.ts';
+import { hasPrimaries } from '../restore/members.ts';
+import { awaitsClone } from '../restore/state.ts';
+import type { RestoreSource } from '../restore/types.ts';
+import type { CollectionRequest } from './types.ts';
+
+/** The temporary mongod's journal, and what the member needs in the meantime. */
+const SPACE_MARGIN: Bytes = 400 * MIB;
+
+export const requestIdOf = (uid: string): string => `collection-${uid}`;
+
+export const reportOf = (view: MemberView | undefined, uid: string): RecoveryReport | undefined =>
+  recoveryOf(view, requestIdOf(uid));
+
+export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
+  source === null || 'unavailable' in source ? null : source;
+
+const spaceNeeded = (request: CollectionRequest): Bytes =>
+  (sourceOf(request)?.snapshot?.filesBytes ?? 0) + SPACE_MARGIN;
+const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
+
+/** Checked at admission, and again until the restore begins. */
+export function collectionProblems(
+  input: PlannerInput,
+  request: CollectionRequest,
+): readonly RestoreProblem[] {
+  const source = sourceOf(request);
+  const refused = (message: string): readonly RestoreProblem[] => [{ field: 'backup', message }];
+  if (source !== null && source.snapshot === undefined)
+    return refused(
+      `backup ${source.name} is not a snapshot, which restoring under another name needs; choose a snapshot, or clone the backup and copy the collection`,
+    );
+  // The temporary mongod gets the snapshot's file layout, whatever the database has.
+  const replicaSets = source?.replicaSets.map(({ fileLayout: _, ...set }) => set) ?? [];
+  const problems = restoreProblems(
+    {
+      source: source === null ? request.source : { ...source, replicaSets },
+      time: request.time,
+      namespaces: [],
+    },
+    input.desired,
+    input.state,
+  );
+  const reporting = input.all.filter(({ facts }) => facts !== null);
+  if (problems.length > 0 || reporting.length < input.all.length) return problems;
+  const able = reporting.filter(({ facts }) => supports(facts, 'recoveryJobs'));
+  const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
+  if (roomiest === undefined)
+    return reporting.length === 0
+      ? []
+      : refused("the members' agents cannot restore snapshots; upgrade them");
+  // Another restore may be using the space for now.
+  const busy = reporting.some(({ facts }) => facts?.recoveries?.length);
+  if (busy) return [];
+  const [best] = able
+    .filter((view) => freeSpace(view) >= spaceNeeded(request))
+    .sort((a, b) => availableMemory(b) - availableMemory(a) || 0);
+  if (best === undefined)
+    return refused(
+      `one member needs ${formatBytes(spaceNeeded(request))} for a temporary copy of snapshot ${source?.name}, and ${roomiest.member.name} has the most with ${formatBytes(freeSpace(roomiest))} free; free or add disk space`,
+    );
+  return hasMemory(input, best, JOB_MEMORY.small)
+    ? []
+    : refused(
+        `${memoryShortage(best, JOB_MEMORY.small)}; ${memoryRemedy(input, best)}, or clone the snapshot and copy the collection`,
+      );
+}
+
+/** Why nothing can be copied into the database now. */
+export function databaseObstacle(input: PlannerInput): string | null {
+  const { state, desired } = input;
+  const full = state.restore?.active ?? state.restore?.preparation?.request;
+  if (desired.paused) return 'the database is paused';
+  if (desired.suspend) return 'the database is suspended';
+  if (full !== undefined) return `restore ${full.name} is running`;
+  if (awaitsClone(state)) return 'the database is being cloned';
+  return hasPrimaries(input) ? null : 'the database has no primary';
+}
+
+export const NO_MEMBER =
+  'no healthy member has the disk space and memory for a temporary copy of the snapshot';
+
+/** A member that has the job already, or else a secondary, so that the primary keeps its disk and memory. */
+export function chooseMember(
+  input: PlannerInput,
+  request: CollectionRequest,
+  failed: readonly string[] = [],
+): MemberView | undefined {
+  const { all } = input;
+  const untried = all.filter(({ member }) => !failed.includes(member.name) && member.stage !== 'removing');
+  const isPrimary = (view: MemberView): number => Number(stateOf(view) === 'PRIMARY');
+  return (
+    untried.find((view) => reportOf(view, request.uid) !== undefined) ??
+    untried
+      .filter((view) => supports(view.facts, 'recoveryJobs') && isHealthy(view, all))
+      .filter((view) => freeSpace(view) >= spaceNeeded(request) && hasMemory(input, view, JOB_MEMORY.small))
+      .sort((a, b) => isPrimary(a) - isPrimary(b))[0]
+  );
+}

@@ -1,0 +1,160 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { GIB, MINUTE } from '../../../../base/units.ts';
+import type { MemberFacts } from '../../../../protocol/facts.ts';
+import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import { withoutBackupSteps } from '../backup/plan.ts';
+import type { RestoreSource } from '../restore/types.ts';
+import { requestIdOf } from './checks.ts';
+import { collectionStatus } from './status.ts';
+import type { CollectionRequest } from './types.ts';
+
+const LOGICAL: RestoreSource = {
+  namespace: 'default',
+  name: 'nightly',
+  pbmName: 'snapshot-1',
+  physical: false,
+  storage: 'main',
+  prefix: 'p',
+  database: 'orders',
+  replicaSets: [{ name: 'orders', shardIndex: null, fileLayout: { 'storage.directoryPerDB': 'true' } }],
+  version: '8.0.1',
+  fcv: '8.0',
+  restoreTo: 10_000,
+  restorableUntil: 20_000,
+};
+const ALL = [0, 1, 2];
+
+class Fixture extends BackupFixture {
+  readonly request: CollectionRequest;
+
+  constructor(change: Partial<CollectionRequest> = {}) {
+    super();
+    const source = { ...LOGICAL, snapshot: { id: 'abc', filesBytes: GIB } };
+    const names = { uid: 'r', name: 'back', namespaces: ['shop.a'], restoreAs: 'shop.b' };
+    this.request = {
+      ...names,
+      source,
+      time: null,
+      createdAt: this.now,
+      startWithinMillis: MINUTE,
+      ...change,
+    };
+    this.observed = { members: this.scene().observed.members, collectionRestores: [this.request] };
+    this.facts(ALL, { recoveries: [], volume: { id: 'v', totalBytes: 9 * GIB, freeBytes: 5 * GIB } });
+  }
+
+  /** Null disconnects the agents. */
+  facts(indexes: readonly number[], change: Partial<MemberFacts> | null): void {
+    const members = (this.observed.members ?? []).map((member, i) =>
+      indexes.includes(i)
+        ? { ...member, connected: change !== null, facts: member.facts && { ...member.facts, ...change } }
+        : member,
+    );
+    this.observed = { ...this.observed, members };
+  }
+
+  report(index: number, report: Partial<RecoveryReport>): void {
+    const job = { requestId: requestIdOf('r'), kind: 'collection', stage: 'copy', state: 'failed' } as const;
+    this.facts([index], {
+      recoveries: [{ ...job, message: 'text', doneBytes: 1, totalBytes: 2, ...report }],
+    });
+  }
+
+  next(): readonly string[] {
+    const steps = this.steps().filter(({ kind }) => kind.includes('Collection'));
+    return this.perform(steps).map((step) => `${step.kind} ${'member' in step && step.member.at(-1)}`);
+  }
+
+  get status(): ReturnType<typeof collectionStatus> {
+    return collectionStatus(this.scene(), this.request);
+  }
+}
+
+test('a secondary copies the collection beside other work, and its job is removed afterwards', () => {
+  const f = new Fixture();
+  expect(withoutBackupSteps(f.plan()).act).toBeNull();
+  expect(f.next()).toEqual(['restoreCollection 1']);
+  f.report(1, { state: 'running' });
+  f.now += 100 * MINUTE;
+  expect(f.next()).toEqual([]);
+  expect(f.status).toMatchObject({ state: 'Running', stage: 'copyCollection', progress: { doneBytes: 1 } });
+  f.report(1, { state: 'succeeded', warnings: ['no TTL'] });
+  expect(f.status).toMatchObject({
+    state: 'Succeeded',
+    message: expect.stringMatching(/nightly.*; no TTL$/),
+  });
+  expect(f.next()).toEqual(['removeCollectionJob 1']);
+  f.observed = { ...f.observed, collectionRestores: [] };
+  expect(f.scene().state.collectionRestore).toBeUndefined();
+});
+
+test('another member takes over from one that fails or disconnects', () => {
+  const f = new Fixture();
+  f.next();
+  f.report(1, { fault: 'member' });
+  expect(f.next()).toEqual(['removeCollectionJob 1', 'restoreCollection 2']);
+  f.facts([1], { recoveries: [] });
+  f.facts([2], null);
+  expect(f.next()).toEqual([]);
+  f.now += MINUTE;
+  expect(f.next()).toEqual(['restoreCollection 0']);
+  f.report(0, { fault: 'member' });
+  expect(f.status).toMatchObject({ state: 'Failed', message: 'orders-1, orders-0: text' });
+});
+
+test('a job that is interrupted because its member is down moves at once', () => {
+  const f = new Fixture();
+  f.next();
+  f.report(1, { fault: 'transient' });
+  f.facts([1], { database: { kind: 'unreachable', message: 'timed out' } });
+  expect(f.next()).toEqual(['removeCollectionJob 1', 'restoreCollection 2']);
+});
+
+test('an interrupted job is sent a limited number of times, and a bad source only once', () => {
+  const f = new Fixture();
+  f.next();
+  f.report(1, { fault: 'transient' });
+  let sent = 1;
+  for (let i = 0; i < 20; i++, f.now += MINUTE) if (f.next().includes('restoreCollection 1')) sent++;
+  expect(sent).toBe(8);
+  const g = new Fixture();
+  g.next();
+  g.report(1, { fault: 'source' });
+  expect(g.status).toMatchObject({ state: 'Failed', message: 'text' });
+});
+
+test('a second request waits for the first, and begins when that is deleted', () => {
+  const f = new Fixture();
+  const second = { ...f.request, uid: 's', name: 'later' };
+  f.observed = { ...f.observed, collectionRestores: [f.request, second] };
+  f.next();
+  f.report(1, { state: 'running' });
+  expect(collectionStatus(f.scene(), second).message).toBe('restore back is ahead in the queue');
+  f.observed = { ...f.observed, collectionRestores: [second] };
+  expect(f.next()).toEqual(['restoreCollection 1']);
+  expect(f.next()).toEqual(['removeCollectionJob 1']);
+});
+
+test.each([
+  [{ source: LOGICAL }, {}, 'is not a snapshot'],
+  [{ time: 30_000 }, {}, 'outside the range'],
+  [{}, { recoveries: undefined }, 'upgrade them'],
+  [{}, { volume: { id: 'v', totalBytes: GIB, freeBytes: GIB } }, 'free or add disk space'],
+] as const)('refusals: %#', (request, facts, message) => {
+  const f = new Fixture(request);
+  f.facts(ALL, facts as Partial<MemberFacts>);
+  expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringContaining(message) });
+});
+
+test('the job goes to a member with enough memory, and is refused if there is none', () => {
+  const short = { memory: { availableBytes: GIB / 10, memberBytes: GIB } };
+  const [f, none] = [new Fixture(), new Fixture()];
+  f.facts([1], short);
+  expect(f.next()).toEqual(['restoreCollection 2']);
+  none.facts(ALL, short);
+  expect(none.status).toMatchObject({
+    state: 'Failed',
+    message: expect.stringContaining('free or add memory'),
+  });
+});

@@ -1,0 +1,153 @@
+/** Updates `state.collectionRestore` from an observation: begins the next request, follows its job, and records the result. */
+
+import { equalValues } from '../../../../base/equal.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import { type JobState, jobState } from '../../core/agentJob.ts';
+import { isHealthy, type MemberView, views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { retryOf } from '../../core/state.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
+import { describeSource } from '../restore/checks.ts';
+import { withMemoryRemedy } from '../restore/jobMemory.ts';
+import { DELETED } from '../restore/queue.ts';
+import type { RestoreOutcome } from '../restore/types.ts';
+import {
+  chooseMember,
+  collectionProblems,
+  databaseObstacle,
+  NO_MEMBER,
+  reportOf,
+  sourceOf,
+} from './checks.ts';
+import type { ActiveCollectionRestore, CollectionRequest, CollectionRestoreState } from './types.ts';
+
+/** After this, another member takes the job over from an agent that is not connected. */
+const SILENCE_LIMIT: Millis = MINUTE;
+const WAIT_LIMIT: Millis = 30 * MINUTE;
+
+type Outcome = Omit<RestoreOutcome, 'at'>;
+
+const failed = (message: string): Outcome => ({ state: 'Failed', message });
+
+export function jobOf(
+  { state, now }: PlannerInput,
+  active: ActiveCollectionRestore,
+  view: MemberView,
+): JobState<RecoveryReport> {
+  const retry = retryOf(state, 'restoreCollection', view.member.name);
+  const seen = { connected: view.facts !== null, report: reportOf(view, active.uid), retry };
+  return jobState({ ...active, silentSince: active.waitingSince }, seen, now, SILENCE_LIMIT);
+}
+
+function success(request: CollectionRequest, { message, warnings = [] }: RecoveryReport): Outcome {
+  const source = sourceOf(request);
+  const origin = source === null ? '' : `, from ${describeSource(source, request.time)}`;
+  return { state: 'Succeeded', message: [message + origin, ...warnings].join('; ') };
+}
+
+/** Assigns the job to the next member that has not failed. */
+function reassign(
+  input: PlannerInput,
+  request: CollectionRequest,
+  { uid, startedAt, failures, waitingSince = input.now }: ActiveCollectionRestore,
+): ActiveCollectionRestore | Outcome {
+  const base = { uid, startedAt, failures, attempts: 0 };
+  const next = chooseMember(input, request, Object.keys(failures));
+  if (next !== undefined) return { ...base, member: next.member.name };
+  const reasons = [...Map.groupBy(Object.keys(failures), (name) => failures[name])].map(
+    ([reason, names]) => `${names.join(', ')}: ${reason}`,
+  );
+  // After a failure, the user learns the cause instead of waiting for members that are down.
+  if (reasons.length > 0) return failed(reasons.join('; '));
+  return input.now - waitingSince < WAIT_LIMIT
+    ? { ...base, member: null, waitingSince }
+    : failed(`for ${formatDuration(WAIT_LIMIT)}, ${NO_MEMBER}`);
+}
+
+function follow(
+  input: PlannerInput,
+  request: CollectionRequest,
+  active: ActiveCollectionRestore,
+): ActiveCollectionRestore | Outcome {
+  const { all, state, desired } = input;
+  const done = all.map((view) => reportOf(view, active.uid)).find((each) => each?.state === 'succeeded');
+  if (done !== undefined) return success(request, done);
+  if (desired.deleting !== null) return failed(DELETED);
+  const full = state.restore?.active;
+  if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
+  const { waitingSince: _, ...running } = active;
+  if (desired.paused) return running;
+  const view = all.find(({ member }) => member.name === active.member);
+  if (view === undefined) return reassign(input, request, active);
+  const job = jobOf(input, active, view);
+  if (job.kind === 'silent')
+    return job.overdue ? reassign(input, request, active) : { ...active, waitingSince: job.since };
+  if (job.kind === 'failed' && job.fault !== 'member') return failed(job.reason);
+  const { name } = view.member;
+  const report = reportOf(view, active.uid);
+  // The agent finds the primary through its own member.
+  const stranded = report?.fault === 'transient' && !isHealthy(view, all);
+  const other = stranded && chooseMember(input, request, [name, ...Object.keys(active.failures)]);
+  const { uid, startedAt, failures } = active;
+  if (other) return { uid, startedAt, failures, attempts: 0, member: other.member.name };
+  if (job.kind !== 'failed') return running;
+  const reason = report?.outOfMemory ? withMemoryRemedy(input, view, job.reason) : job.reason;
+  return reassign(input, request, { ...running, failures: { ...active.failures, [name]: reason } });
+}
+
+/** Why a request that has not begun must wait. */
+export function waitReason(input: PlannerInput, request: CollectionRequest): string | null {
+  const { active, ended = [] } = input.state.collectionRestore ?? {};
+  const requests = input.observed.collectionRestores ?? [];
+  const first = requests.find(({ uid }) => (active ? uid === active.uid : !ended.some((e) => e.uid === uid)));
+  if (first !== undefined && first.uid !== request.uid) return `restore ${first.name} is ahead in the queue`;
+  return databaseObstacle(input) ?? (chooseMember(input, request) === undefined ? NO_MEMBER : null);
+}
+
+function begin(input: PlannerInput, request: CollectionRequest): ActiveCollectionRestore | Outcome | null {
+  const { desired, now } = input;
+  const { uid, createdAt = now, startWithinMillis = Number.POSITIVE_INFINITY } = request;
+  const problem = desired.deleting === null ? collectionProblems(input, request)[0]?.message : DELETED;
+  if (problem !== undefined) return failed(problem);
+  const reason = waitReason(input, request);
+  if (now - createdAt > startWithinMillis)
+    return failed(
+      `expired: it could not start within ${formatDuration(startWithinMillis)}${reason ? ` (${reason})` : ''}`,
+    );
+  if (reason !== null) return null;
+  return reassign(input, request, { uid, startedAt: now, member: null, attempts: 0, failures: {} });
+}
+
+export function trackCollectionRestores(
+  before: State,
+  desired: Desired,
+  observed: Observed,
+  now: Millis,
+): State {
+  const requests = observed.collectionRestores ?? [];
+  if (requests.length === 0 && before.collectionRestore === undefined) return before;
+  const isOpen = ({ uid }: { readonly uid: string }): boolean => requests.some((each) => each.uid === uid);
+  const { active, ended = [] } = before.collectionRestore ?? {};
+  let current: CollectionRestoreState = {
+    ended: ended.filter(isOpen),
+    ...(active && isOpen(active) && { active }),
+  };
+  const all = views(before, observed);
+  for (const request of requests.filter(({ uid }) => !ended.some((result) => result.uid === uid))) {
+    const input = { state: { ...before, collectionRestore: current }, desired, observed, now, all };
+    const own = current.active?.uid === request.uid ? current.active : undefined;
+    const next = own ? follow(input, request, own) : begin(input, request);
+    if (next === null) continue;
+    if ('uid' in next) current = { ...current, active: next };
+    else {
+      const result = { uid: request.uid, at: now, ...(own && { startedAt: own.startedAt }), ...next };
+      current = { ...(own ? {} : current), ended: [...current.ended, result] };
+    }
+  }
+  if (requests.length > 0 && equalValues(current, before.collectionRestore)) return before;
+  const { collectionRestore: _, ...state } = before;
+  const sameJob = current.active?.uid === active?.uid && current.active?.member === active?.member;
+  const retries = state.retries.filter(({ action }) => sameJob || action !== 'restoreCollection');
+  return { ...state, retries, ...(requests.length > 0 && { collectionRestore: current }) };
+}

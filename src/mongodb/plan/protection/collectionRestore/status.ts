@@ -1,0 +1,52 @@
+/** The status and the preview of a collection restore. */
+import { formatBytes } from '../../../../base/units.ts';
+import type { Restore } from '../../../../model/kinds/backup.ts';
+import type { PlannedSteps } from '../../../../protocol/responses.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { NO_IMPACT } from '../../core/stepDefinition.ts';
+import { describeSource } from '../restore/checks.ts';
+import { statusOf } from '../restore/status.ts';
+import { chooseMember, NO_MEMBER, reportOf, sourceOf } from './checks.ts';
+import { waitReason } from './progress.ts';
+import type { CollectionRequest } from './types.ts';
+
+const [PREPARING, COPYING] = ['prepareCopy', 'copyCollection'];
+
+export function collectionStatus(
+  input: PlannerInput,
+  request: CollectionRequest,
+): NonNullable<Restore['status']> {
+  const { active, ended } = input.state.collectionRestore ?? {};
+  const result = ended?.find(({ uid }) => uid === request.uid);
+  if (result !== undefined) return statusOf(result.state, result.message, result);
+  if (active?.uid !== request.uid)
+    return statusOf('Waiting', waitReason(input, request) ?? 'about to begin', {});
+  const view = input.all.find(({ member }) => member.name === active.member);
+  const report = reportOf(view, active.uid);
+  const { stage, message = 'starting', doneBytes = 0, totalBytes = 0 } = report ?? {};
+  const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
+  const working = report?.state === 'failed' ? `${message}; trying again` : message + bytes;
+  const doing = view?.facts === null ? 'waiting for its agent' : working;
+  return {
+    ...statusOf('Running', view === undefined ? NO_MEMBER : `${view.member.name}: ${doing}`, active),
+    stage: stage === 'copy' || stage === 'indexes' ? COPYING : PREPARING,
+    ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
+  };
+}
+
+export function previewCollection(input: PlannerInput, request: CollectionRequest): PlannedSteps['steps'] {
+  const source = sourceOf(request);
+  const member = chooseMember(input, request)?.member.name ?? input.desired.name;
+  return [
+    {
+      verb: PREPARING,
+      targets: [member],
+      detail: `restore ${source && describeSource(source, request.time)} into a temporary directory`,
+    },
+    {
+      verb: COPYING,
+      targets: [input.desired.name],
+      detail: `copy ${request.namespaces[0]} with its indexes to the new collection ${request.restoreAs}`,
+    },
+  ].map((step, index) => ({ ...step, number: index + 1, impact: NO_IMPACT, reason: 'Restoring' }));
+}

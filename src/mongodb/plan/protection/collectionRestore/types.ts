@@ -1,0 +1,32 @@
+/** A Restore with `spec.restoreAs`. It adds one collection to the running database, so it takes no lock and keeps no data. */
+
+import type { Millis } from '../../../../base/units.ts';
+import type { JobRecord } from '../../core/jobRecord.ts';
+import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
+
+export interface CollectionRequest extends RestoreRequest {
+  /** The new `db.collection`. `namespaces` holds the old one. */
+  readonly restoreAs: string;
+}
+
+export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> {
+  readonly uid: string;
+  readonly startedAt: Millis;
+  /** Its agent runs the job. Null while no member can. */
+  readonly member: string | null;
+  /** Since when there has been no member, or no report from it. */
+  readonly waitingSince?: Millis;
+  /** By member, why it could not run the job. */
+  readonly failures: Readonly<Record<string, string>>;
+}
+
+export interface CollectionRestoreState {
+  /** One runs at a time, because each needs the space of a whole snapshot. */
+  readonly active?: ActiveCollectionRestore;
+  /** Results that the Restore objects do not show yet. */
+  readonly ended: readonly EndedRestore[];
+}
+
+export type CollectionRestoreStep =
+  | { readonly kind: 'restoreCollection'; readonly member: string; readonly request: CollectionRequest }
+  | { readonly kind: 'removeCollectionJob'; readonly member: string; readonly requestId: string };

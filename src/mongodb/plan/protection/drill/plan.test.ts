@@ -1,0 +1,140 @@
+import { expect, test } from 'vitest';
+import { drillInput, pbmBackup, scratchDatabase } from '../../../../../test/support/plan/drills.ts';
+import { DAY, GIB, HOUR } from '../../../../base/units.ts';
+import { API_VERSION, validate } from '../../../../model/index.ts';
+import { drillPolicySchema } from '../../../../model/kinds/drill.ts';
+import { discoveredBackups } from '../backup/discovery.ts';
+import { cloneShape, selectBackup } from '../backup/selection.ts';
+import { type DrillInput, planDrill, withCheck } from './plan.ts';
+import { advanceSchedule, withResult } from './summary.ts';
+
+const restoring = drillInput({
+  scratch: scratchDatabase(),
+  status: { state: 'Running', stage: 'Restoring', scratch: 's' },
+});
+const ready = {
+  type: 'Ready',
+  status: 'True',
+  reason: 'Ready',
+  message: '',
+  lastTransitionTime: '1970-01-01T00:00:42Z',
+} as const;
+
+test.each<[string, Partial<DrillInput>]>([
+  ['time limit', { now: 7 * HOUR }],
+  ['was deleted', { scratch: null }],
+  ['disk space', { hosts: [{ name: 'db1', diskFreeBytes: GIB }] }],
+  ['no successful backup', { status: {}, backups: [] }],
+  ['silent', { restore: { phase: 'Failed', state: 'Unknown', message: 'silent' } }],
+])('a drill fails and cleans up: %s', (text, change) => {
+  expect(planDrill({ ...restoring, ...change })).toMatchObject({
+    status: { stage: 'CleaningUp', failure: expect.stringContaining(text) },
+  });
+});
+
+test('a deleted drill ends only after its scratch database, and proves nothing', () => {
+  const input = { ...restoring, deleting: true };
+  expect(planDrill(input).kind).toBe('deleteScratch');
+  expect(planDrill({ ...input, scratch: { ...scratchDatabase(), deleting: true } }).kind).toBe('report');
+  expect(planDrill({ ...input, scratch: null })).toMatchObject({
+    kind: 'finish',
+    status: { state: 'Failed' },
+  });
+  expect(withResult({}, 'd', { backup: 'b', recoveryMillis: 1 })).toEqual({});
+});
+
+test('a drill waits for an earlier one and for disk space', () => {
+  expect(planDrill(drillInput({ ahead: 'other' }))).toMatchObject({ status: { state: 'Waiting' } });
+  const input = drillInput({
+    status: { stage: 'Creating', scratch: 's' },
+    hosts: [{ name: 'db1', diskFreeBytes: 4 * GIB }],
+  });
+  expect(planDrill(input)).toMatchObject({ status: { message: expect.stringContaining('free disk space') } });
+});
+
+test('the recovery time ends when the scratch database became Ready, not when that was noticed', () => {
+  const scratch = scratchDatabase({ phase: 'Ready', conditions: [ready] });
+  expect(planDrill({ ...restoring, scratch, now: HOUR })).toMatchObject({
+    status: { recoveryMillis: 42_000 },
+  });
+});
+
+test('too few matches fail the drill and leave the last proof', () => {
+  const spec = { ...restoring.spec, query: { collection: 'a.b', filter: '{}', minCount: 2 } };
+  const input = drillInput({ spec, status: { stage: 'Querying', backup: 'b', recoveryMillis: 5 } });
+  const [bad = {}, good = {}] = [1, 2].map((documents) =>
+    withCheck(input, { state: 'succeeded', message: '', collections: 0, documents }),
+  );
+  const summary = withResult(withResult({}, 'good', good), 'bad', bad);
+  expect(summary).toMatchObject({
+    lastProven: { name: 'good' },
+    lastFailed: { message: 'the query matched 1 document in a.b, expected at least 2' },
+  });
+  expect(withResult(summary, 'again', good).lastFailed).toBeUndefined();
+});
+
+test('a new or changed schedule waits for its time, and missed runs become one', () => {
+  const { summary, due } = advanceSchedule({}, '0 4 * * *', 0);
+  expect(due).toBeUndefined();
+  expect(advanceSchedule(summary, '0 4 * * *', HOUR)).toEqual({ summary });
+  expect(advanceSchedule(summary, '0 4 * * *', 3 * DAY)).toMatchObject({
+    due: '1970-01-01T04:00:00.000Z',
+    summary: { next: '1970-01-04T04:00:00.000Z' },
+  });
+  expect(advanceSchedule(summary, '0 5 * * *', 3 * DAY).due).toBeUndefined();
+  expect(advanceSchedule(summary, undefined, 3 * DAY)).toEqual({ summary: {} });
+});
+
+test.each([
+  ['a.b', '{"$or": [{"$where": "true"}]}', 'JavaScript'],
+  ['a.b', '{"$expr": {"\\u0024function": {}}}', 'JavaScript'],
+  ['a.b', 'db.b.find()', 'JSON object'],
+  ['a.b', '[]', 'JSON object'],
+  ['admin.system.users', '{}', 'application database'],
+  ['orders', '{}', 'db.collection'],
+])('the query %s %s is refused', (collection, filter, message) => {
+  expect(drillPolicySchema.safeParse({ query: { collection, filter } }).error?.message).toContain(message);
+});
+
+test('a point in time selects the newest base before it, of the right database', () => {
+  const folder = {
+    prefix: 'a',
+    backups: [pbmBackup(HOUR), pbmBackup(0)],
+    ranges: [{ start: 0, end: 2 * HOUR }],
+  };
+  const backups = discoveredBackups('main', '/b', folder);
+  const at = (time: number): unknown => selectBackup(backups, { database: 'orders', time });
+  expect(at(HOUR + 999)).toMatchObject({ value: backups[1] });
+  expect(at(2 * HOUR)).toMatchObject({ value: backups[0] });
+  expect(at(DAY)).toMatchObject({
+    error: expect.stringMatching(/restorable: 1970-01-01T00:00:01Z to 1970-01-01T02:00:00Z$/),
+  });
+  expect(selectBackup(backups, { database: 'orders', uid: 'recreated' }).ok).toBe(false);
+  const both = [...backups, ...discoveredBackups('main', '/b', { ...folder, prefix: 'b' })];
+  expect(new Set(both.map(({ name }) => name)).size).toBe(4);
+  expect(selectBackup(both, { database: 'orders' })).toMatchObject({
+    error: expect.stringContaining('several'),
+  });
+});
+
+test('discovery orders shards by number and skips what cannot be restored', () => {
+  const replicaSets = ['E_1-s10', 'E_1-cfg', 'E_1-s2'].map((name) => ({
+    name,
+    configServer: name.endsWith('cfg'),
+  }));
+  const backups = [
+    pbmBackup(0, { replicaSets }),
+    pbmBackup(1, { state: 'failed' }),
+    pbmBackup(2, { type: 'incremental' }),
+  ];
+  const found = discoveredBackups('main', '/b', { prefix: '', backups, ranges: [] });
+  expect(found).toMatchObject([
+    { status: { source: { name: 'e-1' }, replicaSets: ['E_1-cfg', 'E_1-s2', 'E_1-s10'] } },
+  ]);
+  for (const members of [1, 3]) {
+    const spec = cloneShape(found[0]?.status ?? {}, members);
+    expect(
+      validate({ apiVersion: API_VERSION, kind: 'MongoDB', metadata: { name: 'copy' }, spec }),
+    ).toMatchObject({ problems: [], object: { spec: { shardCount: 2, version: '8.0' } } });
+  }
+});

@@ -1,0 +1,311 @@
+/** Decides the next action of a restore drill. Its status is its only persisted state. */
+
+import {
+  type Bytes,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  GIB,
+  type Millis,
+} from '../../../../base/units.ts';
+import {
+  type MongoDBSpec,
+  type MongoDBStatus,
+  parseBytes,
+  parseDuration,
+  type Restore,
+  type ShardedClusterSpec,
+  seriesOf,
+} from '../../../../model/index.ts';
+import { type DrillStatus, type RestoreDrill, scratchNameInPods } from '../../../../model/kinds/drill.ts';
+import { capabilitiesOf } from '../../../../model/platforms.ts';
+import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
+import { timeText } from '../backup/catalog.ts';
+import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
+import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
+
+/** The scratch database may share a disk with production members, so a drill never takes the last of it. */
+const DISK_RESERVE: Bytes = 2 * GIB;
+/** Restored data, indexes and oplog, relative to the compressed backup. */
+const DISK_FACTOR = 3;
+/** Beside a snapshot's files: the replayed oplog, and the empty database that they replace. */
+const SNAPSHOT_MARGIN: Bytes = GIB;
+
+interface Database {
+  readonly uid: string;
+  readonly createdAt: Millis;
+  readonly deleting: boolean;
+  readonly spec: MongoDBSpec;
+  readonly status: Partial<MongoDBStatus>;
+}
+
+export interface DrillInput {
+  readonly now: Millis;
+  readonly uid: string;
+  readonly createdAt: Millis;
+  readonly deleting: boolean;
+  readonly spec: RestoreDrill['spec'];
+  readonly status: DrillStatus;
+  readonly source: Database | null;
+  /** Only a database that this drill created. */
+  readonly scratch: Database | null;
+  /** The status of the Restore that fills it. */
+  readonly restore: Partial<NonNullable<Restore['status']>>;
+  readonly backups: readonly (Candidate & { readonly type?: string })[];
+  /** An earlier unfinished drill of the same database. */
+  readonly ahead: string | null;
+  /** Connected hosts that can restore. */
+  readonly hosts: readonly { readonly name: string; readonly diskFreeBytes: Bytes }[];
+}
+
+export type DrillAction =
+  | { readonly kind: 'report'; readonly status: DrillStatus }
+  | {
+      readonly kind: 'createScratch';
+      readonly name: string;
+      readonly spec: Readonly<Record<string, unknown>>;
+    }
+  | {
+      readonly kind: 'check';
+      readonly host: string;
+      readonly serviceId: string;
+      readonly command: CheckDataCommand;
+    }
+  | { readonly kind: 'deleteScratch' }
+  | { readonly kind: 'finish'; readonly status: DrillStatus };
+
+export const hasEnded = ({ state }: DrillStatus): boolean => state === 'Succeeded' || state === 'Failed';
+
+/** The operator creates and deletes such a database. */
+const inPods = (database: Database | null): boolean => database?.spec.kubernetes !== undefined;
+
+const report = ({ status }: DrillInput, change: DrillStatus): DrillAction => ({
+  kind: 'report',
+  status: { ...status, ...change },
+});
+
+/** Fixes the result and begins the cleanup. */
+export const concluded = ({ status, source, now }: DrillInput, result: DrillStatus): DrillStatus => ({
+  sourceUid: source?.uid,
+  ...status,
+  ...result,
+  state: 'Running',
+  stage: 'CleaningUp',
+  scratchSpec: undefined,
+  message: 'deleting the scratch database',
+  checkedAt: timeText(now),
+});
+
+const fail = (input: DrillInput, failure: string): DrillAction =>
+  report(input, concluded(input, { failure }));
+
+export function planDrill(input: DrillInput): DrillAction {
+  const { spec, status, scratch, now } = input;
+  if (input.deleting || status.stage === 'CleaningUp') return cleanUp(input);
+  const limit = parseDuration(spec.timeLimit);
+  if (limit.ok && now - input.createdAt > limit.value)
+    return fail(input, `exceeded the time limit of ${spec.timeLimit}: ${status.message ?? 'not started'}`);
+  if (status.scratch === undefined) return begin(input);
+  if (status.stage === 'Creating')
+    return scratch === null ? create(input, status.scratch) : report(input, { stage: 'Restoring' });
+  if (scratch === null || scratch.deleting)
+    return fail(input, `the scratch database ${status.scratch} was deleted`);
+  const full = input.hosts.find(
+    ({ name, diskFreeBytes }) => diskFreeBytes < DISK_RESERVE && hostsOf(scratch).includes(name),
+  );
+  if (full !== undefined)
+    return fail(input, `host ${full.name} has less than ${formatBytes(DISK_RESERVE)} of disk space left`);
+  return status.stage === 'Restoring' ? awaitRestore(input, scratch) : check(input, scratch);
+}
+
+function begin(input: DrillInput): DrillAction {
+  const { spec, source, ahead, uid, now } = input;
+  if (ahead !== null)
+    return report(input, { state: 'Waiting', message: `drill ${ahead} is ahead in the queue` });
+  const database = spec.mongodbResourceRef.name;
+  const chosen = selectBackup(input.backups, {
+    database,
+    uid: source?.uid,
+    backup: spec.backup,
+    retest: true,
+  });
+  if (!chosen.ok) return fail(input, chosen.error);
+  const { name, status } = chosen.value;
+  return report(input, {
+    state: 'Running',
+    stage: 'Creating',
+    message: 'creating the scratch database',
+    backup: name,
+    sourceUid: status.source?.uid,
+    pointInTime: spec.backup === undefined ? status.restorableUntil : undefined,
+    scratch: inPods(source) ? scratchNameInPods(database) : `drill-${uid.replaceAll('-', '').slice(-12)}`,
+    startedAt: timeText(now),
+  });
+}
+
+const hostsOf = (database: Database | null): readonly string[] => [
+  ...new Set(
+    database?.status.members?.flatMap(({ role, hostName }) => (role === 'router' ? [] : (hostName ?? []))),
+  ),
+];
+
+function create(input: DrillInput, name: string): DrillAction {
+  const { spec, status, source } = input;
+  const chosen = selectBackup(input.backups, {
+    database: spec.mongodbResourceRef.name,
+    backup: status.backup,
+  });
+  if (!chosen.ok) return fail(input, chosen.error);
+  if (source !== null && capabilitiesOf(source.spec).schedulesMembers) {
+    if (spec.hosts !== undefined)
+      return fail(input, 'spec.hosts is not supported on this platform, which chooses the machines');
+    const scratch = scratchSpec(input, chosen.value, null);
+    return inPods(source)
+      ? report(input, { scratchSpec: scratch, message: `waiting for the operator to create MongoDB ${name}` })
+      : { kind: 'createScratch', name, spec: scratch };
+  }
+  if (status.scratchSpec !== undefined) return fail(input, 'the database was deleted');
+  const allowed = spec.hosts ?? hostsOf(source);
+  const { snapshot, sizeBytes = 0 } = chosen.value.status;
+  const needed =
+    (snapshot ? snapshot.restoredBytes + SNAPSHOT_MARGIN : DISK_FACTOR * sizeBytes) + DISK_RESERVE;
+  const hosts = input.hosts
+    .filter((host) => (allowed.length === 0 || allowed.includes(host.name)) && host.diskFreeBytes >= needed)
+    .map((host) => host.name);
+  if (hosts.length > 0) return { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, hosts) };
+  return report(input, {
+    message: `waiting for a connected host (${allowed.join(', ') || 'any'}) with ${formatBytes(needed)} of free disk space`,
+  });
+}
+
+/** Has no `backup`, so it writes no backups or oplog and prunes none. */
+function scratchSpec(
+  { spec, status, source, backups }: DrillInput,
+  backup: Candidate,
+  hosts: readonly string[] | null,
+): Readonly<Record<string, unknown>> {
+  const held = { type: backups.find(({ name }) => name === backup.name)?.type, status: backup.status };
+  const sharded = cloneShape(backup.status, 1)['type'] === 'ShardedCluster';
+  const version = source?.spec.version ?? '';
+  const resources = { memory: spec.memory };
+  const shardStorage =
+    source?.spec.type === 'ShardedCluster' ? { storage: largestShardStorage(source.spec) } : {};
+  return specForBackup(held, 1, source?.spec, {
+    ...(seriesOf(version) === cloneSeries(held) ? { version } : {}),
+    ...(source && { platform: source.spec.platform, storage: source.spec.storage }),
+    ...(sharded ? { shard: { resources, ...shardStorage } } : { resources }),
+    ...(hosts && { placement: { hosts } }),
+    dataSource: { backup: backup.name, ...(status.pointInTime && { pointInTime: status.pointInTime }) },
+  });
+}
+
+function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shard']['storage'] {
+  const bytes = (size = spec.shard.storage.size ?? spec.storage.size): number => {
+    const parsed = parseBytes(size);
+    return parsed.ok ? parsed.value : 0;
+  };
+  return (spec.shardOverrides ?? []).reduce(
+    (largest, { storage }) => (bytes(storage.size) > bytes(largest.size) ? storage : largest),
+    spec.shard.storage,
+  );
+}
+
+function awaitRestore(input: DrillInput, { status, createdAt }: Database): DrillAction {
+  const ready = status.conditions?.find(({ type }) => type === 'Ready');
+  // The scratch database's own message advises deleting "this database", which must not show in the source's status.
+  if (input.restore.phase === 'Failed')
+    return report(
+      input,
+      concluded(input, {
+        unrestorable: true,
+        failure: `the restore of ${input.status.backup} did not succeed: ${input.restore.message}`,
+      }),
+    );
+  if (ready?.reason === 'RestoreFailed' || ready?.reason === 'RestoreOutcomeUnknown')
+    return report(input, { message: 'waiting for the result of the restore' });
+  if (status.phase === 'Failed') return fail(input, `the scratch database failed: ${status.message}`);
+  if (status.phase !== 'Ready' || ready?.status !== 'True')
+    return report(input, { message: status.now ?? status.message ?? input.status.message });
+  const recoveryMillis = Date.parse(ready.lastTransitionTime) - createdAt;
+  return report(input, { stage: 'Validating', message: 'validating the collections', recoveryMillis });
+}
+
+function check(input: DrillInput, scratch: Database): DrillAction {
+  const { stage } = input.status;
+  const { hostName: host, serviceId } =
+    scratch.status.members?.find(({ role }) => role === 'router' || role === 'replica') ?? {};
+  if (host === undefined || serviceId === undefined)
+    return report(input, { message: 'waiting for a member of the scratch database' });
+  const query = stage === 'Querying' ? input.spec.query : undefined;
+  const fields = query && { query: { collection: query.collection, filter: query.filter } };
+  return {
+    kind: 'check',
+    host,
+    serviceId,
+    command: { kind: 'checkData', requestId: `${input.uid}/${stage}`, ...fields },
+  };
+}
+
+export function withCheck(
+  input: DrillInput,
+  { state, message, collections, documents }: DataCheck,
+): DrillStatus {
+  const { query } = input.spec;
+  if (state === 'running') return { ...input.status, message };
+  if (state === 'failed')
+    return concluded(input, {
+      failure: message,
+      ...(input.status.stage === 'Validating' && { unrestorable: true }),
+    });
+  if (query === undefined) return concluded(input, { collections, documents });
+  if (input.status.stage === 'Validating')
+    return {
+      ...input.status,
+      collections,
+      documents,
+      stage: 'Querying',
+      message: `querying ${query.collection}`,
+    };
+  const failure = `the query matched ${formatCount(documents, 'document')} in ${query.collection}, expected at least ${query.minCount}`;
+  return concluded(input, { matched: documents, ...(documents < query.minCount ? { failure } : {}) });
+}
+
+function cleanUp(input: DrillInput): DrillAction {
+  const { scratch, status, now } = input;
+  if (scratch?.deleting === false && !inPods(scratch)) return { kind: 'deleteScratch' };
+  if (scratch !== null) {
+    const detail =
+      scratch.status.phase === 'Deleting' ? `: ${scratch.status.now ?? scratch.status.message}` : '';
+    return report(input, {
+      stage: 'CleaningUp',
+      scratchSpec: undefined,
+      message: `deleting the scratch database${detail}`,
+    });
+  }
+  const failure = status.checkedAt === undefined ? 'cancelled' : status.failure;
+  const state = failure === undefined ? 'Succeeded' : 'Failed';
+  return {
+    kind: 'finish',
+    status: {
+      ...status,
+      state,
+      stage: undefined,
+      scratchSpec: undefined,
+      message: failure ?? successText(status),
+      finishedAt: timeText(now),
+    },
+  };
+}
+
+const successText = ({
+  backup,
+  recoveryMillis = 0,
+  collections = 0,
+  documents = 0,
+  matched,
+}: DrillStatus): string =>
+  [
+    `restored ${backup} in ${formatDuration(recoveryMillis)}`,
+    `validated ${formatCount(collections, 'collection')} with ${formatCount(documents, 'document')}`,
+    ...(matched === undefined ? [] : [`the query matched ${matched}`]),
+  ].join('; ');

@@ -1,0 +1,38 @@
+/** A database's drill schedule and results. They are stored in an annotation, so they outlive the RestoreDrill objects. */
+import type { Millis } from '../../../../base/units.ts';
+import type { DrillStatus, DrillSummary } from '../../../../model/kinds/drill.ts';
+import { nextCronRun } from '../../core/windows.ts';
+import { timeText } from '../backup/catalog.ts';
+
+export const DRILLS_ANNOTATION = 'belay.dev/drills';
+
+/** The part of the database's status. */
+export function drillSummary(annotations: Readonly<Record<string, string>>): {
+  readonly drills?: DrillSummary;
+} {
+  const text = annotations[DRILLS_ANNOTATION];
+  return text === undefined ? {} : { drills: JSON.parse(text) };
+}
+
+export function withResult(summary: DrillSummary, name: string, status: DrillStatus): DrillSummary {
+  const { checkedAt: at, failure, backup, recoveryMillis } = status;
+  if (at === undefined) return summary;
+  if (failure !== undefined) return { ...summary, lastFailed: { name, at, message: failure } };
+  if (backup === undefined || recoveryMillis === undefined) return summary;
+  return { ...summary, lastFailed: undefined, lastProven: { name, at, backup, recoveryMillis } };
+}
+
+/** `due` is the run to start now. Runs missed during an outage become one. */
+export function advanceSchedule(
+  summary: DrillSummary,
+  cron: string | undefined,
+  now: Millis,
+): { readonly summary: DrillSummary; readonly due?: string } {
+  if (cron === undefined) return { summary: { ...summary, cron, next: undefined } };
+  const due = summary.cron === cron ? summary.next : undefined;
+  if (due !== undefined && Date.parse(due) > now) return { summary };
+  return {
+    summary: { ...summary, cron, next: timeText(nextCronRun(cron, now)) },
+    ...(due === undefined ? {} : { due }),
+  };
+}

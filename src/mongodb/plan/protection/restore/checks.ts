@@ -1,0 +1,148 @@
+/** Whether a backup fits a database. PBM checks little of this, and only after the old data has been dropped. */
+
+import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
+import { distributionOf, seriesOf } from '../../../../model/index.ts';
+import { compareSeries, upgradeStep } from '../../../../model/series.ts';
+import { groupsOf } from '../../core/topology.ts';
+import type { Desired, State } from '../../core/types.ts';
+import { fileLayoutOf, layoutChanges } from './fileLayout.ts';
+import type { RestoreRequest, RestoreSource } from './types.ts';
+
+type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;
+
+export interface RestoreProblem {
+  readonly field: 'undo' | 'previousData' | 'pauseExpiry' | 'backup' | 'pointInTime' | 'namespaces';
+  readonly message: string;
+}
+
+export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
+
+export const describeSource = (source: RestoreSource, time: Millis | null): string =>
+  `backup ${source.name} of ${source.database} as of ${formatTime(time ?? source.restoreTo)}`;
+
+/** Checked at admission, and again until the restore begins. */
+export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
+  const { source, time } = request;
+  if (source === null) return [];
+  if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
+  const found = [
+    ['backup', topologyProblem(source, desired) ?? layoutProblem(source, desired)],
+    ['backup', versionProblem(source, desired, state)],
+    ['pointInTime', time === null || request.skipChecks ? null : timeProblem(source, time)],
+    ['namespaces', selectionProblem(request, source, desired)],
+  ] as const;
+  return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
+}
+
+function topologyProblem(source: RestoreSource, { name, sharded }: Desired): string | null {
+  const shards = source.replicaSets.filter((set) => set.shardIndex !== null).length;
+  const has = `backup ${source.name} has ${formatCount(shards, 'shard')}`;
+  if (sharded === null)
+    return shards === 0 ? null : `${has}, and ${name} is not sharded; restore it into a ShardedCluster`;
+  if (shards === 0)
+    return `backup ${source.name} is of a replica set, and ${name} is sharded; restore it into a ReplicaSet`;
+  const fits = source.physical ? sharded.shardCount === shards : sharded.shardCount >= shards;
+  return fits
+    ? null
+    : `${has}, and ${name} has ${sharded.shardCount}; restore it into a database with shardCount ${shards}`;
+}
+
+/** A backup without a recorded layout is not checked. */
+function layoutProblem(source: RestoreSource, desired: Desired): string | null {
+  for (const { name, role, shardIndex, component } of groupsOf(desired)) {
+    const recorded = source.replicaSets.find((set) => set.shardIndex === shardIndex)?.fileLayout;
+    if (role === 'router' || recorded === undefined) continue;
+    const changes = layoutChanges(recorded, fileLayoutOf(component.mongodConfig));
+    if (changes.length > 0)
+      return `${source.snapshot ? 'snapshot' : 'physical backup'} ${source.name} needs ${changes.join(' and ')} on ${name}; clone it into a new database with that additionalMongodConfig`;
+  }
+  return null;
+}
+
+function versionProblem(source: RestoreSource, { name, version }: Desired, state: State): string | null {
+  const versions = state.members.map((member) => member.deployedVersion ?? version);
+  if (source.snapshot) {
+    // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
+    const other = versions.find(
+      (v) => compareSeries(v, source.version) < 0 || !['same', 'next'].includes(upgradeStep(source.fcv, v)),
+    );
+    return other === undefined
+      ? null
+      : `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; clone it into a database with version "${seriesOf(source.version)}"`;
+  }
+  if (source.physical) {
+    const other = versions.find(
+      (v) => distributionOf(v) !== 'percona' || seriesOf(v) !== seriesOf(source.version),
+    );
+    return other === undefined
+      ? null
+      : `physical backup ${source.name} needs Percona Server for MongoDB ${seriesOf(source.version)}, and ${name} runs ${other}`;
+  }
+  // A new shard reports an older value until shortly after it has been added.
+  const other = state.replicaSets
+    .filter((set) => set.role !== 'shardServer')
+    .map((set) => set.fcv ?? seriesOf(version))
+    .find((fcv) => fcv !== source.fcv);
+  return other === undefined
+    ? null
+    : `backup ${source.name} has feature compatibility version ${source.fcv}, and ${name} has ${other}; clone it into a database with version "${source.fcv}"`;
+}
+
+function timeProblem(
+  { name, restoreTo, restorableUntil, rangeEndReason }: RestoreSource,
+  time: Millis,
+): string | null {
+  const end = restorableUntil ?? restoreTo;
+  if (rangeEndReason !== undefined && time > end)
+    return `${formatTime(time)} is outside the range of backup ${name}, which ends at ${formatTime(end)}: ${rangeEndReason}; choose an earlier time, or a later backup`;
+  if (restorableUntil === null || restorableUntil <= restoreTo)
+    return `no oplog has been saved after backup ${name}; omit pointInTime to restore to ${formatTime(restoreTo)}`;
+  if (time > restoreTo && time <= restorableUntil) return null;
+  return `${formatTime(time)} is outside the range of backup ${name}, ${formatTime(restoreTo + SECOND)} to ${formatTime(restorableUntil)}; choose a time in that range, or another backup`;
+}
+
+const SYSTEM_DATABASES: ReadonlySet<string> = new Set(['admin', 'config', 'local']);
+
+function selectionProblem(
+  { namespaces, time }: Request,
+  source: RestoreSource,
+  desired: Desired,
+): string | null {
+  if (namespaces.length === 0) return null;
+  if (source.snapshot)
+    return 'a snapshot replaces all data; omit namespaces, or get one collection back under a new name with restoreAs (--as)';
+  if (source.physical) return 'a physical backup can only be restored in full; omit namespaces';
+  // PBM does not replay the chunk metadata of selected collections.
+  if (time !== null && desired.sharded !== null)
+    return 'cannot be combined with pointInTime on a sharded cluster; clone the database to that time and copy the collections';
+  return namespaces.map((name) => namespaceProblem(name, namespaces)).find((text) => text !== null) ?? null;
+}
+
+function namespaceProblem(name: string, all: readonly string[]): string | null {
+  // PBM splits its list at commas and trims the names.
+  const [, db, collection] = /^([^.,*\s]+)\.(\*|[^,*\0]*[^,*\0\s])$/.exec(name) ?? [];
+  if (db === undefined || collection === undefined)
+    return `${JSON.stringify(name)} must be "db.collection" or "db.*", without commas`;
+  if (SYSTEM_DATABASES.has(db) || collection.startsWith('system.'))
+    return `${name} is a system namespace; only a full restore includes it`;
+  return collection !== '*' && all.includes(`${db}.*`)
+    ? `${name} is already part of ${db}.*; remove one of them`
+    : null;
+}
+
+/** Whether a restore of `selection` includes the namespace. An empty selection includes all. */
+export const selects = (selection: readonly string[], namespace: string): boolean =>
+  selection.length === 0 ||
+  selection.includes(namespace) ||
+  selection.includes(`${namespace.split('.')[0]}.*`);
+
+/** Target replica set name to source name, for those that differ. */
+export function replicaSetMapping(source: RestoreSource, desired: Desired): Readonly<Record<string, string>> {
+  const pairs = source.replicaSets.flatMap(({ name, shardIndex }) => {
+    const target = groupsOf(desired).find(
+      (group) => group.role !== 'router' && group.shardIndex === shardIndex,
+    );
+    return target === undefined || target.name === name ? [] : [[target.name, name]];
+  });
+  return Object.fromEntries(pairs);
+}

@@ -1,0 +1,104 @@
+import { equalValues } from '../../../../base/equal.ts';
+import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
+import type { Backup } from '../../../../model/kinds/backup.ts';
+import { type Loose, listAt, mapAt, valueAt } from '../../../../model/paths.ts';
+import { seriesOf } from '../../../../model/series.ts';
+import { cloneShape } from '../backup/selection.ts';
+import { withFileLayout, withOptions } from './fileLayout.ts';
+
+interface Source {
+  readonly type: string | undefined;
+  readonly status: Partial<NonNullable<Backup['status']>>;
+}
+
+/** A snapshot needs the binary that wrote its files. Other backups need one that starts with their FCV. */
+export const cloneSeries = ({ type, status }: Source): string | undefined =>
+  type === 'snapshot' ? seriesOf(status.mongodbVersion ?? '') : status.featureCompatibilityVersion;
+
+const DEFAULT_MEMBERS = 3;
+
+/** No component of a sharded clone is larger than its source's. */
+function defaultShape(status: Source['status'], sourceSpec: unknown): Loose {
+  const shape = cloneShape(status, DEFAULT_MEMBERS);
+  const smaller = ['mongodsPerShardCount', 'configServerCount', 'mongosCount'].flatMap((field) => {
+    const count = Number(valueAt(sourceSpec, [field]));
+    return count < Number(shape[field]) ? [[field, count] as const] : [];
+  });
+  // A single process cannot be restarted without downtime.
+  const single = smaller.some(([, count]) => count === 1) && { maintenance: { interruption: 'Allowed' } };
+  return { ...shape, ...Object.fromEntries(smaller), ...single };
+}
+
+/** Other options are left out, because they can depend on the size of the source's hosts. */
+function withStorageOptions(clone: Loose, { source, settings }: Source['status']): Loose {
+  const optionsOf = (set: string | undefined): Loose =>
+    Object.fromEntries(
+      Object.entries(settings?.replicaSets.find(({ name }) => name === set)?.options ?? {}).filter(
+        ([name]) => isHarmlessOption(name) && /^(storage|replication)\./.test(name),
+      ),
+    );
+  const sets = source?.replicaSets ?? [];
+  const config = sets.find(({ role }) => role === 'configServer');
+  if (config === undefined) return withOptions(clone, optionsOf(sets[0]?.name));
+  const shards = sets.filter(({ role }) => role === 'shardServer');
+  const overrides = listAt(clone, 'shardOverrides') as readonly Loose[];
+  const common = optionsOf(shards[0]?.name);
+  const alike = overrides.length === 0 && shards.every(({ name }) => equalValues(optionsOf(name), common));
+  const parts = {
+    configSrv: withOptions(mapAt(clone, 'configSrv'), optionsOf(config.name)),
+    ...(alike
+      ? { shard: withOptions(mapAt(clone, 'shard'), common) }
+      : {
+          shardOverrides: shards.map(({ name, shardIndex }) =>
+            withOptions(
+              overrides.find((each) => listAt(each, 'shardIndexes').includes(shardIndex)) ?? {
+                shardIndexes: [shardIndex],
+              },
+              optionsOf(name),
+            ),
+          ),
+        }),
+  };
+  return {
+    ...clone,
+    ...Object.fromEntries(Object.entries(parts).filter(([, part]) => Object.keys(part).length > 0)),
+  };
+}
+
+/** With the source's tags, a replica set of the same size can satisfy the same write concerns and read preferences. */
+function withTags(clone: Loose, { settings }: Source['status']): Loose {
+  const members = settings?.replicaSets[0]?.members ?? [];
+  return members.length === clone['members'] && members.some(({ tags }) => Object.keys(tags).length > 0)
+    ? { ...clone, memberConfig: members.map(({ tags }) => ({ tags })) }
+    : clone;
+}
+
+/** Some of the source's users may have only SCRAM-SHA-1 credentials. */
+function withMechanisms(clone: Loose, { settings }: Source['status'], sourceSpec: unknown): Loose {
+  const mechanisms =
+    settings?.authenticationMechanisms ?? listAt(sourceSpec, 'security', 'authentication', 'modes');
+  return mechanisms.includes('SCRAM-SHA-1')
+    ? { ...clone, security: { authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1'] } } }
+    : clone;
+}
+
+/** The spec of a new database that can hold the backup. `sourceSpec` is absent if its database is gone. */
+export function specForBackup(
+  backup: Source,
+  members: number | undefined,
+  sourceSpec: unknown,
+  fields: Loose,
+): Loose {
+  const shape =
+    members === undefined ? defaultShape(backup.status, sourceSpec) : cloneShape(backup.status, members);
+  const spec = { ...shape, version: cloneSeries(backup), ...fields };
+  const readable =
+    backup.type === 'physical' || backup.type === 'snapshot'
+      ? withFileLayout(spec, sourceSpec, backup.status.source)
+      : spec;
+  return withMechanisms(
+    withTags(withStorageOptions(readable, backup.status), backup.status),
+    backup.status,
+    sourceSpec,
+  );
+}

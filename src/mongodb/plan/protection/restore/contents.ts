@@ -1,0 +1,62 @@
+/** What a backup brings back that can surprise: documents that expire at once, and users that were deleted. */
+import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
+import type { State } from '../../core/types.ts';
+import { systemPrefix } from '../../external/adoption/state.ts';
+import { selects } from './checks.ts';
+import { awaitsClone } from './state.ts';
+import type { AcceptedRestore } from './types.ts';
+
+type Request = Pick<AcceptedRestore, 'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'undo'>;
+
+const SHOWN = 10;
+
+/** `unlisted`: the backup has further names that it did not record. */
+function listed(names: readonly string[], unlisted: boolean): string {
+  const more = names.length > SHOWN || unlisted;
+  return `${names.slice(0, SHOWN).join(', ')}${more ? ' and possibly others' : ''}`;
+}
+
+function ttlNotes(
+  state: State,
+  { source, time, namespaces, pauseExpiry }: Request,
+  planned: boolean,
+): readonly string[] {
+  const { ttlCollections = [], ttlCollectionCount = 0 } = source?.settings ?? {};
+  const names = ttlCollections.filter((name) => selects(namespaces, name));
+  // The oplog may create TTL indexes before the target time.
+  const collections = listed(names, ttlCollectionCount > ttlCollections.length || time !== null);
+  if (pauseExpiry || state.restore?.expiry?.paused)
+    return [
+      `expiry is paused until you resume it${names.length === 0 ? '' : `; the TTL collections are ${collections}`}`,
+    ];
+  if (names.length === 0) return [];
+  const offer = planned ? '; to prevent that, set pauseExpiry (--pause-expiry)' : '';
+  return [
+    `the restored documents of ${collections} are deleted within a minute if their TTL has passed${offer}`,
+  ];
+}
+
+/** A MongoDBUser sets its user's current password and roles again. A clone is meant to get its source's users. */
+function userNotes(state: State, { source, time, namespaces, undo }: Request): readonly string[] {
+  if (namespaces.length > 0 || undo !== undefined || awaitsClone(state)) return [];
+  const { users = [], userCount = 0 } = source?.settings ?? {};
+  const managed = new Set([
+    ...state.users.map(({ db, username }) => `${db}.${username}`),
+    ...SYSTEM_USERNAMES.map((user) => `admin.${systemPrefix(state)}${user}`),
+  ]);
+  const names = users.filter((user) => !managed.has(user));
+  if (names.length === 0) return [];
+  const list = listed(names, userCount > users.length);
+  // The record is that of the backup, and the oplog may create or drop users before the target time.
+  return [
+    time === null
+      ? `users without a MongoDBUser return with the backup's passwords and roles, even if they were deleted since: ${list}`
+      : `users without a MongoDBUser return as they were at that time, even if they were deleted since; when the backup was taken, they were ${list}`,
+  ];
+}
+
+/** `planned`: for the plan, and not for the result. */
+export const contentNotes = (state: State, request: Request, planned = false): readonly string[] => [
+  ...ttlNotes(state, request, planned),
+  ...userNotes(state, request),
+];

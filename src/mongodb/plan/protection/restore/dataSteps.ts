@@ -1,0 +1,198 @@
+/** Starts members on their data directories, reopens kept data, and deletes expired data. None needs an active restore. */
+import { viewsOfSet } from '../../core/cluster.ts';
+import { predictConfigResult, withConfigAccepted } from '../../core/configDelivery.ts';
+import type { Plan, Step } from '../../core/decisions.ts';
+import { guardMemberIdle, refuse } from '../../core/guard.ts';
+import { primaryOf, stateOf } from '../../core/interpret.ts';
+import { UNCONFIRMED } from '../../core/limits.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import { updateFacts, withStarted } from '../../core/prediction/model.ts';
+import { memberOf, pendingOf, withMember, withoutRetry } from '../../core/state.ts';
+import {
+  alwaysAllowed,
+  memberTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import { isRouter } from '../../core/topology.ts';
+import type { State } from '../../core/types.ts';
+import { unwantedDirectories } from './kept.ts';
+import { recreationSteps } from './keptRecovery.ts';
+import { PREPARATION_STEPS, preparationSteps } from './preparationSteps.ts';
+import { withKept, withRestore } from './state.ts';
+import type { DataStep } from './types.ts';
+
+export const planDataDirectories: Planner = (input) => {
+  if (input.desired.suspend && !input.state.restore?.active?.exclusive) return null;
+  const starts = startSteps(input);
+  const detail =
+    input.state.restore?.active === undefined
+      ? 'switch members that missed a restore to the current data'
+      : 'start the members on their data directories';
+  if (starts.length > 0) return verdict([act('Restoring', starts, detail)], true);
+  const reopens = reopenSteps(input);
+  if (reopens.length > 0) return verdict([act('Restoring', reopens, 'open the data')], true);
+  return null;
+};
+
+function startSteps(input: PlannerInput): readonly Step[] {
+  const { state, all } = input;
+  const { active } = state.restore ?? {};
+  // A router's config lists the addresses of the config servers, which new ones do not have yet.
+  const placed =
+    state.members.some(({ role, port }) => role === 'configServer' && port !== null) &&
+    !state.pending.some(({ action }) => action === 'import');
+  const due = all
+    .filter(
+      ({ member }) =>
+        member.awaitsStart || (active?.exclusive && member.stage === 'deployed' && member.activated === null),
+    )
+    .filter(
+      ({ member, facts }) =>
+        facts !== null &&
+        member.deployedVersion !== null &&
+        !(isRouter(member) && active?.exclusive && (active.routersStopped || !placed)),
+    )
+    .filter(
+      ({ member: { name } }) =>
+        pendingOf(state, name) === null && backingOff(input, 'startMember', name) === null,
+    );
+  const known = due.flatMap(({ member, facts }) => [
+    ...(member.unanswered ?? []),
+    facts?.assigned?.configVersion ?? 0,
+  ]);
+  const configVersion = Math.max(state.configVersion, ...known) + 1;
+  return due.map(({ member }) => ({ kind: 'startMember', member: member.name, configVersion }));
+}
+
+const reopenTarget = ({ via, primary, replicaSet }: Extract<DataStep, { kind: 'reopenSet' }>): string =>
+  primary ? replicaSet : via;
+
+function reopenSteps(input: PlannerInput): readonly Step[] {
+  return (input.state.restore?.reopening ?? []).flatMap(({ name, gone }) => {
+    const members = viewsOfSet(input, name);
+    const primary = primaryOf(members);
+    const via = primary ?? members.find((view) => gone.length > 0 && stateOf(view) === 'SECONDARY');
+    if (via === undefined) return [];
+    const step = {
+      kind: 'reopenSet',
+      replicaSet: name,
+      via: via.member.name,
+      primary: via === primary,
+    } as const;
+    return backingOff(input, step.kind, reopenTarget(step)) === null ? step : [];
+  });
+}
+
+/** Preparations and deletions of directories. They run beside other work, and leave the database Ready. */
+export function planExpiry(input: PlannerInput, plan: Plan): Plan {
+  const steps =
+    input.desired.paused || input.desired.deleting !== null
+      ? []
+      : [
+          ...preparationSteps(input),
+          ...expirySteps(input),
+          ...recreationSteps(input).filter(({ kind, name }) => backingOff(input, kind, name) === null),
+        ];
+  if (steps.length === 0) return plan;
+  const action = plan.act ?? {
+    kind: 'act',
+    because: 'Restoring',
+    detail: 'prepare or delete data directories',
+    steps: [],
+  };
+  const backup = { busy: null, ...plan.backup, steps: [...(plan.backup?.steps ?? []), ...steps] };
+  return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
+}
+
+function expirySteps(input: PlannerInput): readonly DataStep[] {
+  return input.all.flatMap((view): readonly DataStep[] => {
+    const { name, data } = view.member;
+    const unwanted = unwantedDirectories(input, view);
+    if (data === undefined || unwanted.length === 0 || backingOff(input, 'discardData', name) !== null)
+      return [];
+    return [{ kind: 'discardData', member: name, epoch: data.epoch, directories: unwanted }];
+  });
+}
+
+/** The replica set has the system users' current passwords, and other users from another time. */
+export const withUsersReset = (state: State, replicaSet: string): State => ({
+  ...withoutRetry(state, 'reconcileSystemUsers', replicaSet),
+  users: state.users.map((user) => ({ ...user, hash: UNCONFIRMED })),
+  // A physical restore resets the version of the replica set config.
+  replicaSets: state.replicaSets.map(({ reconfigured: _, ...set }) => set),
+});
+
+const COMMON = {
+  conflicts: NO_CONFLICTS,
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  describe: noImpact,
+};
+
+export const DATA_STEPS: StepTable<DataStep> = {
+  ...PREPARATION_STEPS,
+  // The restore holds the member's lock, or the member runs on data that is no longer the database's.
+  startMember: {
+    ...COMMON,
+    target: memberTarget,
+    guard: guardMemberIdle,
+    // This config may differ from the goal, so no other step may use its version.
+    onIntent: (state, { configVersion }) => ({
+      ...state,
+      configVersion: Math.max(state.configVersion, configVersion + 1),
+    }),
+    onSuccess: (state, step, result) =>
+      withMember(withConfigAccepted(state, step, result), step.member, { awaitsStart: false }),
+    predictResult: predictConfigResult,
+    predict: (model, { member }) => {
+      const goal = memberOf(model.state, member)?.data;
+      return updateFacts(withStarted(model, member), member, () =>
+        goal ? { data: { ...goal, setAside: [] } } : {},
+      );
+    },
+  },
+  reopenSet: {
+    ...COMMON,
+    target: reopenTarget,
+    guard: alwaysAllowed,
+    onSuccess: (state, { replicaSet, primary }) => {
+      const others = (state.restore?.reopening ?? []).filter(({ name }) => name !== replicaSet);
+      if (!primary) return withRestore(state, { reopening: [...others, { name: replicaSet, gone: [] }] });
+      const retries = state.retries.filter(({ action }) => action !== 'reopenSet');
+      return withRestore(withUsersReset({ ...state, retries }, replicaSet), {
+        reopening: others.length === 0 ? undefined : others,
+      });
+    },
+    predict: unchanged,
+  },
+  setExpiry: {
+    ...COMMON,
+    target: memberTarget,
+    guard: ({ expiry }, { state }) =>
+      state.restore?.expiry?.at === expiry.at ? null : refuse('Stale', 'expiry was paused or resumed since'),
+    predict: (model, { member, expiry }) =>
+      updateFacts(model, member, () => ({ expiry: { ...expiry, applied: true } })),
+  },
+  recreateRestore: {
+    ...COMMON,
+    target: ({ name }) => name,
+    guard: alwaysAllowed,
+    onSuccess: (state, { uid }) =>
+      withKept(state, (kept) =>
+        kept.uid === uid && kept.recovered ? { ...kept, recovered: 'recreated' } : kept,
+      ),
+    predict: unchanged,
+  },
+  discardData: {
+    ...COMMON,
+    target: memberTarget,
+    guard: (_, { state }) =>
+      state.restore?.active === undefined ? null : refuse('Stale', 'a restore has begun'),
+    predict: unchanged,
+  },
+};

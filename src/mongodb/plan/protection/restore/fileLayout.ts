@@ -1,0 +1,80 @@
+import type { Backup } from '../../../../model/kinds/backup.ts';
+import { nestConfig } from '../../../../model/managedKeys.ts';
+import { type Loose, mapAt, valueAt } from '../../../../model/paths.ts';
+import { JOURNAL_COMPRESSOR, LAYOUT_OPTIONS } from '../../../../model/serverOptions.ts';
+
+const KEY_OPTIONS = ['security.encryptionKeyFile', 'security.vault', 'security.kmip'];
+
+const ENCRYPTION = 'security.enableEncryption';
+
+type Layout = Readonly<Record<string, string>>;
+type Provenance = NonNullable<Backup['status']>['source'];
+
+/** The layout options of a nested mongod config that differ from their defaults. */
+export function fileLayoutOf(config: unknown): Layout {
+  const options = Object.entries(LAYOUT_OPTIONS).flatMap(([key, fallback]) => {
+    const value = String(valueAt(config, key.split('.')) ?? fallback);
+    return value === fallback ? [] : [[key, value]];
+  });
+  return Object.fromEntries(options);
+}
+
+/** The settings, as "key: value", that `actual` needs to equal `wanted`. */
+export const layoutChanges = (wanted: Layout, actual: Layout): readonly string[] =>
+  Object.entries(LAYOUT_OPTIONS)
+    .filter(([key]) => wanted[key] !== actual[key])
+    .map(([key, fallback]) => `${key}: ${wanted[key] ?? fallback}`);
+
+/**
+ * Gives a clone's spec the options without which mongod cannot open the files of a physical backup. The source's spec
+ * supplies the encryption key options, and the layout if the backup has no record of it.
+ */
+export function withFileLayout(clone: Loose, source: unknown, recorded?: Provenance): Loose {
+  const sets = recorded?.replicaSets ?? [];
+  if (!sets.some(({ fileLayout }) => fileLayout !== undefined)) return withLayoutOfSpec(clone, source);
+  const apply = (to: Loose, component: unknown, layout: Layout = {}): Loose =>
+    withOptions(to, {
+      ...Object.fromEntries(Object.entries(layout).map(([key, value]) => [key, value === 'true' || value])),
+      // A snapshot without a settings record does not say how its journal is compressed.
+      ...optionsOf(source, [JOURNAL_COMPRESSOR]),
+      ...(ENCRYPTION in layout && {
+        ...optionsOf(source, KEY_OPTIONS),
+        ...optionsOf(component, KEY_OPTIONS),
+      }),
+    });
+  const config = sets.find(({ role }) => role === 'configServer');
+  if (config === undefined) return apply(clone, source, sets[0]?.fileLayout);
+  const shardOverrides = sets
+    .filter(({ role, fileLayout = {} }) => role === 'shardServer' && Object.keys(fileLayout).length > 0)
+    .map(({ shardIndex, fileLayout }) =>
+      apply({ shardIndexes: [shardIndex] }, mapAt(source, 'shard'), fileLayout),
+    );
+  return {
+    ...clone,
+    configSrv: apply(mapAt(clone, 'configSrv'), mapAt(source, 'configSrv'), config.fileLayout),
+    ...(shardOverrides.length > 0 && { shardOverrides }),
+  };
+}
+
+function optionsOf(component: unknown, keys: readonly string[]): Loose {
+  const config = nestConfig(mapAt(component, 'additionalMongodConfig'));
+  const options = keys.map((key) => [key, valueAt(config, key.split('.'))] as const);
+  return Object.fromEntries(options.filter(([, value]) => value !== undefined));
+}
+
+export const withOptions = (component: Loose, options: Loose): Loose =>
+  Object.keys(options).length === 0
+    ? component
+    : {
+        ...component,
+        additionalMongodConfig: nestConfig({ ...mapAt(component, 'additionalMongodConfig'), ...options }),
+      };
+
+function withLayoutOfSpec(clone: Loose, source: unknown): Loose {
+  const copy = (to: Loose, from: unknown): Loose =>
+    withOptions(to, optionsOf(from, [...Object.keys(LAYOUT_OPTIONS), ...KEY_OPTIONS]));
+  const components = ['shard', 'configSrv']
+    .map((name) => [name, copy(mapAt(clone, name), mapAt(source, name))] as const)
+    .filter(([, component]) => Object.keys(component).length > 0);
+  return { ...copy(clone, source), ...Object.fromEntries(components) };
+}

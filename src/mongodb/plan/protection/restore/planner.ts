@@ -1,0 +1,124 @@
+/** Plans the steps of the active restore, and decides when a queued one begins. */
+
+import type { Block, Decision } from '../../core/decisions.ts';
+import {
+  act,
+  backingOff,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  recoverData,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
+import { planDeploy, planProvisioning } from '../../lifecycle/provisioning/infrastructure.ts';
+import { planOwnership } from '../../lifecycle/provisioning/ownership.ts';
+import { planPbmGoals } from '../backup/goals.ts';
+import { describeSource } from './checks.ts';
+import { isUnreachable } from './members.ts';
+import { acceptRestore } from './method.ts';
+import { preparationOf, preparationProgress } from './preparation.ts';
+import { isPast } from './procedures.ts';
+import { queuedRestores, restoreObstacle } from './queue.ts';
+import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
+import { restoreOwnsPbm } from './state.ts';
+import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './types.ts';
+
+/** Runs before all planners that change a running database. */
+export const planActiveRestore: Planner = (input) => {
+  const restore = input.state.restore?.active;
+  const hold = restore?.exclusive ? undefined : holdOf(input);
+  const block =
+    hold === undefined ? null : blocked(hold.reason, 'person', hold.message, ...holdAdvice(input));
+  if (restore === undefined) return block && verdict([block, ...pbmGoals(input)], false);
+  const detail = `restore ${restore.name}: ${describeProgress(input, restore)}`;
+  const kind = restore.stage as StageStepKind;
+  const steps = openTasks(input, restore).flatMap(({ target, via }) =>
+    via === null || backingOff(input, kind, target) !== null
+      ? []
+      : ({ kind, restore: restore.uid, target, via: via.member.name } as StageStep),
+  );
+  const retries = input.state.retries.filter((r) => r.action === kind && r.nextTryAt > input.now);
+  const until = Math.min(soon(input), ...retries.map((r) => r.nextTryAt));
+  const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
+  const usesPbm = isPast(restore, restore.switches ? 'initiateSets' : 'verifySafetyBackup');
+  return verdict(
+    [block, own, ...(usesPbm ? pbmGoals(input) : []), ...runtimes(input, restore)],
+    restore.exclusive,
+  );
+};
+
+function holdAdvice({ state }: PlannerInput): Block['advice'] {
+  const kept = state.restore?.kept?.findLast(({ expired, hold }) => !expired && hold === undefined);
+  return kept === undefined || kept.name !== state.restore?.hold?.restore
+    ? [recoverData()]
+    : [
+        { action: 'UndoRestore', restore: kept.name, description: 'return to the previous data' },
+        recoverData(),
+      ];
+}
+
+/** With its old settings, PBM on kept directories would append to the saved oplog of other data. */
+const pbmGoals = (input: PlannerInput): readonly Decision[] =>
+  restoreOwnsPbm(input.state) && input.state.restore?.reopening === undefined
+    ? (planPbmGoals(input)?.decisions ?? [])
+    : [];
+
+/** Provisions the members that have no runtime. */
+function runtimes(input: PlannerInput, restore: ActiveRestore): readonly Decision[] {
+  if (!restore.exclusive || !restore.touched) return [];
+  const all = input.all.filter((view) => !isUnreachable(input, view));
+  const reachable = { ...input, all, state: { ...input.state, members: all.map(({ member }) => member) } };
+  const imported = (planOwnership(reachable) ?? planProvisioning(reachable))?.decisions ?? [];
+  const deploys = all.some(({ member }) => member.stage === 'imported');
+  return [...imported, ...((deploys && planDeploy(reachable)?.decisions) || [])];
+}
+
+export function describeProgress(input: PlannerInput, restore: ActiveRestore): string {
+  const preparation = restore.stage === 'loadSnapshot' ? preparationOf(input.state, restore.uid) : undefined;
+  const progress = preparation && preparationProgress(input, preparation);
+  const detail = (reportedJob(input, restore) ?? progress)?.message ?? stageObstacle(input, restore);
+  return `${restore.failure === undefined ? '' : 'rolling back: '}${STAGES[restore.stage].description}${detail ? ` (${detail})` : ''}`;
+}
+
+/** Why the data cannot be trusted. A clone whose Restore was deleted does not get another one. */
+export function holdOf(input: Pick<PlannerInput, 'state' | 'observed'>): RestoreHold | undefined {
+  const { hold, initialRestore, active } = input.state.restore ?? {};
+  if (
+    hold !== undefined ||
+    initialRestore !== 'queued' ||
+    active !== undefined ||
+    queuedRestores(input).length > 0
+  )
+    return hold;
+  return {
+    reason: 'RestoreFailed',
+    message: 'the Restore of spec.dataSource was deleted before it ran',
+    namespaces: [],
+  };
+}
+
+export const planClone: Planner = (input) => {
+  const { restore, phase } = input.state;
+  if (restore?.initialRestore !== 'pending' || phase !== 'running') return null;
+  const queue = act('Restoring', [{ kind: 'queueClone' }], 'restore spec.dataSource');
+  return verdict([backingOff(input, 'queueClone', 'cluster') ?? queue], false);
+};
+
+/** Runs before the planners that a damaged database blocks, and never blocks them. */
+export const planQueuedRestore: Planner = (input) => {
+  const [first] = queuedRestores(input);
+  const accepted = first && acceptRestore(input, first);
+  if (!accepted?.ok) return null;
+  const request = accepted.value;
+  const obstacle = restoreObstacle(input, request);
+  if (obstacle !== null)
+    return verdict([wait('RestoreQueued', soon(input), `restore ${request.name} waits: ${obstacle}`)], false);
+  const detail =
+    request.source === null
+      ? `undo restore ${request.undo}`
+      : `restore ${describeSource(request.source, request.time)}`;
+  const begin = act('Restoring', [{ kind: 'beginRestore', request }], detail);
+  return verdict([backingOff(input, 'beginRestore', 'cluster') ?? begin], false);
+};

@@ -1,0 +1,280 @@
+/**
+ * Before a snapshot is restored, each member builds the new data directory beside its current one. This takes no lock
+ * and changes no data, so the restore stays in the queue and can be cancelled until the directories are ready.
+ */
+
+import { equalValues } from '../../../../base/equal.ts';
+import { hash } from '../../../../base/rng.ts';
+import { formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { RECOVERY_STAGES, type RecoveryReport } from '../../../../protocol/recovery.ts';
+import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { retryOf } from '../../core/state.ts';
+import { memberHost, replicaSetName } from '../../core/topology.ts';
+import type { MemberState, State } from '../../core/types.ts';
+import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
+import { nextEpoch } from './memberData.ts';
+import { newConfig } from './members.ts';
+import { wantedConfig } from './settings.ts';
+import { withRestore } from './state.ts';
+import type { AcceptedRestore, Preparation, PreparingMember } from './types.ts';
+
+/** How long a silent agent is waited for, before and after another member is ready. */
+const SILENCE_LIMIT: Millis = 15 * MINUTE;
+const SHORT_SILENCE_LIMIT: Millis = 30 * SECOND;
+/** A member may take three times as long as the fastest one, and this much more. */
+const STRAGGLER_MARGIN: Millis = 10 * MINUTE;
+
+export const PREPARATION_ID = 'prepare-';
+
+/** The stage in a Restore's status and plan. */
+export const PREPARING = 'prepareData';
+
+export const describePreparation = (checkOnly: boolean): string =>
+  checkOnly ? 'read the whole snapshot to check it' : 'prepare the data beside the running database';
+
+export const requestIdOf = ({ request, epoch }: Preparation): string =>
+  `${PREPARATION_ID}${request.uid}-${epoch}`;
+
+/** The members that are not prepared start on an empty directory, which has the epoch's own number. */
+export const preparedDirectory = ({ epoch }: Preparation): number => epoch + 1;
+
+export const preparationOf = ({ restore }: State, uid: string): Preparation | undefined =>
+  restore?.preparation?.request.uid === uid ? restore.preparation : undefined;
+
+/** The agent has the member's config and is connected. Its mongod need not run. */
+export const canPrepare = ({ member, facts }: MemberView): boolean =>
+  facts !== null && member.activated !== null && member.stage !== 'removing' && !member.lost;
+
+export const entryOf = (preparation: Preparation, member: MemberState): PreparingMember | undefined =>
+  preparation.members.find(({ name, index }) => name === member.name && index === member.index);
+
+const viewOf = ({ all }: PlannerInput, { name, index }: PreparingMember): MemberView | undefined =>
+  all.find(({ member }) => member.name === name && member.index === index);
+
+const reportOf = (preparation: Preparation, view: MemberView | undefined): RecoveryReport | undefined =>
+  recoveryOf(view, requestIdOf(preparation));
+
+/** Undefined if the host has memory for all of its members. */
+export function turnLimit(views: readonly MemberView[], view: MemberView): number | undefined {
+  const sharing = views.filter(({ member }) => member.host === view.member.host).length;
+  return jobsAtOnce(view) < sharing ? jobsAtOnce(view) : undefined;
+}
+
+export function startPreparation(
+  input: PlannerInput,
+  request: AcceptedRestore,
+  views: readonly MemberView[],
+  checkOnly = false,
+): State {
+  const epoch = nextEpoch(input);
+  const set = replicaSetName(input.desired);
+  const members = views.map(({ member }) => member);
+  const wanted = wantedConfig(input, input.state.restore?.active ?? request, set);
+  const config = newConfig(input, members, wanted, { seeded: true });
+  const id = [epoch, hash(request.uid), hash(input.state.uid)]
+    .map((part) => (part >>> 0).toString(16).padStart(8, '0'))
+    .join('');
+  const preparation: Preparation = {
+    request,
+    epoch,
+    checkOnly,
+    config: { ...config, version: epoch, settings: { ...config.settings, replicaSetId: { $oid: id } } },
+    startedAt: input.now,
+    members: views.map((view) => {
+      const [{ name, index }, atOnce] = [view.member, turnLimit(views, view)];
+      return { name, index, state: 'working', attempts: 0, ...(atOnce !== undefined && { atOnce }) };
+    }),
+  };
+  return withRestore(endPreparation(input.state), { preparation, reserved: preparedDirectory(preparation) });
+}
+
+export const endPreparation = (state: State): State =>
+  withRestore(
+    { ...state, retries: state.retries.filter(({ action }) => action !== 'prepareData') },
+    { preparation: undefined },
+  );
+
+function jobOf(
+  input: PlannerInput,
+  preparation: Preparation,
+  entry: PreparingMember,
+): JobState<RecoveryReport> {
+  const view = viewOf(input, entry);
+  const retry = retryOf(input.state, 'prepareData', entry.name);
+  const seen = { connected: view?.facts != null, report: reportOf(preparation, view), retry };
+  const limit = preparation.firstReadyAt === undefined ? SILENCE_LIMIT : SHORT_SILENCE_LIMIT;
+  return jobState(entry, seen, input.now, limit);
+}
+
+/** Members that share the memory of a host begin in their order. */
+function awaitsTurn(input: PlannerInput, { members }: Preparation, entry: PreparingMember): boolean {
+  if (entry.atOnce === undefined || entry.attempts > 0) return false;
+  const host = viewOf(input, entry)?.member.host;
+  const ahead = members
+    .filter((other, i) => other.attempts > 0 || i < members.indexOf(entry))
+    .filter((other) => other.state === 'working' && viewOf(input, other)?.member.host === host);
+  return ahead.length >= entry.atOnce;
+}
+
+export const membersToStart = (input: PlannerInput, preparation: Preparation): readonly string[] =>
+  preparation.members
+    .filter((entry) => entry.state === 'working' && !awaitsTurn(input, preparation, entry))
+    .filter((entry) => jobOf(input, preparation, entry).kind === 'due')
+    .map(({ name }) => name);
+
+function followMember(
+  input: PlannerInput,
+  preparation: Preparation,
+  entry: PreparingMember,
+): PreparingMember {
+  if (entry.state === 'leftOut') return entry;
+  const { now } = input;
+  const { startedAt, firstReadyAt } = preparation;
+  const { silentSince: _, position: __, ...known } = entry;
+  const leftOut = (reason: string): PreparingMember => ({ ...known, state: 'leftOut', reason });
+  const view = viewOf(input, entry);
+  if (view === undefined || view.member.lost || view.member.stage === 'removing')
+    return leftOut('it was removed or declared lost');
+  const job = jobOf(input, preparation, entry);
+  if (job.kind === 'silent') {
+    if (entry.state === 'ready') return entry;
+    return job.overdue ? leftOut('its agent is not connected') : { ...known, silentSince: job.since };
+  }
+  if (job.kind === 'succeeded') return { ...known, state: 'ready', position: job.report.position ?? '' };
+  if (job.kind === 'failed') {
+    const reason = reportOf(preparation, view)?.outOfMemory
+      ? withMemoryRemedy(input, view, job.reason)
+      : job.reason;
+    return { ...leftOut(reason), ...(job.fault === 'source' && { sourceFault: true }) };
+  }
+  const limit = 3 * ((firstReadyAt ?? now) - startedAt) + STRAGGLER_MARGIN;
+  const elapsed = now - (entry.startedAt ?? startedAt);
+  if (entry.state === 'working' && entry.attempts > 0 && elapsed > limit && !preparation.readyAt)
+    return leftOut(`it had not finished after ${formatDuration(limit)}`);
+  return { ...known, state: 'working' };
+}
+
+/** Members with different data under one seed would diverge unnoticed, so only the largest group is used. */
+function withEqualData(members: readonly PreparingMember[]): readonly PreparingMember[] {
+  const ready = members.filter(({ state }) => state === 'ready');
+  const [largest = []] = [...Map.groupBy(ready, ({ position }) => position).values()].sort(
+    (a, b) => b.length - a.length,
+  );
+  return members.map((entry) =>
+    entry.state === 'ready' && !largest.includes(entry)
+      ? { ...entry, state: 'leftOut', reason: `its data differs from that of ${largest[0]?.name}` }
+      : entry,
+  );
+}
+
+const isElectable = ({ config }: Preparation, { member }: MemberView): boolean =>
+  config.members.some(({ host, priority }) => host === memberHost(member) && priority > 0);
+
+const readyViews = (input: PlannerInput, preparation: Preparation): readonly MemberView[] =>
+  preparation.members.flatMap((entry) => (entry.state === 'ready' && viewOf(input, entry)) || []);
+
+/** Updates the preparation from the agents' reports. */
+export function followPreparation(input: PlannerInput, before: Preparation): State {
+  const followed = before.members.map((entry) => followMember(input, before, entry));
+  const anyReady = followed.some(({ state }) => state === 'ready');
+  const done = anyReady && (before.checkOnly || followed.every(({ state }) => state !== 'working'));
+  const { readyAt = input.now, ...rest } = before;
+  const preparation: Preparation = {
+    ...rest,
+    members: done ? withEqualData(followed) : followed,
+    ...(anyReady && { firstReadyAt: before.firstReadyAt ?? input.now }),
+    ...(done && { readyAt }),
+  };
+  const ready = readyViews(input, preparation);
+  // Their replica set config could elect no primary, so they start again with one of their own.
+  if (done && !before.checkOnly && !ready.some((view) => isElectable(preparation, view)))
+    return startPreparation(input, before.request, ready);
+  return equalValues(preparation, before) ? input.state : withRestore(input.state, { preparation });
+}
+
+const leftOutReasons = ({ members }: Preparation): readonly string[] =>
+  [
+    ...Map.groupBy(
+      members.filter(({ state }) => state === 'leftOut'),
+      ({ reason }) => reason,
+    ),
+  ].map(([reason, group]) => `${group.map(({ name }) => name).join(', ')}: ${reason}`);
+
+/** Null while any member may still succeed. One that is ready disproves a fault in the source. */
+export function preparationFailure(preparation: Preparation): string | null {
+  const { members } = preparation;
+  const hopeless =
+    members.every(({ state }) => state === 'leftOut') ||
+    (members.some(({ sourceFault }) => sourceFault) && !members.some(({ state }) => state === 'ready'));
+  return hopeless ? leftOutReasons(preparation).join('; ') : null;
+}
+
+/** The members that can open the prepared data now. */
+export const preparedMembers = (input: PlannerInput, preparation: Preparation): readonly MemberView[] =>
+  readyViews(input, preparation).filter(({ facts }) =>
+    facts?.data?.setAside.includes(preparedDirectory(preparation)),
+  );
+
+/** What the switch waits for; null if nothing. */
+export function preparationPending(input: PlannerInput, preparation: Preparation | undefined): string | null {
+  if (preparation?.readyAt === undefined)
+    return `the members are ${preparation?.checkOnly ? 'checking the snapshot' : 'preparing the data'}`;
+  return preparation.checkOnly ||
+    preparedMembers(input, preparation).some((view) => isElectable(preparation, view))
+    ? null
+    : 'no electable member with the prepared data is reachable';
+}
+
+/** For the result of the restore. */
+export function preparationWarnings(input: PlannerInput, preparation: Preparation): readonly string[] {
+  const reported = readyViews(input, preparation).flatMap(
+    (view) => reportOf(preparation, view)?.warnings ?? [],
+  );
+  const prepared = preparedMembers(input, preparation);
+  const others = input.all
+    .filter((view) => view.member.stage !== 'removing' && !prepared.includes(view))
+    .map(({ member }) => {
+      const { reason = 'it was unavailable or had too little disk space or memory' } =
+        entryOf(preparation, member) ?? {};
+      return `${member.name} joins by initial sync, because it could not prepare the data: ${reason}`;
+    });
+  return [...new Set(reported), ...others];
+}
+
+interface PreparationProgress {
+  readonly message: string;
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+}
+
+/** The progress of the slowest member; null if none is working. */
+export function preparationProgress(
+  input: PlannerInput,
+  preparation: Preparation,
+): PreparationProgress | null {
+  if (preparation.readyAt !== undefined) return null;
+  const rank = (report?: RecoveryReport): number =>
+    report === undefined
+      ? -1
+      : RECOVERY_STAGES.indexOf(report.stage) + report.doneBytes / (report.totalBytes + 1);
+  const [slowest] = preparation.members
+    .filter((entry) => entry.state === 'working' && !awaitsTurn(input, preparation, entry))
+    .map((entry) => ({ entry, report: reportOf(preparation, viewOf(input, entry)) }))
+    .sort((a, b) => rank(a.report) - rank(b.report));
+  if (slowest === undefined) return null;
+  const { entry, report } = slowest;
+  const { doneBytes = 0, totalBytes = 0 } = report ?? {};
+  const doing =
+    entry.silentSince === undefined
+      ? (report?.message ?? retryOf(input.state, 'prepareData', entry.name)?.message ?? 'starting')
+      : 'waiting for its agent';
+  const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
+  const queued = preparation.members.filter(
+    (each) => each.state === 'working' && awaitsTurn(input, preparation, each),
+  );
+  const next =
+    queued.length === 0 ? '' : `; waiting for memory: ${queued.map(({ name }) => name).join(', ')}`;
+  return { message: `${entry.name}: ${doing}${bytes}${next}`, doneBytes, totalBytes };
+}

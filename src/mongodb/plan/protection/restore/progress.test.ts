@@ -1,0 +1,101 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { seen } from '../../../../../test/support/plan/fixtures.ts';
+import { MINUTE } from '../../../../base/units.ts';
+import { withMember } from '../../core/state.ts';
+import { preview } from '../../preview/preview.ts';
+import { status } from '../../status/status.ts';
+import { backupCondition } from '../backup/status.ts';
+import { describeLoss } from './preview.ts';
+import { withRestore } from './state.ts';
+import { newRestore } from './steps.ts';
+
+const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], switches: true };
+
+test('a restore succeeds with a warning if the default concerns cannot be set', () => {
+  const f = new BackupFixture();
+  const outcome = { state: 'Succeeded', message: 'restored', at: f.now } as const;
+  f.state = withRestore(f.state, {
+    active: { ...newRestore(REQUEST, f.now), stage: 'setDefaultConcerns', exclusive: false, outcome },
+  });
+  f.observed = { restores: [REQUEST], members: seen(f.state, f.desired, [null, null, 'SECONDARY']).members };
+  expect(f.scene().state.restore?.active).toBeDefined();
+  f.now += MINUTE;
+  expect(f.scene().state.restore).toMatchObject({
+    ended: [{ state: 'Succeeded', message: expect.stringContaining('warning: could not set the default') }],
+  });
+});
+
+test.each([[null], [0], [2]])(
+  'a restore warns about unsaved oplog only if a member has just died: %s',
+  (dead) => {
+    const f = new BackupFixture({ pitr: true });
+    f.inventory = {
+      ...f.inventory,
+      nodes: [{ host: 'db3:27017', ok: true } as never],
+      pitr: { enabled: true, running: true, ranges: [] },
+    };
+    f.observed = {
+      members: f
+        .scene()
+        .observed.members.map((m, i) => (i === dead ? { ...m, connected: false, facts: null } : m)),
+    };
+    expect(describeLoss(f.scene(), REQUEST).includes('saved oplog')).toBe(dead !== null);
+    f.state = withRestore(f.state, { active: newRestore(REQUEST, f.now) });
+    expect(f.scene().state.restore?.active?.warnings ?? []).toHaveLength(dead === null ? 0 : 1);
+  },
+);
+
+test('a member that missed a restore degrades the database, and a plan says why it starts', () => {
+  const f = new BackupFixture();
+  f.state = withMember(f.state, 'orders-2', { stage: 'healthy', awaitsStart: true });
+  expect(preview(f.scene().observed, f.desired, f.state, f.now).steps[0]?.detail).toContain(
+    'missed a restore',
+  );
+  f.observed = { members: seen(f.state, f.desired, ['PRIMARY', 'SECONDARY', null]).members };
+  expect(status({ ...f.scene(), plan: f.plan(), warnings: [], before: null }).phase).toBe('Degraded');
+});
+
+test('a stalled oplog without an error from PBM says where to look', () => {
+  const f = new BackupFixture({ pitr: true });
+  f.add('base', 'Succeeded');
+  f.configure();
+  f.scene();
+  f.now += 10 * MINUTE;
+  expect(backupCondition(f.scene())).toMatchObject({
+    reason: 'PitrStopped',
+    message: expect.stringContaining('pbm-agent logs'),
+  });
+});
+
+test('a restore waits one minute for a backup whose agent has gone silent', () => {
+  const f = new BackupFixture();
+  f.configure();
+  f.add('running', 'Waiting');
+  f.perform();
+  const source = {
+    namespace: 'default',
+    name: 'old',
+    pbmName: 'old',
+    physical: false,
+    storage: 's3',
+    prefix: 'p',
+    database: 'orders',
+    replicaSets: [{ name: 'orders', shardIndex: null }],
+    version: '8.0.23',
+    fcv: '8.0',
+    restoreTo: 0,
+    restorableUntil: null,
+  };
+  f.observed = { restores: [{ ...REQUEST, source, previousData: 'Discard' }] };
+  f.requests = [];
+  expect(f.scene().state.backup?.job?.task.kind).toBe('backup');
+  f.now += MINUTE;
+  f.scene();
+  expect(f.scene().state.backup).toMatchObject({
+    job: null,
+    ended: [
+      { status: { state: 'Failed', message: expect.stringContaining('restore back replaces its data') } },
+    ],
+  });
+});

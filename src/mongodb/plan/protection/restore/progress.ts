@@ -1,0 +1,344 @@
+/** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
+
+import { formatDuration, type Millis } from '../../../../base/units.ts';
+import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import { type MemberView, views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
+import { pbmLeader } from '../backup/goals.ts';
+import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
+import { linkRestores } from './keptRecovery.ts';
+import {
+  absenceNotes,
+  awaitsLostHosts,
+  hasStarted,
+  openingFailure,
+  participants,
+  unopenedSet,
+  withoutFailedMembers,
+} from './members.ts';
+import {
+  CLEANUP_LIMIT,
+  endExclusion,
+  finish,
+  withDataProven,
+  withHold,
+  withHoldUpdated,
+  withRoutersStarted,
+} from './outcome.ts';
+import {
+  preparationFailure,
+  preparationOf,
+  preparationPending,
+  preparationWarnings,
+  startPreparation,
+} from './preparation.ts';
+import {
+  followsOutcome,
+  includesStage,
+  isPast,
+  type PlannedStage,
+  remainingStages,
+  stagesOf,
+  unsavedOplogWarning,
+  wantsCheck,
+} from './procedures.ts';
+import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
+import { settingsNotes } from './settings.ts';
+import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
+import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
+import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
+import { trackExpiry } from './ttlExpiry.ts';
+import type { ActiveRestore, RestoreOutcome, RestoreStage } from './types.ts';
+
+export function trackRestores(before: State, desired: Desired, observed: Observed, now: Millis): State {
+  const inputOf = (state: State): PlannerInput => ({
+    state,
+    desired,
+    observed,
+    now,
+    all: views(state, observed),
+  });
+  let next = trackExpiry(inputOf(adoptNewerData(inputOf(before))));
+  if (next.restore === undefined && observed.restores === undefined && !desired.clone) return next;
+  next = markClone(forgetReported(next, observed), desired);
+  for (const update of [
+    linkRestores,
+    confirmKeptData,
+    expireKeptData,
+    trackPreparation,
+    rejectRequests,
+    abandonBackup,
+  ])
+    next = update(inputOf(next));
+  while (next.restore?.active !== undefined) {
+    const moved = proceed(inputOf(next), next.restore.active);
+    if (moved === next) break;
+    next = moved;
+  }
+  return next;
+}
+
+function forgetReported(state: State, { restores = [] }: Observed): State {
+  const before = state.restore?.ended ?? [];
+  const ended = before.filter(({ uid }) => restores.some((request) => request.uid === uid));
+  return ended.length === before.length ? state : withRestore(state, { ended });
+}
+
+function markClone(state: State, desired: Desired): State {
+  if (!desired.clone || state.restore?.initialRestore !== undefined || state.restore?.hold !== undefined)
+    return state;
+  if (state.replicaSets.every((set) => set.stage === 'bootstrap'))
+    return withRestore(state, { initialRestore: 'pending' });
+  // It may have been in use, so it is not overwritten.
+  const message = 'there is no record that spec.dataSource was restored';
+  return withRestore(state, { hold: { reason: 'LegacyRestoreUnproven', message, namespaces: [] } });
+}
+
+/** Makes one transition, or returns the same state. */
+function proceed(input: PlannerInput, restore: ActiveRestore): State {
+  const { state, desired, now } = input;
+  if (desired.deleting !== null)
+    return finish(state, restore, { state: 'Failed', message: DELETED, at: now });
+  if (desired.paused)
+    return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
+  if (restore.stage === 'verifyBackup' && !includesStage(stagesOf(restore), restore.stage))
+    return nextStage(input, restore);
+  const failure = snapshotFailure(input, restore);
+  if (failure !== null) return fail(input, restore, failure, false);
+  const moved =
+    (restore.stage === 'openSnapshot' ? withoutFailedMembers(input, restore) : null) ??
+    (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
+    adoptStartedJob(input, restore) ??
+    (STAGES[restore.stage].job ? followJob(input, restore) : null);
+  if (moved !== null) return moved;
+  const obstacle = stageObstacle(input, restore);
+  if (obstacle !== null) return enforceLimit(input, restore, obstacle);
+  return STAGES[restore.stage].job || openTasks(input, restore).length > 0
+    ? state
+    : nextStage(input, restore);
+}
+
+function snapshotFailure(input: PlannerInput, restore: ActiveRestore): string | null {
+  if (restore.stage === 'openSnapshot') return openingFailure(input, restore);
+  const preparation = preparationOf(input.state, restore.uid);
+  return restore.stage === 'loadSnapshot' && preparation ? preparationFailure(preparation) : null;
+}
+
+const jobOn = ({ member }: MemberView, accepted: boolean): ActiveRestore['job'] => ({
+  member: member.name,
+  serviceId: member.serviceId ?? '',
+  accepted,
+});
+
+/** If the store was rolled back to a copy, PBM may have run this restore already. The data must not be dropped again. */
+function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | null {
+  if (
+    restore.stage === 'restoreData'
+      ? restore.job !== null
+      : !includesStage(remainingStages(restore), 'restoreData')
+  )
+    return null;
+  const id = jobId({ ...restore, stage: 'restoreData' });
+  const member = input.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
+  if (member === undefined) return null;
+  return withActive(input.state, { stage: 'restoreData', touched: true, job: jobOn(member, true) });
+}
+
+function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
+  const { job, waitingSince, pbmName } = restore;
+  if (job === null) {
+    const leader = pbmLeader(input);
+    return leader === null ? null : withActive(input.state, { job: jobOn(leader, false) });
+  }
+  const report = reportedJob(input, restore);
+  if (report === undefined) return null;
+  if (report.name !== undefined && report.name !== pbmName && restore.failure === undefined)
+    return withActive(input.state, { pbmName: report.name });
+  if (report.state !== 'running') return endJob(input, restore, report);
+  return job.accepted && waitingSince === null
+    ? null
+    : withActive(input.state, { job: { ...job, accepted: true }, waitingSince: null });
+}
+
+const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest): State =>
+  report.state === 'succeeded'
+    ? nextStage(input, report.settings ? { ...restore, clusterSettings: report.settings } : restore)
+    : fail(input, restore, report.message, report.state === 'unknown');
+
+const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
+
+function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
+  const { state, now } = input;
+  const { stage, waitingSince, outcome } = restore;
+  const { limit, tasks, busy } = STAGES[stage];
+  if (busy?.(input)) return waitingSince === null ? state : withActive(state, { waitingSince: null });
+  if (waitingSince === null) return withActive(state, { waitingSince: now });
+  const lost = awaitsLostHosts(input, restore);
+  const overdue = now - waitingSince >= limit || lost;
+  if (outcome === undefined) {
+    if (state.retries.some((r) => r.action === stage && r.refused !== undefined))
+      return fail(input, restore, obstacle, false);
+    if (!overdue) return state;
+    // The data is back, and the ordinary repairs can deal with a missing majority.
+    if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
+      return nextStage(input, restore);
+    const mayHaveStarted = stage === 'restoreData' && restore.touched && restore.job !== null;
+    const why = lost ? LOST_HOSTS : `${obstacle} (gave up after ${formatDuration(limit)})`;
+    return fail(input, restore, why, mayHaveStarted);
+  }
+  if (!overdue && (outcome.state === 'Succeeded' || now - outcome.at < CLEANUP_LIMIT)) return state;
+  if (STAGES[stage].optional) return fail(input, restore, obstacle, false);
+  if (tasks === undefined) return nextStage(input, restore);
+  // Cleanup must not block the repair that it may be waiting for. Only a full restore makes it unnecessary.
+  const superseded = queuedRestores(input).some(({ namespaces }) => namespaces.length === 0);
+  return superseded ? finish(endExclusion(state), restore, outcome) : endExclusion(state);
+}
+
+const withWarning = (restore: ActiveRestore, warning: string | null): ActiveRestore =>
+  warning === null ? restore : { ...restore, warnings: [...(restore.warnings ?? []), warning] };
+
+function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
+  const { stage, touched, failure } = restore;
+  const problem = `could not ${STAGES[stage].description}: ${cause}`;
+  const checking = stage === 'restoreSettings' || stage === 'checkResult';
+  if (STAGES[stage].optional || (checking && !wantsCheck(restore)))
+    return nextStage(input, withWarning(restore, problem));
+  // A rollback would lose the writes that applications have made since the snapshot's data was opened.
+  if (checking && restore.source?.snapshot !== undefined)
+    return nextStage(
+      input,
+      { ...restore, unverified: problem },
+      remainingStages(restore).filter(followsOutcome),
+    );
+  const own: RestoreOutcome = {
+    state: unknown ? 'Unknown' : 'Failed',
+    message: unknown ? `lost track of PBM: ${cause}` : problem,
+    at: input.now,
+  };
+  const rollingBack = touched && failure === undefined ? rollBack(input, restore, own) : null;
+  if (rollingBack !== null) return rollingBack;
+  const causes = failure === undefined ? own.message : `${failure.message}; the rollback ${own.message}`;
+  const stillRunning =
+    failure?.state === 'Unknown' && !isPast(restore, 'stopPbmAgents') && !isPast(restore, 'initiateSets');
+  const outcome: RestoreOutcome = {
+    ...own,
+    ...(stillRunning ? { state: 'Unknown' } : {}),
+    message: `${causes}; ${touched ? 'the data may be incomplete' : 'no data was changed'}`,
+  };
+  const state = touched || awaitsClone(input.state) ? withHold(input.state, restore, outcome) : input.state;
+  const remaining = stagesOf(restore).filter(followsOutcome);
+  return nextStage({ ...input, state }, { ...restore, outcome }, remaining);
+}
+
+/** Starts the stages again, with the kept data as their source. Null if there is none. */
+function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreOutcome): State | null {
+  const kept = keptBy(input.state, restore.uid);
+  const source = kept?.backup === undefined ? null : safetySource(input, kept.backup);
+  if (kept === undefined || (source !== null && 'unavailable' in source)) return null;
+  const state = atStage(
+    input.state,
+    {
+      ...restore,
+      failure,
+      source,
+      time: null,
+      dropOnly: false,
+      clusterSettings: undefined,
+      restoredSettings: undefined,
+    },
+    'verifyBackup',
+  );
+  // After a switch there is no write block, so routers stay down until the next one.
+  return restore.switches ? state : withRoutersStarted(state);
+}
+
+const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): State =>
+  withActive(
+    { ...state, retries: state.retries.filter(({ action }) => action !== restore.stage) },
+    { ...restore, stage, completed: [], waitingSince: null, job: null },
+  );
+
+function nextStage(
+  input: PlannerInput,
+  restore: ActiveRestore,
+  remaining: readonly PlannedStage[] = remainingStages(restore),
+): State {
+  const { now } = input;
+  const { outcome } = restore;
+  // Belay 0.2.0 recorded a success before it ended the hold.
+  const before =
+    outcome?.state === 'Succeeded' && restore.keeps === undefined
+      ? withHoldUpdated(input.state, restore)
+      : input.state;
+  const next = remaining.find(({ needed }) => needed(restore, { ...input, state: before }));
+  if (outcome === undefined && (next === undefined || next.section === 'cleanup')) {
+    const noted = resultNotes(input, restore).reduce(withWarning, restore);
+    const proven = withDataProven(withActive(before, noted), noted, now);
+    return nextStage({ ...input, state: proven }, proven.restore?.active ?? restore, remaining);
+  }
+  if (next === undefined)
+    return outcome === undefined ? before : finish(endExclusion(before), restore, { ...outcome, at: now });
+  const { stage, section } = next;
+  // The prepared members may have become unreachable since the restore began.
+  const unprepared =
+    stage === 'openSnapshot' && preparationPending(input, preparationOf(before, restore.uid));
+  if (unprepared) return fail(input, { ...restore, stage }, unprepared, false);
+  const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
+  const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
+  let state = atStage(before, withWarning(restore, warning), stage);
+  if (restore.stage === 'createRecoveryUser' && section === 'load')
+    state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
+  if (section === 'cleanup' && stage !== 'revokeAccess') state = endExclusion(state);
+  return enter({ ...input, state }, restore, stage);
+}
+
+/** How the restored data differs from the backup, and whether it went unchecked. */
+function resultNotes(input: PlannerInput, restore: ActiveRestore): readonly string[] {
+  const { source, stage, failure, unverified } = restore;
+  if (failure !== undefined) return [];
+  // The preparation of a snapshot has named its own.
+  const absent = restore.switches && !source?.snapshot ? absenceNotes(input, restore) : [];
+  if (source === null) return absent;
+  const unchecked = wantsCheck(restore) && stage !== 'checkResult' && unverified === undefined;
+  const why = source.physical
+    ? 'the result of a physical restore is not checked'
+    : "an agent needs an upgrade to restore the backup's settings and to check the result";
+  return [...absent, ...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
+}
+
+/** The state update with which a stage begins. */
+function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage): State {
+  const { state } = input;
+  switch (stage) {
+    case 'takeSafetyBackup':
+      return withKeptData(input, restore, { backup: safetyBackupOf(restore) });
+    case 'switchData':
+    case 'switchBack':
+      return switchData(input, restore);
+    case 'loadSnapshot': {
+      const started = participants(input, restore).filter((view) => hasStarted(input, view));
+      return startPreparation(input, restore, started);
+    }
+    case 'openSnapshot': {
+      const preparation = preparationOf(state, restore.uid);
+      const found = preparation === undefined ? [] : preparationWarnings(input, preparation);
+      const warnings = [...(state.restore?.active?.warnings ?? []), ...found];
+      return withActive(switchData(input, restore, preparation), { warnings });
+    }
+    case 'initiateSets': {
+      const late = participants(input, restore).filter((view) => !hasStarted(input, view));
+      return withActive(state, { leftOut: late.map(({ member }) => member.name) });
+    }
+    case 'stopRouters':
+      return withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
+    // Writes are blocked, so applications can at most read.
+    case 'restoreSettings':
+    case 'checkResult':
+      return withRoutersStarted(state);
+    case 'releaseRecoveryUser':
+      return withRestore(state, { recoveryUser: undefined });
+    default:
+      return state;
+  }
+}

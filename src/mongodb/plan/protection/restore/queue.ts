@@ -1,0 +1,219 @@
+/** Restores that have not begun: what they wait for, and when they are rejected. */
+
+import { belay } from '../../../../base/commandLine.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { planRollout } from '../../changes/rollout/rollout.ts';
+import type { Decision } from '../../core/decisions.ts';
+import { isHealthy, type MemberView, majority } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { resumeText } from '../../core/remedyScope.ts';
+import { stepText } from '../../core/stepNames.ts';
+import { isRouter, memberHost } from '../../core/topology.ts';
+import type { State } from '../../core/types.ts';
+import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import { rotationUnderWay } from '../../operations/rotateUsers.ts';
+import { isOnLostHost } from '../../repair/lostHosts.ts';
+import { startedStatus, withResult } from '../backup/jobs.ts';
+import { runningBackup, withBackup } from '../backup/state.ts';
+import { hasPrimaries, isUnreachable } from './members.ts';
+import { acceptRestore } from './method.ts';
+import { withEnded, withHold } from './outcome.ts';
+import {
+  canPrepare,
+  endPreparation,
+  followPreparation,
+  preparationFailure,
+  preparationOf,
+  preparationPending,
+  startPreparation,
+} from './preparation.ts';
+import { membersWithRoom } from './snapshotMethod.ts';
+import { awaitsClone } from './state.ts';
+import type { AcceptedRestore, RestoreRequest } from './types.ts';
+
+export const DELETED = 'the database is being deleted';
+
+/** How long a restore lets an operation or a rollout finish. Either may be stuck on the damage that it repairs. */
+const YIELD_LIMIT: Millis = 2 * MINUTE;
+/** Above the time after which a silent agent is disconnected. */
+const DISCONNECT_LIMIT: Millis = MINUTE;
+
+/** The requests that have neither begun nor ended, oldest first. */
+export const queuedRestores = ({
+  observed,
+  state: { restore },
+}: Pick<PlannerInput, 'observed' | 'state'>): readonly RestoreRequest[] =>
+  (observed.restores ?? []).filter(
+    ({ uid }) => uid !== restore?.active?.uid && !restore?.ended?.some((e) => e.uid === uid),
+  );
+
+/** Starts the preparation for the first restore in the queue, follows it, and ends one that is no longer needed. */
+export function trackPreparation(input: PlannerInput): State {
+  const { state, desired } = input;
+  const { active, preparation } = state.restore ?? {};
+  const queue = queuedRestores(input);
+  if (preparation !== undefined) {
+    const { uid } = preparation.request;
+    const running = active?.uid === uid && (active.outcome ?? active.failure) === undefined;
+    if (!running && !queue.some((request) => request.uid === uid)) return endPreparation(state);
+    return desired.paused ? state : followPreparation(input, preparation);
+  }
+  const accepted = queue[0] && acceptRestore(input, queue[0]);
+  if (!accepted?.ok || desired.deleting !== null || databaseObstacle(input) !== null) return state;
+  const { source, time, before = 'nothing' } = accepted.value;
+  if (source === null || before === 'nothing') return state;
+  const members =
+    before === 'check' ? input.all.filter(canPrepare) : membersWithRoom(input, { source, time });
+  return startPreparation(input, accepted.value, members, before === 'check');
+}
+
+/** The time that a preparation takes does not count as waiting. */
+function waitingSince({ state, now }: PlannerInput, { uid, createdAt = now }: RestoreRequest): Millis {
+  const preparation = preparationOf(state, uid);
+  return preparation === undefined ? createdAt : (preparation.readyAt ?? now);
+}
+
+export function rejectRequests(input: PlannerInput): State {
+  return queuedRestores(input).reduce((state, request) => {
+    const problem = rejection(input, request);
+    if (problem === null) return state;
+    const outcome = { state: 'Failed', message: `${problem}; no data was changed`, at: input.now } as const;
+    const held =
+      awaitsClone(state) && state.restore?.hold === undefined ? withHold(state, request, outcome) : state;
+    return withEnded(held, { uid: request.uid, ...outcome });
+  }, input.state);
+}
+
+function rejection(input: PlannerInput, request: RestoreRequest): string | null {
+  const { desired, state, now } = input;
+  if (desired.deleting !== null) return DELETED;
+  const preparation = preparationOf(state, request.uid);
+  const failure = preparation && preparationFailure(preparation);
+  if (failure)
+    return `could not ${preparation.checkOnly ? 'read the snapshot' : 'prepare the data'} on ${failure}`;
+  const { startWithinMillis = Number.POSITIVE_INFINITY } = request;
+  // A clone has no data that a late restore could replace.
+  if (now - waitingSince(input, request) > startWithinMillis && !awaitsClone(state)) {
+    const reason = waitReason(input, request);
+    return `expired: it could not start within ${formatDuration(startWithinMillis)}${reason === null ? '' : ` (${reason})`}`;
+  }
+  const accepted = acceptRestore(input, request);
+  return accepted.ok || state.restore?.active?.exclusive ? null : (accepted.error[0]?.message ?? null);
+}
+
+export function waitReason(input: PlannerInput, request: RestoreRequest): string | null {
+  const accepted = acceptRestore(input, request);
+  return accepted.ok ? restoreObstacle(input, accepted.value) : (accepted.error[0]?.message ?? null);
+}
+
+/** A PBM job cannot finish without a primary or without its agent, and takes minutes to time out. */
+export function abandonBackup(input: PlannerInput): State {
+  const { state, now } = input;
+  const [request] = queuedRestores(input);
+  const job = state.backup?.job;
+  if (job == null || request === undefined) return state;
+  const silent = now - (job.silentSince ?? now) >= DISCONNECT_LIMIT;
+  if (hasPrimaries(input) && !silent) return state;
+  const idle = withBackup(state, { job: null, applied: null });
+  const accepted = acceptRestore(input, request);
+  if (!accepted.ok || restoreObstacle({ ...input, state: idle }, accepted.value) !== null) return state;
+  if (job.task.kind !== 'backup') return idle;
+  const cause = silent ? `the agent of ${job.via} does not report it` : 'the database has no primary';
+  const message = `${cause}, and restore ${request.name} replaces its data`;
+  return withResult(idle, job.task.uid, { ...startedStatus(job, job.task), state: 'Failed', message }, now);
+}
+
+function databaseObstacle({ state, desired }: PlannerInput): string | null {
+  if (desired.paused) return 'the database is paused';
+  if (desired.suspend) return `the database is suspended; run ${resumeText(desired)}`;
+  if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
+  if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
+    return 'the database is being created';
+  return null;
+}
+
+/** Why the restore cannot begin now, apart from maintenance locks. */
+export function restoreObstacle(input: PlannerInput, request: AcceptedRestore): string | null {
+  const prepares = request.before === 'prepare' || request.before === 'check';
+  return (
+    databaseObstacle(input) ??
+    (prepares ? preparationPending(input, preparationOf(input.state, request.uid)) : null) ??
+    otherObstacle(input, request)
+  );
+}
+
+/** The same, apart from the restore's own preparation. */
+export const externalObstacle = (input: PlannerInput, request: AcceptedRestore): string | null =>
+  databaseObstacle(input) ?? otherObstacle(input, request);
+
+function otherObstacle(input: PlannerInput, request: AcceptedRestore): string | null {
+  const { state, now } = input;
+  const backup = runningBackup(state);
+  if (backup !== null) return `backup ${backup} is running`;
+  const yields = now - waitingSince(input, request) < YIELD_LIMIT && hasPrimaries(input);
+  return (
+    (yields ? workInProgress(input) : null) ??
+    (now - waitingSince(input, request) < DISCONNECT_LIMIT ? lingeringHost(input) : null) ??
+    (request.switches ? switchObstacle(input) : inPlaceObstacle(input, request))
+  );
+}
+
+/** A dead host counts as connected until its connection times out, and a restore that began on it would fail. */
+function lingeringHost({ all, observed }: PlannerInput): string | null {
+  const member = all.find((view) => view.observed?.connected && isOnLostHost(observed, view.member))?.member;
+  return member === undefined ? null : `host ${member.host} is declared lost, but still appears connected`;
+}
+
+function workInProgress(input: PlannerInput): string | null {
+  const { state } = input;
+  if (state.operation !== null) return `operation ${state.operation.name} is running`;
+  const pending = state.pending.find((p) => state.members.some(({ name }) => name === p.member));
+  if (pending !== undefined) return `${stepText(pending.action, pending.member)} is running`;
+  const restarting = state.members.some(({ stage }) => stage === 'reloading' || stage === 'upgrading');
+  return restarting || planRollout(input)?.decisions.some(isMoving)
+    ? 'a rolling restart is in progress'
+    : null;
+}
+
+/** A rollout that waits for a maintenance window or for a user does not hold up a restore. */
+const isMoving = (decision: Decision): boolean =>
+  decision.kind === 'act' || (decision.kind === 'wait' && decision.on === 'ClientsLookAgain');
+
+function inPlaceObstacle(input: PlannerInput, { source }: AcceptedRestore): string | null {
+  const { state, desired, all } = input;
+  if (rotationUnderWay(state) !== null) return 'passwords are being rotated';
+  if (!hasPrimaries(input) || state.restore?.reopening !== undefined)
+    return 'a replica set has no primary; repair it, or restore all data';
+  const shard = state.replicaSets.find(({ role, registered }) => role === 'shardServer' && !registered);
+  if (shard !== undefined) return `shard ${shard.name} has not been added yet`;
+  if (desired.sharded !== null && workingRouter(all) === null) return 'no router is available';
+  const unhealthy = source?.physical ? all.find((view) => !isHealthy(view, all)) : undefined;
+  return unhealthy === undefined ? null : `${unhealthy.member.name} is not healthy`;
+}
+
+function switchObstacle(input: PlannerInput): string | null {
+  const staying = input.all.filter(({ member }) => member.stage !== 'removing');
+  for (const [name, members] of Map.groupBy(staying, ({ member }) => member.replicaSet)) {
+    const absent = members.filter((view) => isUnreachable(input, view));
+    const hosts = [...new Set(absent.map(({ member }) => member.host ?? ''))];
+    if (absent.length === members.length && !absent.some(({ member }) => member.lost))
+      return input.observed.capabilities.externalRuntimes
+        ? `no pod of ${name} is running; follow status.remedies of the MongoDB`
+        : `no member of ${name} is reachable; start the agent on ${hosts.join(' or ')}, or declare a host lost: ${belay(null, 'host', 'lost', hosts[0] ?? '')}`;
+    if (runsWithoutAgents(members, absent))
+      return `a majority of ${name} is running without its agents and would keep serving the old data; start the agents on ${hosts.join(', ')}`;
+  }
+  return null;
+}
+
+function runsWithoutAgents(members: readonly MemberView[], absent: readonly MemberView[]): boolean {
+  const hosts = absent.filter(({ member }) => !isRouter(member)).map(({ member }) => memberHost(member));
+  return members.some(({ database }) => {
+    const voters = database?.config?.members.filter(({ votes }) => votes === 1) ?? [];
+    const running = voters.filter(
+      ({ host }) =>
+        hosts.includes(host) && database?.peers.some((peer) => peer.host === host && peer.healthy),
+    );
+    return running.length >= majority(voters.length);
+  });
+}

@@ -1,0 +1,142 @@
+/** Decides which members have the disk space and memory to prepare a snapshot's data, and what happens to the current data. */
+
+import { err, ok, type Result } from '../../../../base/result.ts';
+import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
+import { type MemberView, majority } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { RestoreProblem } from './checks.ts';
+import {
+  availableMemory,
+  hasMemory,
+  hasMemoryAlone,
+  memoryRemedy,
+  memoryShortage,
+  neighbours,
+} from './jobMemory.ts';
+import { canPrepare, preparationOf, turnLimit } from './preparation.ts';
+import { awaitsClone, damageOf } from './state.ts';
+import type { RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
+
+/** The journal and the replayed oplog, and what the running member needs in the meantime. */
+const SPACE_MARGIN: Bytes = 700 * MIB;
+
+/** For all members on this member's host. */
+const spaceNeeded = (input: PlannerInput, view: MemberView, { snapshot }: RestoreSource): Bytes =>
+  neighbours(input, view).length * ((snapshot?.filesBytes ?? 0) + SPACE_MARGIN);
+
+const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
+
+interface Load extends Pick<RestoreRequest, 'time'> {
+  readonly source: RestoreSource;
+}
+
+const memoryNeeded = ({ time }: Load): Bytes => (time === null ? JOB_MEMORY.withoutReplay : JOB_MEMORY.small);
+
+export const membersWithRoom = (input: PlannerInput, load: Load): readonly MemberView[] =>
+  input.all.filter((view) => canPrepare(view) && shortageOf(input, view, load) === null);
+
+interface Shortage {
+  readonly problem: string;
+  readonly remedy: string;
+}
+
+function diskShortage(input: PlannerInput, view: MemberView, load: Load): Shortage {
+  const [free, needed] = [freeSpace(view), spaceNeeded(input, view, load.source)].map((each) =>
+    formatBytes(each),
+  );
+  const problem = `the disk of ${view.member.name} has ${free} free and needs about ${needed} for snapshot ${load.source.name}`;
+  return { problem, remedy: 'free or add disk space' };
+}
+
+const lackOfMemory = (input: PlannerInput, view: MemberView, load: Load): Shortage => ({
+  problem: memoryShortage(view, memoryNeeded(load)),
+  remedy: memoryRemedy(input, view),
+});
+
+/** What the member lacks beside its current data. */
+function shortageOf(input: PlannerInput, view: MemberView, load: Load): Shortage | null {
+  if (freeSpace(view) < spaceNeeded(input, view, load.source)) return diskShortage(input, view, load);
+  return hasMemory(input, view, memoryNeeded(load)) ? null : lackOfMemory(input, view, load);
+}
+
+/** What it would still lack without that data. An agent that has not measured its data gets the benefit of the doubt. */
+function shortageAlone(input: PlannerInput, view: MemberView, load: Load): Shortage | null {
+  const space = neighbours(input, view).reduce(
+    (sum, { facts }) => sum + (facts?.volume?.usedBytes ?? Number.POSITIVE_INFINITY),
+    freeSpace(view),
+  );
+  if (space < spaceNeeded(input, view, load.source)) return diskShortage(input, view, load);
+  return hasMemory(input, view, memoryNeeded(load)) || hasMemoryAlone(input, view)
+    ? null
+    : lackOfMemory(input, view, load);
+}
+
+/** For the plan: how a lack of disk space or memory changes the preparation. */
+export function preparationNotes(input: PlannerInput, load: Load, checkOnly: boolean): readonly string[] {
+  const roomy = membersWithRoom(input, load);
+  const notes = input.all.filter(canPrepare).flatMap((view) => {
+    const { name, host } = view.member;
+    const shortage = shortageOf(input, view, load);
+    if (shortage !== null)
+      return `${shortage.problem}, so ${checkOnly ? 'the current data is deleted first' : 'it joins by initial sync'}`;
+    const [atOnce, available] = [turnLimit(roomy, view), availableMemory(view)];
+    if (checkOnly) return [];
+    if (atOnce !== undefined)
+      return `host ${host} has ${formatBytes(available)} of memory available, so its members work ${atOnce} at a time`;
+    return available < JOB_MEMORY.normal
+      ? `${name} has ${formatBytes(available)} of memory available, so it works with smaller buffers`
+      : [];
+  });
+  return checkOnly ? notes.slice(0, 1) : [...new Set(notes)];
+}
+
+/** `noBackup` says why no safety backup can be taken. */
+export function snapshotMethod(
+  input: PlannerInput,
+  { uid, time, previousData, skipChecks }: RestoreRequest,
+  source: RestoreSource,
+  noBackup: string | null,
+): Result<RestoreMethod, RestoreProblem> {
+  const { state, all } = input;
+  const outdated = all.find(({ facts }) => lacks(facts, 'recoveryJobs'))?.member;
+  if (outdated !== undefined)
+    return err({
+      field: 'backup',
+      message: `the agent on ${outdated.host} cannot restore snapshots; upgrade it, or restore a logical backup`,
+    });
+  // The preparation itself uses up the space.
+  const { keeps: chosen, before } = preparationOf(state, uid)?.request ?? {};
+  if (chosen !== undefined && before !== undefined) return ok({ switches: true, keeps: chosen, before });
+  const worthless = awaitsClone(state) || damageOf(state)?.namespaces.length === 0;
+  if (previousData === 'Backup' && noBackup !== null)
+    return err({
+      field: 'previousData',
+      message: `${noBackup}; to set the current data aside instead, set previousData to Keep (--previous-data keep)`,
+    });
+  const keeps = previousData === 'Backup' ? 'backup' : awaitsClone(state) ? 'nothing' : 'directories';
+  const load = { source, time };
+  const able = all.filter(canPrepare);
+  const roomy = membersWithRoom(input, load);
+  const [shortage] = able.flatMap((view) => shortageOf(input, view, load) ?? []);
+  if (shortage === undefined || roomy.length >= majority(able.length))
+    return ok({ switches: true, keeps, before: able.length === 0 ? 'nothing' : 'prepare' });
+  const remaining = able.map((view) => shortageAlone(input, view, load));
+  const [lasting] = remaining;
+  if (lasting && !remaining.includes(null))
+    return err({
+      field: 'backup',
+      message: `${lasting.problem}, which is more than deleting its data would free; ${lasting.remedy}`,
+    });
+  if (keeps === 'backup' || previousData === 'Discard' || worthless)
+    return ok({
+      switches: true,
+      keeps: keeps === 'backup' ? keeps : 'nothing',
+      before: skipChecks ? 'nothing' : 'check',
+    });
+  return err({
+    field: 'previousData',
+    message: `${shortage.problem}; ${shortage.remedy}, or let the restore delete the current data first, with ${noBackup === null ? 'a safety backup (--previous-data backup) or ' : ''}no way back (--previous-data discard)`,
+  });
+}

@@ -1,0 +1,108 @@
+/** The status of a Restore, and how restores show in the status of their database. */
+import type { Restore } from '../../../../model/kinds/backup.ts';
+import type { Phase } from '../../../../model/meta.ts';
+import type { Plan } from '../../core/decisions.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { formatTime } from './checks.ts';
+import { CLEANUP_LIMIT, describeUndo } from './outcome.ts';
+import { describeProgress, holdOf } from './planner.ts';
+import { describePreparation, PREPARING, preparationOf, preparationProgress } from './preparation.ts';
+import { queuedRestores, waitReason } from './queue.ts';
+import { awaitsClone, keptBy } from './state.ts';
+import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
+
+type Status = NonNullable<Restore['status']>;
+
+const PHASES = {
+  Waiting: 'Pending',
+  Running: 'Reconciling',
+  Succeeded: 'Ready',
+  Failed: 'Failed',
+  Unknown: 'Failed',
+} as const;
+
+export function statusOf(
+  state: keyof typeof PHASES,
+  message: string,
+  { startedAt, pbmName, at, rolledBack }: Partial<EndedRestore>,
+): Status {
+  return {
+    state,
+    phase: PHASES[state],
+    message,
+    conditions: [],
+    warnings: [],
+    ...(rolledBack ? { rolledBack } : {}),
+    ...(pbmName === undefined ? {} : { pbmName }),
+    ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
+    ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
+  };
+}
+
+export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Status {
+  const { active, ended = [] } = input.state.restore ?? {};
+  const result = ended.find((entry) => entry.uid === uid);
+  if (result !== undefined)
+    return { ...statusOf(result.state, result.message, result), ...keptStatus(input, uid) };
+  if (active?.uid === uid) return activeStatus(input, active);
+  const [first] = queuedRestores(input);
+  const earlier =
+    first === undefined || first.uid === uid ? undefined : `restore ${first.name} is ahead in the queue`;
+  const lock = plan.waits.find(({ on }) => on === 'MaintenanceGrant')?.detail;
+  const reason = earlier ?? lock ?? (first && waitReason(input, first)) ?? 'about to begin';
+  const preparation = preparationOf(input.state, uid);
+  if (preparation === undefined) return statusOf('Waiting', reason, {});
+  const progress = input.desired.paused ? null : preparationProgress(input, preparation);
+  const message =
+    preparation.readyAt === undefined
+      ? `${describePreparation(preparation.checkOnly)} (${progress?.message ?? reason})`
+      : `the snapshot is ${preparation.checkOnly ? 'checked' : 'prepared'}; next: replace the data (${reason})`;
+  return { ...statusOf('Running', message, preparation), stage: PREPARING, ...progressStatus(input, uid) };
+}
+
+function progressStatus(input: PlannerInput, uid: string): Partial<Status> {
+  const preparation = preparationOf(input.state, uid);
+  const { doneBytes = 0, totalBytes = 0 } = (preparation && preparationProgress(input, preparation)) ?? {};
+  return totalBytes === 0 ? {} : { progress: { doneBytes, totalBytes } };
+}
+
+function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
+  const kept = keptBy(state, uid);
+  if (kept === undefined || kept.expired) return {};
+  return {
+    ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
+    ...(kept.backup === undefined ? {} : { safetyBackup: kept.backup }),
+  };
+}
+
+/** For a Restore that the control plane lost with its store. */
+export function recreatedStatus(kept: KeptData): Status {
+  const message = `the control plane lost its record of this restore; ${describeUndo(kept, `until ${formatTime(kept.until)}`)}`;
+  return {
+    ...statusOf('Unknown', message, { at: kept.at }),
+    ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
+  };
+}
+
+function activeStatus(input: PlannerInput, restore: ActiveRestore): Status {
+  const { outcome } = restore;
+  if (outcome !== undefined && outcome.state !== 'Succeeded' && input.now - outcome.at >= CLEANUP_LIMIT)
+    return statusOf(outcome.state, outcome.message, { ...restore, ...outcome });
+  const message = input.desired.paused ? 'the database is paused' : describeProgress(input, restore);
+  const safetyBackup = keptBy(input.state, restore.uid)?.backup;
+  return {
+    ...statusOf('Running', message, restore),
+    stage: restore.stage,
+    ...progressStatus(input, restore.uid),
+    ...(safetyBackup && { safetyBackup }),
+  };
+}
+
+/** The database's phase if a restore determines it. Members are expected to be unhealthy during one. */
+export function restorePhase(input: Pick<PlannerInput, 'state' | 'observed'>): Phase | null {
+  const active = input.state.restore?.active;
+  const hold = holdOf(input);
+  const onTrack = active !== undefined && (active.outcome?.state ?? 'Succeeded') === 'Succeeded';
+  if (hold === undefined || onTrack) return active === undefined ? null : 'Reconciling';
+  return hold.reason === 'RestoreFailed' && awaitsClone(input.state) ? 'Failed' : 'Degraded';
+}

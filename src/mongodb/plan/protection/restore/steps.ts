@@ -1,0 +1,165 @@
+import { DAY, type Millis } from '../../../../base/units.ts';
+import type { StepOf } from '../../core/decisions.ts';
+import { refuse } from '../../core/guard.ts';
+import { views } from '../../core/interpret.ts';
+import { withReplicaSet } from '../../core/state.ts';
+import {
+  alwaysAllowed,
+  clusterTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  noImpact,
+  notDisruptive,
+  type StepDefinition,
+  type StepTable,
+  unchanged,
+} from '../../core/stepDefinition.ts';
+import type { State } from '../../core/types.ts';
+import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
+import { restoreObstacle } from './queue.ts';
+import { openTasks } from './stages.ts';
+import { exclusiveRestore, withActive, withRestore } from './state.ts';
+import type { ActiveRestore, RestoreStep, StageStep } from './types.ts';
+
+/** The locks are released when the restore ends, and must not expire before. */
+const LOCK_DURATION: Millis = 30 * DAY;
+/** Ahead of waiting maintenance tasks, some of which may never be granted. Granted tasks are still waited for. */
+const LOCK_PRIORITY = -100;
+
+const restoringMembers = (state: State): readonly string[] =>
+  exclusiveRestore(state) === null ? [] : state.members.map(({ name }) => name);
+
+export const newRestore = (request: StepOf<'beginRestore'>['request'], now: Millis): ActiveRestore => ({
+  ...request,
+  startedAt: now,
+  stage: 'verifyBackup',
+  blocked: false,
+  completed: [],
+  waitingSince: null,
+  job: null,
+  exclusive: true,
+  touched: false,
+});
+
+const complete = (state: State, { target }: StageStep): State =>
+  withActive(state, { completed: [...(state.restore?.active?.completed ?? []), target] });
+
+const touch = (state: State): State => withActive(state, { touched: true });
+
+const block = (state: State): State => withActive(state, { blocked: true });
+
+const TASK: StepDefinition<StageStep> = {
+  target: (step) => step.target,
+  guard: (step, input) => {
+    const restore = input.state.restore?.active;
+    const plannerInput = { ...input, all: views(input.state, input.observed) };
+    const current = restore?.uid === step.restore && restore.stage === step.kind;
+    return current && openTasks(plannerInput, restore).some(({ via }) => via?.member.name === step.via)
+      ? null
+      : refuse('Stale', `${step.via} can no longer run this step`);
+  },
+  conflicts: NO_CONFLICTS,
+  // beginRestore has acquired the locks.
+  disruptions: notDisruptive,
+  ...NO_STATE_UPDATES,
+  onSuccess: complete,
+  predict: unchanged,
+  describe: noImpact,
+};
+
+/** Its result is added to the active restore. */
+const REPORTING_TASK: StepDefinition<StageStep> = {
+  ...TASK,
+  onSuccess: (state, step, { restore: { warnings = [], ...found } = {} }) =>
+    withActive(complete(state, step), {
+      ...found,
+      ...(warnings.length > 0 && {
+        warnings: [...new Set([...(state.restore?.active?.warnings ?? []), ...warnings])],
+      }),
+    }),
+};
+
+const JOB: StepDefinition<StageStep> = {
+  ...TASK,
+  onSuccess: (state) => {
+    const job = state.restore?.active?.job;
+    return job == null ? state : withActive(state, { job: { ...job, accepted: true } });
+  },
+};
+
+const previewRestored = (state: State): State =>
+  withRestore(state, { hold: undefined, initialRestore: 'proven' });
+
+export const RESTORE_STEPS: StepTable<RestoreStep> = {
+  ...DATA_STEPS,
+  queueClone: {
+    target: clusterTarget,
+    guard: alwaysAllowed,
+    conflicts: NO_CONFLICTS,
+    disruptions: notDisruptive,
+    ...NO_STATE_UPDATES,
+    onSuccess: (state) => withRestore(state, { initialRestore: 'queued' }),
+    predict: (model) => ({ ...model, state: previewRestored(model.state) }),
+    describe: noImpact,
+  },
+  beginRestore: {
+    target: clusterTarget,
+    guard: ({ request }, input) => {
+      const obstacle = restoreObstacle({ ...input, all: views(input.state, input.observed) }, request);
+      return obstacle === null ? null : refuse('OperationPending', obstacle);
+    },
+    conflicts: { ...NO_CONFLICTS, locksHeld: restoringMembers },
+    disruptions: ({ request }, { state }) =>
+      state.members
+        .filter(({ serviceId }) => serviceId !== null)
+        .map(({ name }) => ({
+          member: name,
+          why: `restore ${request.name}`,
+          mode: 'force',
+          priority: LOCK_PRIORITY,
+          duration: LOCK_DURATION,
+        })),
+    ...NO_STATE_UPDATES,
+    onSuccess: (state, { request }, _, { now }) => withRestore(state, { active: newRestore(request, now) }),
+    // The preview of a MongoDB shows a queued restore as one step.
+    predict: (model, { request }) => ({
+      ...model,
+      state: withRestore(previewRestored(model.state), { active: undefined }),
+      observed: {
+        ...model.observed,
+        restores: (model.observed.restores ?? []).filter(({ uid }) => uid !== request.uid),
+      },
+    }),
+    describe: ({ request }) => ({ impact: `replaces ${request.namespaces.join(', ') || 'all databases'}` }),
+  },
+  verifyBackup: REPORTING_TASK,
+  freezeWrites: { ...TASK, onIntent: block },
+  takeSafetyBackup: TASK,
+  verifySafetyBackup: TASK,
+  saveOplog: JOB,
+  initiateSets: TASK,
+  createUsers: TASK,
+  addShards: {
+    ...TASK,
+    onSuccess: (state, step) => withReplicaSet(complete(state, step), step.target, { registered: true }),
+  },
+  createRecoveryUser: TASK,
+  stopPitr: JOB,
+  attachStorage: JOB,
+  suspendUsers: { ...TASK, onIntent: touch },
+  blockWrites: { ...TASK, onIntent: block },
+  dropData: { ...TASK, onIntent: touch },
+  stopRouters: TASK,
+  dropShardData: TASK,
+  restoreData: { ...JOB, onIntent: touch },
+  resetUsers: { ...TASK, onSuccess: (state, step) => withUsersReset(complete(state, step), step.target) },
+  announcePrimary: TASK,
+  restoreSettings: REPORTING_TASK,
+  checkResult: REPORTING_TASK,
+  revokeAccess: TASK,
+  unblockWrites: TASK,
+  detachStorage: TASK,
+  resumeBalancer: TASK,
+  dropRecoveryUser: TASK,
+  setDefaultConcerns: TASK,
+};

@@ -1,0 +1,241 @@
+/**
+ * Switches the whole database to another data generation, in one state update. Each generation has its own keyfile,
+ * so a member that missed the switch cannot replicate with the others. Nothing here depends on PBM.
+ */
+
+import { DAY } from '../../../../base/units.ts';
+import type { DataGoal } from '../../../../protocol/dataDirectory.ts';
+import { assignedConfig } from '../../core/configInputs.ts';
+import { hasEnded, type MemberView, views } from '../../core/interpret.ts';
+import { runningOperations, withOperations } from '../../core/operations/running.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { everyMember, plannedSet, retire, retryOf, withMember, withoutRetry } from '../../core/state.ts';
+import { isRouter, memberHost } from '../../core/topology.ts';
+import type { EndedOperation, MemberStage, MemberState, State } from '../../core/types.ts';
+import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
+import { withMembersRecreated } from '../../repair/lostHosts.ts';
+import { withKeptData } from './kept.ts';
+import { withDataKeptOn } from './keptRecovery.ts';
+import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
+import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
+import { endExclusion, finish, withHold } from './outcome.ts';
+import { endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
+import { configSettings, reportedConcerns } from './settings.ts';
+import { withActive, withRestore } from './state.ts';
+import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
+
+const JOINED: readonly MemberStage[] = ['active', 'reloading', 'upgrading'];
+
+/** The members switch to the prepared directories, to kept ones if the restore has no source, or else to empty ones. */
+export function switchData(input: PlannerInput, restore: ActiveRestore, prepared?: Preparation): State {
+  const { failure, keeps, source, touched } = restore;
+  const epoch = prepared === undefined ? nextEpoch(input) : usableEpoch(input, prepared.epoch);
+  const target =
+    prepared === undefined ? returnTarget(input, restore) : describePrepared(input, prepared, epoch);
+  const setsAside = failure === undefined && keeps === 'directories' && !touched;
+  // A failed undo leaves the directories that it tried to open.
+  const discard =
+    !setsAside &&
+    !input.state.restore?.kept?.some(
+      ({ directories }) => directories?.generation === (input.state.restore?.generation ?? 0),
+    );
+  let state = setsAside ? withKeptData(input, restore, { directories: describeData(input) }) : input.state;
+  state = cancelOperations(settleMembers({ ...input, state }, target === undefined), restore, input);
+  const hold = state.restore?.hold;
+  const hosts = state.members.filter((member) => !prepared || keptMember(target, member)).map(memberHost);
+  const listed = (prepared?.config ?? target)?.members ?? [];
+  const gone = listed.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host));
+  const settings = restore.settings ?? configSettings(input);
+  const defaultConcerns = restore.defaultConcerns ?? reportedConcerns(input);
+  state = withRestore(
+    withActive(endPreparation(state), {
+      touched: true,
+      blocked: false,
+      routersStopped: false,
+      leftOut: [],
+      settings,
+      defaultConcerns,
+    }),
+    {
+      epoch,
+      generation: target?.generation ?? epoch,
+      recoveryUser: undefined,
+      hold: hold && { ...hold, physical: false },
+      reopening: target?.replicaSets
+        .filter(({ stage }) => stage === 'ready')
+        .map(({ name }) => ({ name, gone })),
+    },
+  );
+  const goalOf = (member: MemberState): DataGoal => {
+    const known = keptMember(target, member);
+    return {
+      ...emptyDirectory(state, member, epoch),
+      discard,
+      ...(known && { directory: known.directory, existing: known.hasData }),
+      ...(source && !source.snapshot && /^\d+\.\d+$/.test(source.fcv) && { fcv: source.fcv }),
+    };
+  };
+  // Users that were deleted since are listed again, so that the user planner drops them.
+  const deleted = target?.users.filter(
+    ({ db, username }) => !state.users.some((u) => u.db === db && u.username === username),
+  );
+  return {
+    ...state,
+    members: views(state, input.observed).map((view) => switchedMember(input, view, goalOf(view.member))),
+    replicaSets: state.replicaSets.map((set) => switchedSet(set, target)),
+    users: [...state.users, ...(deleted ?? [])],
+    retries: [],
+  };
+}
+
+const describeData = (input: PlannerInput): KeptDirectories => ({
+  generation: input.state.restore?.generation ?? 0,
+  available: hasPrimaries(input),
+  replicaSets: input.state.replicaSets,
+  users: input.state.users,
+  members: everyMember(input.state).map((member) => ({
+    name: member.name,
+    index: member.index,
+    host: memberHost(member),
+    directory: directoryOf(member),
+    // A member that lost its runtime is back at `planned`.
+    hasData:
+      !isRouter(member) &&
+      (JOINED.includes(member.stage) || (member.activated === null && member.newestRun !== undefined)),
+  })),
+});
+
+const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: number): KeptDirectories => ({
+  generation: epoch,
+  available: true,
+  replicaSets: input.state.replicaSets.map((set) => switchedSet(set, undefined)),
+  users: [],
+  members: preparedMembers(input, preparation).map(({ member }) => ({
+    name: member.name,
+    index: member.index,
+    host: memberHost(member),
+    directory: preparedDirectory(preparation),
+    hasData: true,
+  })),
+});
+
+function switchedMember(input: PlannerInput, view: MemberView, data: DataGoal): MemberState {
+  const { oplogSizeMB: _, excluded: __, resync: ___, ...member } = view.member;
+  const keepsStage = member.activated === null || member.stage === 'removing';
+  const stage = keepsStage ? member.stage : data.existing ? 'active' : 'healthy';
+  return {
+    ...member,
+    stage,
+    data,
+    awaitsStart: true,
+    caughtUpSince: null,
+    voteSent: false,
+    activated: workingConfig(input, view),
+  };
+}
+
+/** Members restart with the settings that they have. One that a rollout has broken gets those of a peer. */
+function workingConfig({ state, desired }: PlannerInput, view: MemberView): MemberState['activated'] {
+  const { activated, stage, replicaSet, name } = view.member;
+  if (activated === null || !hasEnded(view) || (stage !== 'reloading' && view.facts?.configError === null))
+    return activated;
+  const peer = state.members.find(
+    (m) => m.replicaSet === replicaSet && m.stage === 'active' && m.name !== name,
+  );
+  const { configHash, tlsMode, cacheGb } = peer?.activated ?? assignedConfig(state, desired, name, 0, null);
+  return { ...activated, configHash, tlsMode, cacheGb };
+}
+
+function switchedSet(current: ReplicaSetState, target: KeptDirectories | undefined): ReplicaSetState {
+  const { reconfigured: _, ...set } = current;
+  if (target === undefined) return { ...set, stage: 'ready', registered: false, replicaSetId: null };
+  // A shard that was added since is created again.
+  return target.replicaSets.find(({ name }) => name === set.name) ?? plannedSet(set) ?? set;
+}
+
+/** Ends the replacements in progress, and gives new members to a group that has only unreachable ones. */
+function settleMembers(input: PlannerInput, recreate: boolean): State {
+  const absent = input.all.filter((view) => isUnreachable(input, view)).map(({ member }) => member.name);
+  let { state } = input;
+  for (const { name, replacement, stage } of input.state.members) {
+    if (stage === 'removing' || !state.members.some((old) => old.name === replacement?.of)) continue;
+    state =
+      replacement && absent.includes(replacement.of)
+        ? retire(state, replacement.of)
+        : withMember(state, name, { stage: 'removing' });
+  }
+  const staying = state.members.filter(({ stage }) => stage !== 'removing');
+  const reachable = new Set(
+    staying.filter(({ name }) => !absent.includes(name)).map(({ replicaSet }) => replicaSet),
+  );
+  return recreate
+    ? withMembersRecreated(
+        state,
+        staying.filter(({ lost, replicaSet }) => lost && !reachable.has(replicaSet)),
+      )
+    : state;
+}
+
+/** Their progress describes the replaced data. A password rotation is safe to cancel, because the users are reset. */
+function cancelOperations(state: State, { name }: ActiveRestore, { now }: PlannerInput): State {
+  const cancelled = runningOperations(state).map(
+    ({ uid, startedAt, completed }): EndedOperation => ({
+      uid,
+      startedAt,
+      completed,
+      state: 'Cancelled',
+      message: `superseded by restore ${name}`,
+      finishedAt: now,
+    }),
+  );
+  return { ...withOperations(state, []), ended: [...state.ended, ...cancelled] };
+}
+
+/** A member whose volume is gone from its host gets a new one. Null if there is none. */
+export function forgetLostVolumes(state: State): State | null {
+  const lost = state.members.find(
+    ({ name, volumeId }) => volumeId !== null && retryOf(state, 'import', name)?.code === 'VolumeNotFound',
+  );
+  if (lost === undefined) return null;
+  const { newestRun: _, ...member } = lost;
+  const members = state.members.map((each) => (each === lost ? { ...member, volumeId: null } : each));
+  return withoutRetry({ ...state, members }, 'import', lost.name);
+}
+
+/** If the store went back in time, members can report a switch that the state lacks. The state follows them. */
+export function adoptNewerData(input: PlannerInput): State {
+  const { now } = input;
+  let { state } = input;
+  for (const view of input.all) {
+    const { member, facts } = view;
+    if (
+      facts?.data === undefined ||
+      facts.data.epoch <= (member.data?.epoch ?? 0) ||
+      member.activated === null
+    )
+      continue;
+    const { epoch, directory, generation } = facts.data;
+    state = withDataKeptOn({ ...input, state }, view, facts.data);
+    state = withMember(state, member.name, { data: { epoch, directory, generation, replaces: directory } });
+    state = withRestore(state, { keepAllUntil: now + DAY });
+    const { active, epoch: known = 0, generation: current = 0 } = state.restore ?? {};
+    if (epoch <= known || generation === current) continue;
+    if (active !== undefined) {
+      const outcome = {
+        state: 'Unknown',
+        message: "the control plane's state is older than the data",
+        at: now,
+      } as const;
+      state = finish(endExclusion(withHold(state, active, outcome)), { ...active, touched: true }, outcome);
+    }
+    const replicaSets = state.replicaSets.map(({ reconfigured: _, ...set }) => ({
+      ...set,
+      replicaSetId: null,
+    }));
+    const others = (state.restore?.kept ?? []).filter(
+      ({ directories }) => directories?.generation !== generation,
+    );
+    state = withRestore({ ...state, replicaSets }, { epoch, generation, restoredAt: now, kept: others });
+  }
+  return state;
+}

@@ -1,0 +1,54 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import type { MemberFacts } from '../../../../protocol/facts.ts';
+import { configInputs } from '../../core/configInputs.ts';
+import { finish } from './outcome.ts';
+import { withExpiry, withRestore } from './state.ts';
+import { newRestore } from './steps.ts';
+import { expiryProblem, expiryWarnings, planTtlExpiry, trackExpiry } from './ttlExpiry.ts';
+
+const REQUEST = { uid: 'r', name: 'back', source: null, time: null, namespaces: [], pauseExpiry: true };
+
+function inputWith(facts: Partial<MemberFacts>) {
+  const input = new BackupFixture().scene();
+  const assigned = { configVersion: 1 } as NonNullable<MemberFacts['assigned']>;
+  const all = input.all.map((view) => ({
+    ...view,
+    facts: { ...(view.facts as MemberFacts), assigned, ...facts },
+  }));
+  return { ...input, all };
+}
+
+test('an agent that cannot pause expiry refuses the restore, and is named if it joins later', () => {
+  const input = inputWith({ features: [] });
+  expect(expiryProblem(input, REQUEST)?.message).toContain('upgrade it');
+  expect(expiryWarnings({ ...input, state: withExpiry(input.state, true, 1) }).join()).toContain(
+    'needs an upgrade',
+  );
+});
+
+test('a restore pauses every member before its own steps, and a rollback ends that pause', () => {
+  const input = inputWith({ features: ['pauseExpiry'] });
+  const active = newRestore(REQUEST, input.now);
+  const state = trackExpiry({ ...input, state: withRestore(input.state, { active }) });
+  expect(planTtlExpiry({ ...input, state })).toMatchObject({
+    barrier: true,
+    decisions: [{ steps: Array(3).fill({ kind: 'setExpiry', expiry: { paused: true } }) }],
+  });
+  expect(configInputs(state, input.desired, state.members[0]!, 1).expiry?.paused).toBe(true);
+  const end = (outcome: object) =>
+    finish(
+      state,
+      { ...active, touched: true },
+      { state: 'Succeeded', message: '', at: input.now, ...outcome },
+    );
+  expect(end({}).restore?.expiry?.paused).toBe(true);
+  expect(end({ state: 'Failed', rolledBack: true }).restore?.expiry?.paused).toBe(false);
+});
+
+test('a state that went back in time takes the later decision of the members', () => {
+  const input = inputWith({ features: ['pauseExpiry'], expiry: { paused: true, at: 20, applied: true } });
+  const paused = (at: number) =>
+    trackExpiry({ ...input, state: withExpiry(input.state, false, at) }).restore?.expiry?.paused;
+  expect([paused(10), paused(30)]).toEqual([true, false]);
+});

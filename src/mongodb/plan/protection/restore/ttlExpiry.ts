@@ -1,0 +1,102 @@
+/** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation. */
+import { lacks, supports } from '../../../../protocol/features.ts';
+import { type MemberView, stateOf } from '../../core/interpret.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import { resumeExpiryText } from '../../core/remedyScope.ts';
+import type { State } from '../../core/types.ts';
+import type { OperationRule } from '../../operations/rule.ts';
+import type { RestoreProblem } from './checks.ts';
+import { expiryGoal, withExpiry, withRestore } from './state.ts';
+import type { RestoreRequest } from './types.ts';
+
+type Input = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
+
+export function expiryProblem({ all }: Input, { pauseExpiry }: RestoreRequest): RestoreProblem | null {
+  const outdated = pauseExpiry ? all.find(({ facts }) => lacks(facts, 'pauseExpiry')) : undefined;
+  return outdated === undefined
+    ? null
+    : {
+        field: 'pauseExpiry',
+        message: `the agent on ${outdated.member.host} cannot pause expiry; upgrade it, or restore without pauseExpiry`,
+      };
+}
+
+/** Pauses expiry when a restore begins, and follows a decision of the members that the state has lost. */
+export function trackExpiry({ state, all, now }: PlannerInput): State {
+  const next = all.reduce((known, { facts }) => {
+    const { paused = false, at = 0 } = facts?.expiry ?? {};
+    return at > (known.restore?.expiry?.at ?? 0) ? withRestore(known, { expiry: { paused, at } }) : known;
+  }, state);
+  const { active, expiry } = next.restore ?? {};
+  return active?.pauseExpiry && active.outcome === undefined && !expiry?.paused
+    ? withExpiry(next, true, now, active.uid)
+    : next;
+}
+
+/** A member without a config gets the goal with its first one. */
+function isBehind(state: State, { member, facts }: MemberView): boolean {
+  const goal = expiryGoal(state, member);
+  return (
+    goal !== undefined &&
+    facts?.assigned !== undefined &&
+    supports(facts, 'pauseExpiry') &&
+    facts.expiry?.at !== goal.at
+  );
+}
+
+/** Runs before the steps of a restore. Only a primary deletes documents, so no other member holds the restore up. */
+export const planTtlExpiry: Planner = (input) => {
+  const { state, all } = input;
+  const behind = all.filter((view) => isBehind(state, view));
+  const waits = behind.map(({ member }) => backingOff(input, 'setExpiry', member.name));
+  const steps = behind.flatMap(({ member }, i) => {
+    const expiry = expiryGoal(state, member);
+    return expiry === undefined || waits[i] !== null
+      ? []
+      : ({ kind: 'setExpiry', member: member.name, expiry } as const);
+  });
+  const { active, expiry } = state.restore ?? {};
+  const detail = `${expiry?.paused ? 'pause' : 'resume'} the expiry of documents`;
+  return verdict(
+    [steps.length === 0 ? null : act('Restoring', steps, detail), ...waits],
+    active?.pauseExpiry === true && behind.some((view) => stateOf(view) === 'PRIMARY'),
+  );
+};
+
+/** The running members that have not confirmed the goal. */
+const unconfirmed = ({ state, all }: Input): readonly MemberView[] =>
+  all.filter(({ member, facts, database }) => {
+    const goal = expiryGoal(state, member);
+    return (
+      goal !== undefined && database !== null && !(facts?.expiry?.at === goal.at && facts.expiry.applied)
+    );
+  });
+
+export function expiryWarnings(input: Input): readonly string[] {
+  if (!input.state.restore?.expiry?.paused) return [];
+  const others = unconfirmed(input).map(({ member, facts }) =>
+    lacks(facts, 'pauseExpiry') ? `${member.name} (its agent needs an upgrade)` : member.name,
+  );
+  const except = others.length === 0 ? '' : `, which is not confirmed on ${others.join(', ')}`;
+  return [
+    `expiry is paused since a restore${except}: TTL indexes delete no documents; to resume: ${resumeExpiryText(input.desired)}`,
+  ];
+}
+
+export const RESUME_EXPIRY: OperationRule = {
+  refuse: ({ state, desired }) =>
+    state.restore?.expiry?.paused ? null : `expiry is not paused on ${desired.name}`,
+  waitFor: () => null,
+  begin: ({ state, now }) => ({
+    begun: { members: [], work: { kind: 'ResumeExpiry' } },
+    state: withExpiry(state, false, now),
+  }),
+  progress: (input) => {
+    if (input.state.restore?.expiry?.paused)
+      return { completed: [], ended: { state: 'Cancelled', message: 'a restore has paused expiry again' } };
+    const pending = unconfirmed(input).some(({ facts }) => supports(facts, 'pauseExpiry'));
+    return { completed: [], ended: pending ? null : { state: 'Succeeded', message: 'expiry is resumed' } };
+  },
+  cancel: ({ state }) => state,
+  movesMembers: true,
+};

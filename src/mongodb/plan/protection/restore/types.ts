@@ -1,0 +1,345 @@
+/** What the planner observes and persists about restores. */
+
+import type { Bytes, Millis } from '../../../../base/units.ts';
+import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
+import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
+import type { ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { AppliedUser } from '../../changes/users/types.ts';
+import type { JobRecord } from '../../core/jobRecord.ts';
+import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
+
+/** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
+export interface RestoreSource {
+  readonly namespace: string;
+  readonly name: string;
+  readonly pbmName: string;
+  readonly physical: boolean;
+  /** restic's id of a snapshot, and the size of its files. */
+  readonly snapshot?: { readonly id: string; readonly filesBytes: Bytes };
+  /** The BackupStorage, and the source database's directory on it. */
+  readonly storage: string;
+  readonly prefix: string;
+  readonly database: string;
+  readonly replicaSets: readonly {
+    readonly name: string;
+    readonly shardIndex: number | null;
+    readonly fileLayout?: Readonly<Record<string, string>>;
+  }[];
+  readonly version: string;
+  readonly fcv: string;
+  readonly sizeBytes?: Bytes;
+  readonly restoreTo: Millis;
+  /** The end of the oplog that follows this backup without a gap. */
+  readonly restorableUntil: Millis | null;
+  readonly rangeEndReason?: string;
+  /** Absent if the backup has no record of them. */
+  readonly settings?: DatabaseSettings;
+}
+
+/** A Restore object that has not ended. */
+export interface RestoreRequest {
+  readonly uid: string;
+  readonly name: string;
+  /** Null for an undo, unless `resolveUndo` finds a safety backup. */
+  readonly source: RestoreSource | { readonly unavailable: string } | null;
+  readonly time: Millis | null;
+  /** Empty for a full restore. */
+  readonly namespaces: readonly string[];
+  /** The name of the Restore to reverse. */
+  readonly undo?: string | undefined;
+  readonly previousData?: 'Keep' | 'Backup' | 'Discard' | undefined;
+  readonly keepForMillis?: Millis;
+  /** `encrypted`: it has a password, which applies only to snapshots. */
+  readonly sourceStorage?: { readonly readOnly: boolean; readonly encrypted: boolean };
+  readonly skipChecks?: boolean;
+  readonly pauseExpiry?: boolean;
+  readonly createdAt?: Millis;
+  readonly startWithinMillis?: Millis;
+}
+
+/** All are absent in a restore that Belay 0.2.0 began, which runs in place and keeps nothing. */
+export interface RestoreMethod {
+  /** The members switch to other data directories. */
+  readonly switches?: boolean;
+  readonly keeps?: 'directories' | 'backup' | 'nothing';
+  /** The BackupStorage for the safety backup of a database without `spec.backup`. */
+  readonly safetyStorage?: string;
+  /** The safety backup is not encrypted, although its storage has a password. */
+  readonly unencrypted?: true;
+  /** Why nothing is kept, although the request does not say Discard. */
+  readonly notKept?: string;
+  /**
+   * What the members do with a snapshot before the restore begins. Unless they `prepare` the data, they load it after
+   * a switch to empty directories: with too little room they can only `check` it, and new members can do `nothing`.
+   */
+  readonly before?: 'prepare' | 'check' | 'nothing';
+}
+
+/** A request that can begin. Without a source, it returns to directories that were set aside. */
+export interface AcceptedRestore extends RestoreRequest, RestoreMethod {
+  readonly source: RestoreSource | null;
+}
+
+export interface PreparingMember extends JobRecord {
+  readonly name: string;
+  readonly index: number;
+  readonly state: 'working' | 'ready' | 'leftOut';
+  /** Why it is left out. */
+  readonly reason?: string;
+  /** As in `RecoveryReport`. */
+  readonly position?: string;
+  /** It found a fault that any member would find. */
+  readonly sourceFault?: boolean;
+  /** How many members on its host may work at the same time, if the memory is too small for all. */
+  readonly atOnce?: number;
+  /** With `atOnce`, when its turn came. */
+  readonly startedAt?: Millis;
+}
+
+/** The members' work on a snapshot, beside their current data. */
+export interface Preparation {
+  readonly request: AcceptedRestore;
+  /** Reserved for the switch. It is the first term and config version of the prepared replica set. */
+  readonly epoch: number;
+  readonly config: ReplSetConfig;
+  /** The snapshot is only read. */
+  readonly checkOnly: boolean;
+  readonly members: readonly PreparingMember[];
+  readonly startedAt: Millis;
+  readonly firstReadyAt?: Millis;
+  /** Since when a member is ready and none is still working. */
+  readonly readyAt?: Millis;
+}
+
+/** The part of the state that describes the data in a set of directories. */
+export interface KeptDirectories {
+  readonly generation: number;
+  /** Every replica set had a primary. */
+  readonly available: boolean;
+  /** Pods reuse names, so the index is part of a member's identity. */
+  readonly members: readonly {
+    readonly name: string;
+    readonly index: number;
+    readonly host: string | null;
+    readonly directory: number;
+    readonly hasData: boolean;
+  }[];
+  readonly replicaSets: readonly ReplicaSetState[];
+  readonly users: readonly AppliedUser[];
+}
+
+/** The data from before a restore: directories that are set aside, or the name of a safety Backup. */
+export interface KeptData extends Pick<RestoreRequest, 'uid' | 'name' | 'namespaces'> {
+  readonly directories?: KeptDirectories;
+  readonly backup?: string;
+  readonly at: Millis;
+  readonly until: Millis;
+  /** The hold that applied to this data. */
+  readonly hold?: RestoreHold;
+  /** A replica set that had no data to keep, so the restore cannot be undone. */
+  readonly noCopyOf?: string;
+  /** A replica set without a running member, whose data may be damaged. */
+  readonly stoppedSet?: string;
+  /**
+   * The store was recovered, so a missing Restore was not deleted by a user. `recreated`: it has been created again.
+   * Absent once the Restore has been observed.
+   */
+  readonly recovered?: 'pending' | 'recreated';
+  /** Found on the members without a note, so the name is made up and the times are unknown. */
+  readonly unidentified?: true;
+  /** It is being deleted. */
+  readonly expired?: true;
+}
+
+export type RestoreStage =
+  | 'verifyBackup'
+  | 'freezeWrites'
+  | 'takeSafetyBackup'
+  | 'verifySafetyBackup'
+  | 'saveOplog'
+  | 'switchData'
+  | 'loadSnapshot'
+  | 'openSnapshot'
+  | 'switchBack'
+  | 'initiateSets'
+  | 'stopPbmAgents'
+  | 'createUsers'
+  | 'addShards'
+  | 'createRecoveryUser'
+  | 'startPbmAgents'
+  | 'stopPitr'
+  | 'attachStorage'
+  | 'suspendUsers'
+  | 'blockWrites'
+  | 'dropData'
+  | 'stopRouters'
+  | 'dropShardData'
+  | 'restoreData'
+  | 'resetUsers'
+  | 'announcePrimary'
+  | 'restoreSettings'
+  | 'checkResult'
+  | 'revokeAccess'
+  | 'unblockWrites'
+  | 'detachStorage'
+  | 'resumeBalancer'
+  | 'releaseRecoveryUser'
+  | 'dropRecoveryUser'
+  | 'reapplyUsers'
+  | 'setDefaultConcerns';
+
+export interface BalancerSetting {
+  readonly enabled: boolean;
+  readonly autoMerge?: boolean;
+}
+
+export interface RestoreOutcome {
+  readonly state: 'Succeeded' | 'Failed' | 'Unknown';
+  readonly message: string;
+  readonly at: Millis;
+  /** It failed, and the database has its previous data again. */
+  readonly rolledBack?: true;
+}
+
+/** The request is copied when the restore begins, so deleting an object cannot change it. */
+export interface ActiveRestore extends AcceptedRestore {
+  readonly startedAt: Millis;
+  readonly stage: RestoreStage;
+  /** The replica sets or members on which this stage is complete. */
+  readonly completed: readonly string[];
+  /** Since when this stage has been waiting or failing. Its time limit counts from then. */
+  readonly waitingSince: Millis | null;
+  /** This stage's PBM job. It is only ever sent to this service, and never again once accepted. */
+  readonly job: { readonly member: string; readonly serviceId: string; readonly accepted: boolean } | null;
+  /** The restore holds every member's maintenance lock, and no other planner runs. */
+  readonly exclusive: boolean;
+  /** Data or users may have been changed. */
+  readonly touched: boolean;
+  /** Writes may have been blocked. */
+  readonly blocked?: boolean;
+  /** Members that did not start on their new directories in time. They join later, by initial sync. */
+  readonly leftOut?: readonly string[];
+  /** By replica set, the `settings` of its config before the switch. */
+  readonly settings?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  /** The default read and write concerns before the switch. */
+  readonly defaultConcerns?: Readonly<Record<string, unknown>> | undefined;
+  /** The replicated settings that the source had at the target time, as the PBM job reports them. */
+  readonly clusterSettings?: ClusterSettings | undefined;
+  /** Those that `restoreSettings` has given the database. */
+  readonly restoredSettings?: ClusterSettings | undefined;
+  /** Why the check of a snapshot failed after applications could write to its data, so that it is not rolled back. */
+  readonly unverified?: string;
+  /** Appended to the message of the result. */
+  readonly warnings?: readonly string[];
+  /** Present during the rollback, which runs the stages again with the kept data as their source. */
+  readonly failure?: RestoreOutcome;
+  /** The safety backup has none of the namespaces, so dropping them is enough. */
+  readonly dropOnly?: boolean;
+  /** The `storageLocation` of the backup. */
+  readonly location?: string;
+  readonly balancer?: BalancerSetting;
+  readonly routersStopped?: boolean;
+  readonly pbmName?: string;
+  /** Set when the data is proven or cannot be repaired. The remaining stages clean up. */
+  readonly outcome?: RestoreOutcome;
+}
+
+export interface EndedRestore extends RestoreOutcome {
+  readonly uid: string;
+  readonly startedAt?: Millis;
+  readonly pbmName?: string;
+}
+
+/** The data cannot be trusted, however healthy the members are. */
+export interface RestoreHold {
+  readonly reason: 'RestoreFailed' | 'RestoreOutcomeUnknown' | 'LegacyRestoreUnproven';
+  readonly message: string;
+  /** The Restore that caused it. */
+  readonly restore?: string;
+  /** Empty if all data is affected. */
+  readonly namespaces: readonly string[];
+  /** The balancer stays off during a hold. This is its setting from before. */
+  readonly balancer?: BalancerSetting;
+  /** PBM may still be replacing the data files. */
+  readonly physical?: boolean;
+}
+
+export interface RestoreState {
+  /** Identifies the data that the members run on, and selects their keyfile. Absent: the original data, 0. */
+  readonly generation?: number;
+  /** The last switch of all members. */
+  readonly epoch?: number;
+  readonly preparation?: Preparation | undefined;
+  /** The directory of the last preparation. No other data may get its number. */
+  readonly reserved?: number;
+  /** Oldest first. */
+  readonly kept?: readonly KeptData[];
+  /** Replica sets on kept or prepared directories, which have old passwords and PBM settings, and list the `gone` hosts. */
+  readonly reopening?: readonly { readonly name: string; readonly gone: readonly string[] }[] | undefined;
+  /** `by`: the uid of the Restore that paused it. */
+  readonly expiry?: ExpiryGoal & { readonly by?: string };
+  /** After the store went back in time, no kept data is deleted until then. */
+  readonly keepAllUntil?: Millis;
+  readonly active?: ActiveRestore | undefined;
+  /** Results that the Restore objects do not show yet. */
+  readonly ended?: readonly EndedRestore[];
+  readonly hold?: RestoreHold | undefined;
+  /** The temporary account that pbm-agent logs in with instead of `backup`. */
+  readonly recoveryUser?: string | undefined;
+  /** When the data was last replaced, by a restore, an undo or a rollback. */
+  readonly restoredAt?: Millis;
+  /** For `spec.dataSource`: `queued` once its Restore exists, `proven` once a full restore has succeeded. */
+  readonly initialRestore?: 'pending' | 'queued' | 'proven';
+}
+
+/** The other stages only wait. */
+export type StageStepKind = Exclude<
+  RestoreStage,
+  | 'switchData'
+  | 'loadSnapshot'
+  | 'openSnapshot'
+  | 'switchBack'
+  | 'stopPbmAgents'
+  | 'startPbmAgents'
+  | 'releaseRecoveryUser'
+  | 'reapplyUsers'
+>;
+
+/** One stage's work on `target`, a replica set or a router. `restore` is the uid of the Restore. */
+export type StageStep = {
+  readonly [K in StageStepKind]: {
+    readonly kind: K;
+    readonly restore: string;
+    readonly target: string;
+    readonly via: string;
+  };
+}[StageStepKind];
+
+export type PreparationStep =
+  | { readonly kind: 'prepareData'; readonly member: string; readonly requestId: string }
+  | { readonly kind: 'cancelPreparation'; readonly member: string; readonly requestId: string };
+
+/** Steps that can outlast a restore, because their member or primary is unavailable. */
+export type DataStep =
+  | PreparationStep
+  | { readonly kind: 'setExpiry'; readonly member: string; readonly expiry: ExpiryGoal }
+  | { readonly kind: 'recreateRestore'; readonly uid: string; readonly name: string }
+  | { readonly kind: 'startMember'; readonly member: string; readonly configVersion: number }
+  | {
+      readonly kind: 'reopenSet';
+      readonly replicaSet: string;
+      readonly via: string;
+      readonly primary: boolean;
+    }
+  | {
+      readonly kind: 'discardData';
+      readonly member: string;
+      readonly epoch: number;
+      readonly directories: readonly number[];
+    };
+
+export type RestoreStep =
+  | { readonly kind: 'queueClone' }
+  | { readonly kind: 'beginRestore'; readonly request: AcceptedRestore }
+  | DataStep
+  | StageStep;

@@ -1,0 +1,21 @@
+/** Turns the advice of blocks and stalled waits into remedies and text. */
+import { type Remedy, remedyText } from '../../../../model/remedy.ts';
+import type { Advice, Block, ExplainedBlock } from '../../core/decisions.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { scopeOf } from '../../core/remedyScope.ts';
+import { dataRecovery, memberRecovery, setRecovery } from './recovery.ts';
+
+export const remediesFor = (input: PlannerInput, advice: readonly Advice[]): readonly Remedy[] =>
+  advice.flatMap((one) => {
+    if (!('recover' in one)) return one;
+    if (one.recover === 'data') return dataRecovery(input);
+    return one.recover === 'member' ? memberRecovery(input, one.name) : setRecovery(input, one.name);
+  });
+
+export function explain(input: PlannerInput, block: Block): ExplainedBlock {
+  const remedies = remediesFor(input, block.advice);
+  return { ...block, remedies, fix: remedyText(remedies, scopeOf(input.desired)) };
+}
+
+export const blockText = (input: PlannerInput, block: Block): string =>
+  `${block.detail}; ${explain(input, block).fix}`;

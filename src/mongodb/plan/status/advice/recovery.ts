@@ -1,0 +1,240 @@
+/** Chooses the recovery from damage that loses the least data. */
+
+import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
+import { capabilitiesOf } from '../../../../model/platforms.ts';
+import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { hasExpired } from '../../changes/tls/certificates.ts';
+import { findView, viewsOfSet } from '../../core/cluster.ts';
+import { isHealthy, type MemberView, primaryOf } from '../../core/interpret.ts';
+import { runningWork } from '../../core/operations/running.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { isBeingReplaced, isRouter } from '../../core/topology.ts';
+import type { MemberState } from '../../core/types.ts';
+import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
+import { EXIT_PORT, isDiskFull, keepsFailing } from '../../lifecycle/provisioning/exits.ts';
+import { backupsOf, goodBackups, storedBackups, timeOf } from '../../protection/backup/catalog.ts';
+import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
+import { rangeEndOf } from '../../protection/backup/ranges.ts';
+import { backupState } from '../../protection/backup/state.ts';
+import { exclusiveRestore } from '../../protection/restore/state.ts';
+import { lacksVolume, peerInContact } from '../../repair/damage.ts';
+import { isOnLostHost } from '../../repair/lostHosts.ts';
+
+/**
+ * The state of a member's copy of the data. `returning`: it needs time, a restart or disk space. `unknown`: its agent
+ * is silent. `unusable`: it is lost, corrupt, empty or outside the replica set.
+ */
+type Copy = 'serving' | 'returning' | 'unknown' | 'unusable';
+
+function copyOf({ state, now }: PlannerInput, view: MemberView): Copy {
+  const { member, facts, database } = view;
+  if (member.lost || member.excluded || lacksVolume(state, member)) return 'unusable';
+  if (facts === null) return member.volumeId === null ? 'unusable' : 'unknown';
+  if (database !== null)
+    return database.initiated === false || database.state === 'STARTUP2' || database.state === 'REMOVED'
+      ? 'unusable'
+      : 'serving';
+  const { process } = facts;
+  if (process.kind !== 'exited') return 'returning';
+  if (process.code !== undefined)
+    return process.code === 'VolumeNotFound' || process.code === 'ForeignData' ? 'unusable' : 'returning';
+  const explained =
+    isDiskFull(facts) ||
+    process.exitCode === EXIT_PORT ||
+    facts.configError !== null ||
+    hasExpired(member, now);
+  return keepsFailing(process) && !explained ? 'unusable' : 'returning';
+}
+
+/** A member is rebuilt from its peers if they have a primary. Otherwise its replica set must recover first. */
+export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {
+  const { state, desired } = input;
+  const view = findView(input, name);
+  if (view === undefined || isDeletingOrRestoring(input)) return [];
+  const { member } = view;
+  const primary = primaryOf(viewsOfSet(input, member.replicaSet));
+  if (!isRouter(member) && primary === null) return setRecovery(input, member.replicaSet);
+  const inPods = capabilitiesOf(desired).externalRuntimes;
+  // A resync cannot finish without the member's pod.
+  const underRepair =
+    member.lost ||
+    member.stage === 'removing' ||
+    (member.resync?.phase === 'leaving' && (member.resync.newVolume || !inPods || view.facts !== null)) ||
+    isBeingReplaced(state, member);
+  if (
+    underRepair ||
+    isHealthy(view, input.all) ||
+    (peerInContact(input, member) !== undefined && copyOf(input, view) === 'unknown')
+  )
+    return [];
+  const replace: Remedy = {
+    action: 'ReplaceMember',
+    member: name,
+    description: `if ${name} cannot recover, replace it${inPods ? ' and delete its volume' : ''}`,
+  };
+  if (isRouter(member)) return inPods ? [] : [replace];
+  if (copyOf(input, view) === 'unknown') return [replace];
+  const resync: Remedy = {
+    action: 'ResyncMember',
+    member: name,
+    description: `if the data of ${name} is damaged, copy it again from the other members`,
+  };
+  return [resync, replace];
+}
+
+/** Nothing is discarded while a member that may hold the latest writes can still return. */
+export function setRecovery(input: PlannerInput, set: string): readonly Remedy[] {
+  const members = viewsOfSet(input, set);
+  const copies = members.map((view) => copyOf(input, view));
+  if (copies.includes('returning') || isDeletingOrRestoring(input)) return [];
+  const lost = lostQuorum(members);
+  if (lost === null)
+    return hasHeldData(input, set) && copies.every((copy) => copy === 'unusable') ? dataRecovery(input) : [];
+  const latestWrite = lost.up[0]?.database?.lastAppliedAt ?? input.now;
+  if (latestWrite + TIME_PRECISION < (restorePoint(input)?.time ?? 0) && !copies.includes('unknown'))
+    return dataRecovery(input);
+  const description =
+    'if the missing members are permanently lost, remove them and discard their unreplicated writes';
+  return runningWork(input.state, 'ForceReconfig') ? [] : [{ action: 'ForceReconfig', description }];
+}
+
+/** Backup times are whole seconds. */
+const TIME_PRECISION: Millis = SECOND;
+
+const hasHeldData = ({ state }: PlannerInput, set: string): boolean =>
+  state.replicaSets.some(({ name, stage }) => name === set && stage === 'ready');
+
+const isDeletingOrRestoring = ({ state, desired }: PlannerInput): boolean =>
+  desired.deleting !== null || exclusiveRestore(state) !== null;
+
+interface RestorePoint {
+  readonly backup: string;
+  readonly time: Millis;
+  readonly replaysOplog: boolean;
+  /** Absent for a snapshot or physical backup, which brings its own. */
+  readonly fcv: string | undefined;
+}
+
+/** The latest state that a backup and its oplog can restore. A drill may have failed for reasons of its own. */
+const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
+  (goodBackups(input).length > 0
+    ? goodBackups(input)
+    : storedBackups(input).filter(({ status }) => status.problem?.reason === 'DrillFailed')
+  )
+    .map((backup) => {
+      const taken = timeOf(backup.status.restoreTo);
+      const time = Math.max(taken, timeOf(rangeEndOf(input, backup).restorableUntil));
+      const fcv = backup.spec.type === 'logical' ? backup.status.featureCompatibilityVersion : undefined;
+      return { backup: backup.name, time, replaysOplog: time > taken, fcv };
+    })
+    .sort((a, b) => a.time - b.time)
+    .at(-1);
+
+/** Until a new base backup finishes, the latest point holds the data that the last restore or undo replaced. */
+function restoreCaveat({ state }: PlannerInput, { time }: RestorePoint): string {
+  const at = state.restore?.restoredAt;
+  return at === undefined || time > at
+    ? ''
+    : ` (this backup predates the restore or undo of ${formatMoment(at)} and may hold the data that it replaced; if so, choose an earlier backup or time)`;
+}
+
+/** A restore needs its storage, which may hold a better backup than those that are known to be usable. */
+function storageRecovery(input: PlannerInput, withoutBackup: boolean): readonly Remedy[] {
+  const missing = backupsOf(input).findLast(({ status }) => withoutBackup && status.state === 'Missing');
+  const { job } = backupState(input.state);
+  return [
+    ...(job?.task.kind === 'backup' && job.silentSince !== null
+      ? [
+          manual(
+            `backup ${job.task.name} may have finished; Belay advises it instead once a host finds it in the storage`,
+          ),
+        ]
+      : []),
+    ...[...(input.observed.backup?.storages ?? [])].flatMap(([name, { problem }]) =>
+      problem?.reason === NOT_MOUNTED ? manual(`BackupStorage ${name}: ${problem.message}`) : [],
+    ),
+    ...(missing === undefined
+      ? []
+      : [
+          manual(
+            `check the storage at ${missing.status.destination}; if the files of backup ${missing.name} are there, restore it`,
+          ),
+        ]),
+  ];
+}
+
+export function dataRecovery(input: PlannerInput): readonly Remedy[] {
+  const { active, ended = [], hold } = input.state.restore ?? {};
+  // A restore with an outcome only cleans up, which may need the next restore.
+  const over = active?.outcome === undefined ? ended : [...ended, active];
+  const open = input.observed.restores?.find(({ uid }) => over.every((restore) => restore.uid !== uid));
+  if (open !== undefined) return [manual(`wait for restore ${open.name}`)];
+  const point = restorePoint(input);
+  const mounts = storageRecovery(input, point === undefined);
+  if (point === undefined)
+    return [
+      ...mounts,
+      manual('restore a backup of another database, or one imported from its storage'),
+      {
+        action: 'DeleteDatabase',
+        keepBackups: true,
+        description: `if the data cannot be recovered, delete the database${capabilitiesOf(input.desired).externalRuntimes ? ' and all its claims,' : ''} and create it again`,
+      },
+    ];
+  const caveat = restoreCaveat(input, point);
+  const fcv = input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
+  if (fcv !== undefined && point.fcv !== undefined && point.fcv !== fcv)
+    return [
+      manual(
+        `clone backup ${point.backup} into a new database with version ${point.fcv}, because it predates feature compatibility version ${fcv}${caveat}`,
+      ),
+    ];
+  const time = formatMoment(point.time);
+  return [
+    ...mounts,
+    ...(hold?.namespaces.length ? [manual(`restore only ${hold.namespaces.join(', ')} again`)] : []),
+    {
+      action: 'RestoreBackup',
+      backup: point.backup,
+      ...(point.replaysOplog ? { time } : {}),
+      description: `if the data cannot be recovered, restore it as of ${time} and discard later writes${input.desired.sharded === null ? '' : ' on all shards'}${caveat}`,
+    },
+  ];
+}
+
+/** Without any running member, only deleting its claim lets a pod start elsewhere, so that a restore can follow. */
+function lostPod(input: PlannerInput, member: MemberState, host: string): readonly Remedy[] {
+  const { name, replicaSet, volumeId } = member;
+  if (!capabilitiesOf(input.desired).externalRuntimes || isRouter(member) || volumeId === null) return [];
+  const copies = viewsOfSet(input, replicaSet).map((view) => copyOf(input, view));
+  if (copies.includes('serving') || copies.includes('returning') || isDeletingOrRestoring(input)) return [];
+  const description = `if the node and the volume of ${name} are permanently lost, give up its data`;
+  return [{ action: 'DeclareHostLost', host, member: name, description }];
+}
+
+/** For a member whose agent is silent. A member that its peers still reach needs only that agent. */
+export function hostRecovery(input: PlannerInput, member: MemberState): readonly Remedy[] {
+  const { name, host } = member;
+  if (host === null || isOnLostHost(input.observed, member)) return [];
+  if (capabilitiesOf(input.desired).schedulesMembers)
+    return [
+      {
+        action: 'StartAgent',
+        host,
+        member: name,
+        description: `find out why the agent of ${name} does not run`,
+      },
+      ...memberRecovery(input, name),
+      ...lostPod(input, member, host),
+    ];
+  const start: Remedy = { action: 'StartAgent', host, description: `start host ${host} and its agent` };
+  if (peerInContact(input, member) !== undefined) return [start];
+  return [
+    start,
+    {
+      action: 'DeclareHostLost',
+      host,
+      description: `if host ${host} is permanently lost, give up its members`,
+    },
+  ];
+}

@@ -1,0 +1,197 @@
+/** The status of members and replica sets, and client endpoints. */
+import type { MemberHealth, MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
+import type { ConfigMember, ProcessFacts, ReplSetConfig } from '../../../protocol/facts.ts';
+import type { Plan, Step } from '../core/decisions.ts';
+import {
+  configRowOf,
+  isHealthy,
+  isStalePrimary,
+  isStopping,
+  lagOf,
+  type MemberView,
+  primaryOf,
+  quorumOf,
+} from '../core/interpret.ts';
+import { holderOf, maintenanceText } from '../core/maintenanceLocks.ts';
+import { withoutElapsedTime } from '../core/planner.ts';
+import { pendingOf } from '../core/state.ts';
+import { isRouter, memberHost } from '../core/topology.ts';
+import type { Desired, InMaintenance, MemberState, Observed, State } from '../core/types.ts';
+import { newestRunOf } from '../core/versions.ts';
+import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
+import { liveConfigStatus, restrictionStatus } from './liveConfig.ts';
+
+interface MemberStatusInput {
+  readonly observed: Observed;
+  readonly desired: Desired;
+  readonly state: State;
+  readonly plan: Plan;
+}
+
+/** Role names in the API. */
+const ROLES = {
+  replicaSet: 'replica',
+  shardServer: 'shard',
+  configServer: 'config',
+  router: 'router',
+} as const;
+
+export function memberStatus(
+  view: MemberView,
+  all: readonly MemberView[],
+  { desired, state, plan, observed }: MemberStatusInput,
+): MemberStatus {
+  const { member, database, facts } = view;
+  const holder = holderOf(observed, member.name);
+  const row = configRowOf(view, all) ?? shownRow(view, all);
+  const lag = lagOf(view, all);
+  const health: MemberHealth = facts === null ? 'unknown' : isHealthy(view, all) ? 'healthy' : 'unhealthy';
+  const shown = shownState(view, all);
+  // The state is pushed and the progress is polled, so the progress can outlast the sync.
+  const syncPercent = shown === 'STARTUP2' ? database?.initialSyncPercent : null;
+  const message =
+    holder !== null && health !== 'healthy' ? maintenanceText(holder) : memberMessage(view, plan);
+  return {
+    name: member.name,
+    index: member.index,
+    role: ROLES[member.role],
+    ...(isRouter(member) ? {} : { replicaSet: member.replicaSet }),
+    ...(member.serviceId === null ? {} : { serviceId: member.serviceId }),
+    ...(member.serviceId === null && isPlaced(member, state, plan) ? { importSent: true } : {}),
+    ...(member.host === null ? {} : { hostName: member.host }),
+    ...(member.address === null ? {} : { host: member.address }),
+    ...(member.port === null ? {} : { port: member.port }),
+    ...(shown === null ? {} : { state: shown }),
+    health,
+    ...(database === null ? {} : { version: database.binaryVersion }),
+    ...startedAt(facts?.process),
+    ...(member.killedAt === undefined ? {} : { killedAt: new Date(member.killedAt).toISOString() }),
+    ...(facts === null ? {} : { configVersion: facts.configVersion }),
+    ...(row ? settingsOf(row) : {}),
+    ...restrictionStatus(view, all),
+    ...(row?.votes !== 1 && getsVote(member, plan) ? { voteSent: true } : {}),
+    ...(member.activated === null ? {} : { tlsMode: member.activated.tlsMode }),
+    ...volumeSize(state, member),
+    ...(newestRunOf(view) === null ? {} : { newestRun: newestRunOf(view) as string }),
+    ...(lag === null ? {} : { lagMillis: lag }),
+    stage: desired.suspend && member.serviceId === null ? 'suspended' : member.stage,
+    ...(member.replacement === undefined ? {} : { replaces: member.replacement.of }),
+    ...(message === null ? {} : { message }),
+    ...(holder === null ? {} : { maintenance: maintenanceStatus(holder) }),
+    ...(syncPercent == null ? {} : { progressPercent: syncPercent }),
+    ...(facts === null && view.observed?.observedAt
+      ? { lastSeen: new Date(view.observed.observedAt).toISOString() }
+      : {}),
+  };
+}
+
+/** The member's replica set state, or the state of its process when that says more. */
+function shownState(view: MemberView, all: readonly MemberView[]): string | null {
+  const { member, database, facts } = view;
+  if (facts === null) return null;
+  if (isStalePrimary(view, all)) return 'UNKNOWN';
+  if (database?.state != null) return database.state;
+  if (isStopping(view)) return 'STOPPING';
+  if (member.unresponsiveSince !== undefined) return 'UNKNOWN';
+  if (facts.process.kind !== 'running') return 'DOWN';
+  return isRouter(member) ? 'ROUTER' : 'STARTUP';
+}
+
+/** True from the transaction that stores the intent, because admission must know before the service exists. */
+const isPlaced = ({ name }: MemberState, state: State, plan: Plan): boolean =>
+  pendingOf(state, name)?.action === 'import' ||
+  plan.act?.steps.some((s) => (s.kind === 'import' || s.kind === 'adopt') && s.member === name) === true;
+
+/** A pending expansion counts as done, because it may complete at any moment. */
+function volumeSize(state: State, { name, volumeId, volumeBytes }: MemberState): Partial<MemberStatus> {
+  const growing = pendingOf(state, name)?.volumeBytes ?? 0;
+  const size = Math.max(growing, volumeBytes ?? 0);
+  return volumeId === null || size === 0 ? {} : { volumeBytes: size };
+}
+
+const startedAt = (process: ProcessFacts | undefined): Partial<MemberStatus> =>
+  process?.kind === 'running' ? { startedAt: new Date(process.since).toISOString() } : {};
+
+export function settingsOf({
+  votes,
+  priority,
+  hidden = false,
+  secondaryDelaySecs = 0,
+  tags = {},
+}: ConfigMember): Partial<MemberStatus> {
+  return {
+    votes,
+    priority,
+    hidden,
+    ...(secondaryDelaySecs > 0 ? { secondaryDelaySecs } : {}),
+    ...(Object.keys(tags).length > 0 ? { tags } : {}),
+  };
+}
+
+/** The member may get its vote before an observation shows it. Availability checks must account for that. */
+function getsVote(member: MemberState, plan: Plan): boolean {
+  const votes = (step: Step): boolean =>
+    (step.kind === 'reconfig' || step.kind === 'changeMembers') &&
+    step.config.members.some((row) => row.host === memberHost(member) && row.votes === 1);
+  return member.voteSent === true || (plan.act?.steps.some(votes) ?? false);
+}
+
+export const maintenanceStatus = ({ task, owner, until }: InMaintenance): MemberStatus['maintenance'] => ({
+  task,
+  owner,
+  ...(until === null ? {} : { until: new Date(until).toISOString() }),
+});
+
+/** Without a primary, uses the newest configuration that any member reports. */
+function shownRow({ member }: MemberView, all: readonly MemberView[]): ConfigMember | undefined {
+  const configs = all
+    .filter((v) => v.member.replicaSet === member.replicaSet)
+    .flatMap((v) => v.database?.config ?? []);
+  const newest = configs.reduce<ReplSetConfig | undefined>(
+    (best, config) => (best === undefined || config.version > best.version ? config : best),
+    undefined,
+  );
+  return newest?.members.find((m) => m.host === memberHost(member));
+}
+
+function memberMessage(view: MemberView, plan: Plan): string | null {
+  const wait = plan.waits.find((w) => w.member === view.member.name);
+  if (wait) return withoutElapsedTime(wait.detail);
+  if (view.facts?.configError) return view.facts.configError;
+  if (view.facts?.process.kind === 'exited') return view.facts.process.message;
+  return view.member.replacement === undefined ? null : `replaces ${view.member.replacement.of}`;
+}
+
+export function replicaSetStatus(set: ReplicaSetState, all: readonly MemberView[]): ReplicaSetStatus {
+  const { name, stage, role, registered } = set;
+  const members = all.filter((v) => v.member.replicaSet === name);
+  const primary = primaryOf(members);
+  const q = quorumOf(members);
+  const config = primary?.database?.config ?? null;
+  return {
+    name,
+    role: ROLES[role] as Exclude<(typeof ROLES)[keyof typeof ROLES], 'router'>,
+    ...(role === 'shardServer' ? { registered } : {}),
+    stage: stage === 'ready' ? 'ready' : stage === 'users' ? 'users' : 'planned',
+    ...(primary?.database?.term == null ? {} : { term: primary.database.term }),
+    ...(config === null ? {} : { configVersion: config.version }),
+    ...(primary === null ? {} : { primary: primary.member.name }),
+    voters: q.voters,
+    healthyVoters: q.healthyVoters,
+    majority: q.needed,
+    ...liveConfigStatus(members[0], all),
+    ...(primary?.database?.featureCompatibilityVersion
+      ? { featureCompatibilityVersion: primary.database.featureCompatibilityVersion }
+      : {}),
+  };
+}
+
+/** Empty until the member has an address. */
+export function endpoint(
+  view: MemberView,
+): { kind: 'private'; member: string; host: string; port: number }[] {
+  const { member } = view;
+  return member.address === null || member.port === null
+    ? []
+    : [{ kind: 'private', member: member.name, host: member.address, port: member.port }];
+}

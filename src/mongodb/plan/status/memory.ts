@@ -1,0 +1,69 @@
+/** Compares a database's declared memory with the memory of its hosts. */
+import { type Bytes, formatBytes, formatCount, GIB, MIB } from '../../../base/units.ts';
+import { nestConfig } from '../../../model/managedKeys.ts';
+import { mapAt } from '../../../model/paths.ts';
+import { type ComponentKey, componentOf, isRouter } from '../core/topology.ts';
+import type { Desired, Observed, State } from '../core/types.ts';
+
+export const MEMORY_PATH = 'spec.resources.memory';
+/** The rest is for the operating system, the agent and pbm-agent. */
+const USABLE_SHARE = 0.8;
+/** Twice the smallest WiredTiger cache. */
+const SMALL = 512 * MIB;
+
+export interface HostLoad {
+  readonly name: string;
+  readonly memoryBytes: Bytes;
+  /** The members of this database. */
+  readonly members: readonly ComponentKey[];
+}
+
+const shareOf = ({ memoryBytes, members }: HostLoad): Bytes => (USABLE_SHARE * memoryBytes) / members.length;
+
+function suggestion(host: HostLoad): string {
+  const share = shareOf(host);
+  if (share < SMALL) return 'use more or larger hosts';
+  const size =
+    share >= 2 * GIB ? `${Math.floor(share / GIB)}Gi` : `${256 * Math.floor(share / (256 * MIB))}Mi`;
+  return `set it to ${size}, or less if other databases share the host`;
+}
+
+const describe = ({ name, memoryBytes, members }: HostLoad): string =>
+  `host ${name} has ${formatBytes(memoryBytes)} for ${formatCount(members.length, 'member')}`;
+
+/** Messages about `MEMORY_PATH`, each for the affected host with the least memory per member. */
+export function memoryWarnings(desired: Desired, loads: readonly HostLoad[]): readonly string[] {
+  const hosts = loads
+    .filter((host) => host.memoryBytes > 0 && host.members.length > 0)
+    .sort((a, b) => shareOf(a) - shareOf(b));
+  const declared = (member: ComponentKey): Bytes | null => componentOf(desired, member)?.memoryBytes ?? null;
+  const total = ({ members }: HostLoad): Bytes =>
+    members.reduce((sum, member) => sum + (declared(member) ?? 0), 0);
+  const hasDefaultCache = (member: ComponentKey): boolean => {
+    if (isRouter(member) || declared(member) !== null) return false;
+    const config = nestConfig(componentOf(desired, member)?.mongodConfig ?? {});
+    const engine = mapAt(config, 'storage', 'wiredTiger', 'engineConfig');
+    return !('cacheSizeGB' in engine || 'cacheSizePct' in engine);
+  };
+  const unset = hosts.find(({ members }) => members.some(hasDefaultCache));
+  const small = hosts.find(({ members }) =>
+    members.some((m) => !isRouter(m) && (declared(m) ?? SMALL) < SMALL),
+  );
+  const exceeded = hosts.find((host) => total(host) > host.memoryBytes);
+  return [
+    unset && `is not set, so the WiredTiger cache is only 0.25 GB; ${describe(unset)}: ${suggestion(unset)}`,
+    small &&
+      `is below 512Mi, which mongod can exceed even with the smallest cache; ${describe(small)}: ${suggestion(small)}`,
+    exceeded &&
+      `adds up to ${formatBytes(total(exceeded))}, but ${describe(exceeded)}: ${suggestion(exceeded)}`,
+  ].filter((message) => message !== undefined);
+}
+
+export function memoryStatusWarnings(desired: Desired, state: State, { hosts }: Observed): readonly string[] {
+  const loads = hosts.map(({ name, memoryBytes = 0 }) => ({
+    name,
+    memoryBytes,
+    members: state.members.filter(({ host, stage }) => host === name && stage === 'active'),
+  }));
+  return memoryWarnings(desired, loads).map((message) => `${MEMORY_PATH}: ${message}`);
+}
