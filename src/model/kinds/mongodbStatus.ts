@@ -4,6 +4,7 @@ import { commonStatus } from '../meta.ts';
 import { DATA_RISK } from '../remedy.ts';
 import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
+import { blockSchema, healthSchema, lockSchema } from './health.ts';
 
 /** Where a member stands in its life. */
 export const MEMBER_STAGES = [
@@ -95,12 +96,7 @@ export const memberStatusSchema = z.strictObject({
   stage: z.enum(MEMBER_STAGES).optional().describe('Lifecycle stage of the member.'),
   replaces: z.string().optional().describe('Member that this member replaces.'),
   message: z.string().optional().describe('Current activity of the member, or the reason it is waiting.'),
-  maintenance: z
-    .strictObject({
-      task: z.string().describe('Maintenance task that has locked the member.'),
-      owner: z.string().describe('Owner of the task.'),
-      until: timestampText().optional().describe('When the lock expires.'),
-    })
+  maintenance: lockSchema
     .optional()
     .describe('Maintenance lock on the member. Downtime is expected while it is locked.'),
   progressPercent: z.number().optional().describe('Progress of an initial sync, 0 to 100.'),
@@ -214,6 +210,13 @@ const remedySchema = z.strictObject({
 /** Status of a MongoDB. */
 export const mongodbStatusSchema = z.strictObject({
   ...commonStatus,
+  health: healthSchema
+    .optional()
+    .describe('Whether the database serves applications, whatever change is in progress.'),
+  blocks: z
+    .array(blockSchema)
+    .optional()
+    .describe('Why reconciliation is blocked, grouped by cause. Absent if it is not.'),
   now: z
     .string()
     .optional()
