@@ -1,4 +1,4 @@
-/** Static checks of the documentation. test/e2e/readme.test.ts and test/real/docs.test.ts run its commands. */
+/** Static checks of the documentation. test/e2e/readme.test.ts and test/real/manual/docs.test.ts run its commands. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,6 +1,6 @@
 /**
  * Walks every spec field of every kind that users apply. Changing a field must change what its consumer receives, unless
- * the field is listed here as one that warns or is refused. test/real/fields.test.ts reads values back from the servers.
+ * the field is listed here as one that warns or is refused. test/real/changes/fields.test.ts reads values back from the servers.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-/** Configuration file options of mongod and mongos. test/real/options.test.ts compares this table with the binaries. */
+/** Configuration file options of mongod and mongos. test/real/changes/options.test.ts compares this table with the binaries. */
 
 /** The values that an option accepts. */
 export interface OptionValue {

@@ -11,7 +11,7 @@ import { ROOT, Stack } from './stack.ts';
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
   (name) => name.endsWith('.md') && !name.startsWith('docs/reference/'),
 );
-/** Its commands need damage, so test/real/disaster-recovery.test.ts runs them. */
+/** Its commands need damage, so test/real/control-plane/disaster-recovery.test.ts runs them. */
 export const DISASTER_RECOVERY = 'docs/tasks/disaster-recovery.md';
 export const read = (name: string): string => readFileSync(path.join(ROOT, name), 'utf8');
 

@@ -1,4 +1,4 @@
-/** Seeded replica set configurations and member states for test/real/availability.test.ts. */
+/** Seeded replica set configurations and member states for test/real/health/availability.test.ts. */
 import fc from 'fast-check';
 
 export type Role = 'electable' | 'passive' | 'hidden' | 'nonVoting' | 'delayedVoter' | 'delayed';

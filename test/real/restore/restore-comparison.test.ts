@@ -1,0 +1,78 @@
+import type { MongoClient } from 'mongodb';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { Backups } from '../../support/backups.ts';
+import { EQUAL, restoreAndCompare, SEED, stateOf, untilSaved } from '../../support/comparison/restores.ts';
+import { type Moment, Workload } from '../../support/comparison/workload.ts';
+import { Database } from '../../support/database.ts';
+import { backUp, ONE_MEMBER, startWithStorage, WITH_PITR } from '../../support/restores.ts';
+import type { TestS3 } from '../../support/s3.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const SPEC = { ...ONE_MEMBER, version, resources: { memory: '4Gi' } };
+let stack: Stack;
+let s3: TestS3;
+let client: MongoClient;
+let copy: Database;
+let workload: Workload;
+const moments = {} as Record<'backup' | 'middle' | 'last', Moment>;
+
+beforeAll(async () => {
+  ({ stack, s3 } = await startWithStorage());
+  let source: Database;
+  [source, copy] = await Promise.all([
+    Database.create(stack, 'source', { ...SPEC, ...WITH_PITR }),
+    Database.create(stack, 'copy', SPEC),
+  ]);
+  // PBM starts saving the oplog from the newest backup, so it must have started before the next two are taken.
+  await new Backups(source).untilSummary(({ restorable }) => restorable.length > 0);
+  client = await stack.connect('source', 'backup');
+  workload = new Workload(client, SEED);
+  await workload.round();
+  moments.backup = await workload.moment();
+  await backUp(source, 'idle');
+  await workload.round(async (done) => {
+    if (done === 20 + ((SEED * 37) % 60)) moments.middle = await workload.moment();
+  });
+  await workload.writeDuring(backUp(source, 'busy'));
+  moments.last = await workload.moment();
+  await client.db('shop').dropDatabase();
+  for (const backup of ['idle', 'busy']) await untilSaved(source, backup, moments.last.time);
+});
+afterAll(async () => {
+  await client?.close();
+  await Promise.all([stack?.stop(), s3?.close()]);
+});
+
+beforeEach(({ onTestFailed }) => onTestFailed(() => console.log(workload.log.join('\n'))));
+
+test.runIf(version === ONE_MEMBER.version)('the server accepted every operation', () => {
+  expect([...workload.rejected]).toEqual([]);
+});
+
+test('a backup equals its source', async () => {
+  expect(await restoreAndCompare(copy, { backup: 'idle' }, moments.backup.state)).toEqual(EQUAL);
+});
+
+test.each(['idle', 'busy'])(
+  'the oplog after a backup of the %s source gives its last state',
+  async (backup) => {
+    const { time, state } = moments.last;
+    expect(await restoreAndCompare(copy, { backup, pointInTime: time }, state)).toEqual(EQUAL);
+  },
+);
+
+test('one database returns to an earlier moment, and the others do not change', async () => {
+  const { time, state } = moments.middle;
+  const expected = Object.fromEntries([
+    ...Object.entries(await stateOf(copy)).filter(([key]) => !key.startsWith('shop.')),
+    ...Object.entries(state).filter(([key]) => key.startsWith('shop.')),
+  ]);
+  expect(
+    await restoreAndCompare(
+      copy,
+      { backup: 'idle', pointInTime: time, namespaces: ['shop.*'], previousData: 'Discard' },
+      expected,
+    ),
+  ).toEqual(EQUAL);
+});

@@ -1,0 +1,98 @@
+/** Restores of documents that have expired since the backup. The tests build on each other. */
+import { setTimeout } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Database } from '../../support/database.ts';
+import { user } from '../../support/documents.ts';
+import { clone, ONE_MEMBER } from '../../support/restores.ts';
+import { startWithPassword } from '../../support/snapshotRestores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const SPEC = { ...ONE_MEMBER, additionalMongodConfig: { setParameter: { ttlMonitorSleepSecs: 1 } } };
+/** Time for two passes of the TTL monitor. */
+const OBSERVE_MILLIS = 2_500;
+let stack: Stack;
+let db: Database;
+
+const sessions = (of: Database): Promise<number> =>
+  of.withClient((client) => client.db('shop').collection('sessions').countDocuments(), 'databaseAdmin');
+
+async function expectPaused(of: Database): Promise<void> {
+  await of.ready();
+  await setTimeout(OBSERVE_MILLIS);
+  expect(await of.command({ getParameter: 1, ttlMonitorEnabled: 1 })).toMatchObject({
+    ttlMonitorEnabled: false,
+  });
+  expect(await sessions(of)).toBe(2);
+  expect(await of.status()).toMatchObject({
+    expiryPaused: true,
+    warnings: expect.arrayContaining([expect.stringContaining(`belay resume-expiry ${of.name}`)]),
+  });
+}
+
+async function resume(of: Database): Promise<void> {
+  const pids = stack.mongods();
+  await stack.run('resume-expiry', of.name);
+  await expect.poll(() => sessions(of), { timeout: stack.patience }).toBe(0);
+  expect(await of.status()).not.toHaveProperty('expiryPaused');
+  expect(stack.mongods()).toEqual(pids);
+}
+
+beforeAll(async () => {
+  stack = await startWithPassword();
+  db = await Database.create(stack, 'orders', {
+    ...SPEC,
+    maintenance: { interruption: 'Allowed' },
+    backup: { storage: 'disk' },
+  });
+  await db.command({ setParameter: 1, ttlMonitorEnabled: false });
+  await db.withClient(async (client) => {
+    const collection = client.db('shop').collection('sessions');
+    await collection.createIndex({ at: 1 }, { expireAfterSeconds: 60 });
+    await collection.insertMany([{ at: new Date(0) }, { at: new Date(0) }]);
+  });
+  await stack.apply(user('orders', 'former'));
+  await stack.untilPhase('orders-former', 'Ready', 'default', 'mongodbusers');
+  for (const type of ['logical', 'snapshot'])
+    await stack.run('backup', 'create', 'orders', '--name', type, '--type', type);
+  await stack.run('delete', 'mongodbusers', 'orders-former');
+  await db.command({ setParameter: 1, ttlMonitorEnabled: true });
+  await stack.until(async () => (await sessions(db)) === 0, 'the documents expired');
+});
+afterAll(() => stack?.stop());
+
+test.each(['logical', 'snapshot'])(
+  'the plan for the %s backup names the TTL collection and the deleted user',
+  async (type) => {
+    const { out, err } = await stack.belay(['restore', 'create', 'orders', '--backup', type, '--plan']);
+    expect(out + err).toMatch(/shop\.sessions.*--pause-expiry/);
+    expect(out + err).toMatch(/deleted since: \w+\.former$/m);
+  },
+);
+
+test('the documents of a snapshot stay, also after a crash, until expiry is resumed', async () => {
+  expect(
+    await stack.run('restore', 'create', 'orders', '--backup', 'snapshot', '--pause-expiry', '--yes'),
+  ).toMatch(/expiry is paused.*shop\.sessions.*\.former/s);
+  await expectPaused(db);
+  await db.crash(await db.member({}));
+  await expect.poll(() => sessions(db).catch(String), { timeout: stack.patience }).toBe(2);
+  await expectPaused(db);
+  await resume(db);
+  expect(await stack.belay(['resume-expiry', 'orders'])).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('expiry is not paused'),
+  });
+});
+
+test('the documents of a logical backup stay, also after a restart', async () => {
+  await stack.run('restore', 'create', 'orders', '--backup', 'logical', '--pause-expiry', '--yes');
+  await stack.run('restart', 'orders');
+  await expectPaused(db);
+  await resume(db);
+});
+
+test('a clone pauses expiry on its running members', async () => {
+  const copy = await clone(stack, 'copy', { ...SPEC, dataSource: { backup: 'logical', pauseExpiry: true } });
+  await expectPaused(copy);
+  await resume(copy);
+});

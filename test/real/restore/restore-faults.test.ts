@@ -1,0 +1,169 @@
+/** Kills one component while PBM is writing the data of a restore or a clone. Each test can run alone. */
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { objectPath } from '../../../src/cli/connection/client.ts';
+import { Database } from '../../support/database.ts';
+import {
+  backUp,
+  contents,
+  insert,
+  ONE_MEMBER,
+  range,
+  readAdmin,
+  restore,
+  restoreDocument,
+  startClone,
+  startWithStorage,
+  untilRestore,
+} from '../../support/restores.ts';
+import type { TestS3 } from '../../support/s3.ts';
+import { kill, type Stack } from '../../support/stack.ts';
+
+/** PBM downloads one file per collection, so it needs the storage for a while. */
+const COLLECTIONS = range(40).map((index) => `c${index}`);
+const BACKED_UP = Object.fromEntries(COLLECTIONS.map((name) => [`shop.${name}`, range(100)]));
+const SOURCE = { backup: 'first' };
+let stack: Stack;
+let s3: TestS3;
+
+beforeAll(async () => {
+  ({ stack, s3 } = await startWithStorage());
+  // PBM retries a dead storage for over two minutes.
+  stack.patience = 450_000;
+  const source = await Database.create(stack, 'orders', { ...ONE_MEMBER, backup: { storage: 's3' } });
+  await source.withClient(async (client) => {
+    for (const name of COLLECTIONS)
+      await client
+        .db('shop')
+        .collection<{ _id: number }>(name)
+        .insertMany(range(100).map((_id) => ({ _id })));
+  });
+  await backUp(source, 'first');
+  await remove(source, { keepBackups: 'true' });
+});
+afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
+
+async function remove({ name }: Database, query = {}): Promise<void> {
+  await stack.server.api.request('DELETE', objectPath('mongodb', 'default', name), { query });
+  await stack.untilGone(name);
+}
+
+async function startInPlace(name: string): ReturnType<typeof startClone> {
+  const db = await Database.create(stack, name, ONE_MEMBER);
+  await insert(db, 'old.things', [1]);
+  await stack.apply(restoreDocument(db, name, SOURCE));
+  return { db, restore: name };
+}
+
+/** Returns when the first collection of the backup has appeared. */
+async function startHalfway(kind: string, name: string, spec = {}): ReturnType<typeof startClone> {
+  const started = await (kind === 'clone'
+    ? startClone(stack, name, { ...ONE_MEMBER, ...spec, dataSource: SOURCE })
+    : startInPlace(name));
+  await untilRestore(stack, started.restore, ({ stage }) => stage === 'restoreData');
+  await started.db.withClient(
+    (client) =>
+      stack.until(async () => (await client.db('shop').collections()).length > 0, 'the first collection'),
+    'backup',
+  );
+  return started;
+}
+
+async function crash(child: ChildProcess | undefined): Promise<void> {
+  if (child?.kill('SIGKILL') !== true) throw new Error('the process is not running');
+  await once(child, 'exit');
+}
+
+const nativeRestores = async (db: Database): Promise<number> =>
+  (await readAdmin(db, 'pbmCmd', { cmd: 'restore' })).length;
+
+async function expectRestored(db: Database, name: string): Promise<void> {
+  expect(await untilRestore(stack, name)).toMatchObject({ state: 'Succeeded' });
+  await db.ready();
+  expect(await contents(db)).toEqual(BACKED_UP);
+  expect(await nativeRestores(db)).toBe(1);
+}
+
+/** A clone has no previous data to return to. */
+async function expectFailure(db: Database, name: string, kind: string, hold: string): Promise<void> {
+  if (kind === 'clone') {
+    expect(await db.blocked(hold)).toContain('the data may be incomplete');
+    expect(await nativeRestores(db)).toBe(1);
+    return;
+  }
+  expect(await untilRestore(stack, name)).toMatchObject({ state: 'Failed', rolledBack: true });
+  await db.ready();
+  expect(await contents(db)).toEqual({ 'old.things': [1] });
+}
+
+const KINDS = ['restore', 'clone'];
+
+test.each(KINDS)('A11.5 a %s succeeds although the control plane is killed', async (kind) => {
+  const { db, restore: name } = await startHalfway(kind, `server-${kind}`);
+  await crash(stack.server.process);
+  stack.server = await stack.startServer('server');
+  await expectRestored(db, name);
+  await remove(db);
+});
+
+test.each(KINDS)('a %s succeeds although the agent is killed', async (kind) => {
+  const { db, restore: name } = await startHalfway(kind, `agent-${kind}`);
+  await crash(stack.agents.get('local'));
+  await stack.startAgent('local');
+  await expectRestored(db, name);
+  await remove(db);
+});
+
+test.each(KINDS)(
+  'A12.4 BKP-04 a %s whose pbm-agent is killed ends, and a new Restore succeeds',
+  async (kind) => {
+    const { db, restore: name } = await startHalfway(kind, `pbm-${kind}`);
+    for (const pid of stack.pbmAgents()) kill(pid);
+    await expect(stack.server.api.request('DELETE', objectPath('restores', 'default', name))).rejects.toThrow(
+      'cannot be cancelled',
+    );
+    await expectFailure(db, name, kind, 'RestoreOutcomeUnknown');
+    await restore(db, `again-${kind}`, SOURCE);
+    expect(await contents(db)).toEqual(BACKED_UP);
+    await remove(db);
+  },
+);
+
+test.each(KINDS)(
+  'a %s whose storage is killed fails, and a new Restore repairs the database',
+  async (kind) => {
+    const { db, restore: name } = await startHalfway(kind, `storage-${kind}`);
+    await s3.stop();
+    expect(await untilRestore(stack, name).finally(() => s3.start())).toMatchObject({ state: 'Failed' });
+    await expectFailure(db, name, kind, 'RestoreFailed');
+    await restore(db, `repair-${kind}`, SOURCE);
+    expect(await contents(db)).toEqual(BACKED_UP);
+    await remove(db);
+  },
+);
+
+test("A14.3 deleting a clone halfway leaves its source's backups intact", async () => {
+  const files = await s3.keys('default/');
+  const { db, restore: name } = await startHalfway('clone', 'halfway', { backup: { storage: 's3' } });
+  await remove(db);
+  expect(await untilRestore(stack, name)).toMatchObject({
+    state: 'Failed',
+    message: 'the database is being deleted',
+  });
+  expect(await s3.keys('default/')).toEqual(files);
+  expect(await stack.object('backups', 'first')).toMatchObject({ status: { state: 'Succeeded' } });
+});
+
+test('a clone backs up into its own folder, and a restore from an emptied bucket changes nothing', async () => {
+  const files = await s3.keys('default/');
+  const { db, restore: name } = await startHalfway('clone', 'emptied', { backup: { storage: 's3' } });
+  await expectRestored(db, name);
+  const { prefix } = await backUp(db, 'lost');
+  await s3.empty(prefix);
+  expect(await s3.keys('default/orders')).toEqual(files);
+  await expect(restore(db, 'lost', { backup: 'lost' })).rejects.toThrow('no data was changed');
+  await db.ready();
+  expect(await contents(db)).toEqual(BACKED_UP);
+  await remove(db);
+});

@@ -1,0 +1,129 @@
+/** Restores and clones of a cluster with two shards. The tests build on each other. */
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { objectPath } from '../../../src/cli/connection/client.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import {
+  backUp,
+  clone,
+  contents,
+  insert,
+  range,
+  restore,
+  restoreUnderWriter,
+  startWithStorage,
+  timeBetweenMarks,
+  WITH_PITR,
+} from '../../support/restores.ts';
+import type { TestS3 } from '../../support/s3.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const SHARDED = {
+  type: 'ShardedCluster',
+  version: MONGODB_8,
+  shardCount: 2,
+  mongodsPerShardCount: 1,
+  configServerCount: 1,
+  mongosCount: 1,
+  maintenance: { interruption: 'Allowed' },
+};
+const BACKED_UP = { 'shop.orders': range(100), 'shop.stock': range(20) };
+let stack: Stack;
+let s3: TestS3;
+let db: Database;
+let pointInTime: string;
+
+const shard = (namespace: string): Promise<unknown> =>
+  db.command({ shardCollection: namespace, key: { _id: 'hashed' } });
+
+beforeAll(async () => {
+  ({ stack, s3 } = await startWithStorage());
+  db = await Database.create(stack, 'orders', { ...SHARDED, ...WITH_PITR });
+  await shard('shop.orders');
+  for (const [namespace, ids] of Object.entries(BACKED_UP)) await insert(db, namespace, ids);
+  await backUp(db, 'first');
+  pointInTime = await timeBetweenMarks(db, 'first');
+  await db.change({ backup: { storage: 's3' } });
+});
+afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
+
+async function expectCluster(target: Database, data: object, balancer: string): Promise<void> {
+  expect(await contents(target)).toEqual(data);
+  expect((await target.command({ checkMetadataConsistency: 1 }))['cursor'].firstBatch).toEqual([]);
+  expect(await target.command({ balancerStatus: 1 })).toMatchObject({ mode: balancer });
+  // Every shard has its own copy of the system users.
+  for (const reply of await target.commandOnEach({ ping: 1 })) expect(reply).toMatchObject({ ok: 1 });
+}
+
+test('A12.1 a full restore restarts the routers and removes collections that were sharded later', async () => {
+  for (const namespace of ['shop.later', 'later.things']) {
+    await shard(namespace);
+    await insert(db, namespace, range(100));
+  }
+  const router = await db.member({ role: 'router' });
+  const pid = db.pidOf(router);
+  await restore(db, 'full', { backup: 'first' });
+  expect(db.pidOf(router)).not.toBe(pid);
+  await expectCluster(db, BACKED_UP, 'full');
+  expect(await contents(db, 'orders-app')).toEqual(BACKED_UP);
+});
+
+test('an undo brings back the later collections, and can itself be undone', async () => {
+  await restore(db, 'undo', { undo: 'full' });
+  await expectCluster(
+    db,
+    { ...BACKED_UP, 'shop.marks': [1, 2], 'shop.later': range(100), 'later.things': range(100) },
+    'full',
+  );
+  await restore(db, 'redo', { undo: 'undo' });
+  await expectCluster(db, BACKED_UP, 'full');
+});
+
+test('a restore of one sharded collection blocks a writer and leaves the others alone', async () => {
+  await insert(db, 'shop.orders', [100, 101, 102, 103]);
+  await insert(db, 'shop.stock', [20]);
+  const before = await contents(db);
+  expect(
+    await restoreUnderWriter(db, 'selected', { backup: 'first', namespaces: ['shop.orders'] }, 'orders'),
+  ).toMatch(/writes blocked/i);
+  await expectCluster(db, { ...before, 'shop.orders': [...range(100), expect.anything()] }, 'full');
+  await restore(db, 'unselected', { undo: 'selected' });
+  // The writer adds documents until it is blocked.
+  await expectCluster(db, { ...before, 'shop.orders': expect.arrayContaining(range(104)) }, 'full');
+});
+
+test('one collection is not restored into a database that was recreated, but the whole database is', async () => {
+  await db.withClient((client) => client.db('shop').dropDatabase(), 'databaseAdmin');
+  await insert(db, 'shop.new', [1]);
+  await expect(restore(db, 'one', { backup: 'first', namespaces: ['shop.stock'] })).rejects.toThrow(
+    /another primary shard.*no data was changed/,
+  );
+  await restore(db, 'whole', { backup: 'first', namespaces: ['shop.*'] });
+  await expectCluster(db, BACKED_UP, 'full');
+  await restore(db, 'not-whole', { undo: 'whole' });
+  await expectCluster(db, { 'shop.new': [1] }, 'full');
+});
+
+test('a restore to a time between two writes has only the first, and a stopped balancer stays stopped', async () => {
+  await db.operate({ type: 'StopBalancer' });
+  await restore(db, 'to-time', { backup: 'first', pointInTime });
+  await expectCluster(db, { ...BACKED_UP, 'shop.marks': [1] }, 'off');
+});
+
+test('A11.8 a deleted cluster is cloned to a point in time, into more shards with other names', async () => {
+  await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'orders'), {
+    query: { keepBackups: 'true' },
+  });
+  await stack.untilGone('orders');
+  const files = await s3.keys('default/');
+  const copy = await clone(stack, 'copy', {
+    ...SHARDED,
+    shardCount: 3,
+    dataSource: { backup: 'first', pointInTime },
+  });
+  await insert(copy, 'shop.orders', [100]);
+  await expectCluster(copy, { ...BACKED_UP, 'shop.orders': range(101), 'shop.marks': [1] }, 'full');
+  await stack.server.api.request('DELETE', objectPath('mongodb', 'default', 'copy'));
+  await stack.untilGone('copy');
+  expect(await s3.keys('default/')).toEqual(files);
+});

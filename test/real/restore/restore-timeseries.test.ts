@@ -1,0 +1,72 @@
+/** Point-in-time restores of a time series collection, whose oplog entries are binary diffs of its buckets. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Collection, MongoClient } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Database } from '../../support/database.ts';
+import {
+  backUp,
+  ONE_MEMBER,
+  range,
+  restore,
+  startWithStorage,
+  timeBetweenMarks,
+  WITH_PITR,
+} from '../../support/restores.ts';
+import type { TestS3 } from '../../support/s3.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let s3: TestS3;
+let db: Database;
+let pointInTime: string;
+
+const metrics = (client: MongoClient): Collection => client.db('shop').collection('metrics');
+const measure = (client: MongoClient, n: number): Promise<unknown> =>
+  metrics(client).insertOne({ at: new Date(), n });
+
+beforeAll(async () => {
+  ({ stack, s3 } = await startWithStorage());
+  db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
+  await db.withClient(async (client) => {
+    await client.db('shop').createCollection('metrics', { timeseries: { timeField: 'at' } });
+    for (const n of range(200)) {
+      if (n === 10) await backUp(db, 'first');
+      await measure(client, n);
+    }
+  });
+  pointInTime = await timeBetweenMarks(db, 'first');
+});
+afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
+
+test('selecting it by name is refused, because PBM would skip its oplog', async () => {
+  await expect(
+    restore(db, 'by-name', { backup: 'first', pointInTime, namespaces: ['shop.metrics'] }),
+  ).rejects.toThrow(/shop.metrics is a time series collection.*no data was changed/);
+});
+
+test('an application that keeps writing cannot corrupt a full restore', () =>
+  db.withClient(async (client) => {
+    const outcomes = new Set<string>();
+    let restoring = true;
+    const write = async (): Promise<void> => {
+      while (restoring) {
+        outcomes.add(
+          await measure(client, -1).then(
+            () => 'written',
+            (error: Error) => error.message.slice(0, 50),
+          ),
+        );
+        await sleep(50);
+      }
+    };
+    const restored = restore(db, 'full', { backup: 'first', pointInTime }).finally(() => {
+      restoring = false;
+    });
+    await Promise.all([restored, write()]);
+    expect([...outcomes].join('\n')).toContain('User writes blocked');
+    await measure(client, 200);
+    const found = metrics(client)
+      .find({ n: { $gte: 0 } })
+      .sort({ n: 1 });
+    expect(await found.map(({ n }) => n).toArray()).toEqual(range(201));
+  }));

@@ -1,0 +1,107 @@
+/** Getting one collection back under another name. The tests share one database and one snapshot. */
+import { type Db, type MongoClient, Timestamp } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { untilSaved } from '../../support/comparison/restores.ts';
+import { type RecordedState, recordState } from '../../support/comparison/state.ts';
+import { Workload } from '../../support/comparison/workload.ts';
+import { Database } from '../../support/database.ts';
+import { ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
+import {
+  nextBackup,
+  snapshotPolicy,
+  spareDirectories,
+  startWithPassword,
+} from '../../support/snapshotRestores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const YEARS = 1_000_000_000;
+let stack: Stack;
+let db: Database;
+let client: MongoClient;
+let shop: Db;
+let time: string;
+let before: RecordedState;
+
+beforeAll(async () => {
+  stack = await startWithPassword();
+  db = await Database.create(stack, 'orders', {
+    ...ONE_MEMBER,
+    version,
+    maintenance: { interruption: 'Allowed' },
+    additionalMongodConfig: { storage: { directoryPerDB: true } },
+    ...snapshotPolicy('disk', true),
+  });
+  const base = await nextBackup(db);
+  client = await stack.connect('orders', 'backup');
+  shop = client.db('shop');
+  await shop.createCollection('orders', { collation: { locale: 'fr' }, validator: { n: { $type: 'int' } } });
+  await shop.collection('orders').insertMany(range(100).map((n) => ({ n, at: new Date() })));
+  await shop.collection('orders').insertOne({ n: 'invalid' }, { bypassDocumentValidation: true });
+  await shop.collection('orders').updateOne({ n: 1 }, { $set: { empty: new Timestamp(0n) } });
+  await shop.collection('orders').createIndexes([
+    { key: { n: 1 }, unique: true, collation: { locale: 'simple' } },
+    { key: { at: 1 }, expireAfterSeconds: YEARS },
+  ]);
+  await shop.createCollection('series', { timeseries: { timeField: 'at', metaField: 'n' } });
+  await shop.collection('series').insertMany(range(10).map((n) => ({ n, at: new Date() })));
+  ({ time, state: before } = await new Workload(client, 1).moment());
+  await shop.collection('orders').deleteMany({ n: { $gt: 9 } });
+  await shop.dropCollection('series');
+  await untilSaved(db, base, time);
+});
+afterAll(async () => {
+  await client?.close();
+  await stack?.stop();
+});
+
+const command = (from: string, to: string): string[] => [
+  ...['restore', 'create', 'orders', '--time', time],
+  ...['--collection', from, '--as', to],
+];
+
+const only = (state: RecordedState, namespace: string): RecordedState =>
+  Object.fromEntries(
+    Object.entries(state)
+      .filter(([key]) => key.startsWith(`${namespace} `))
+      .map(([key, value]) => [key.slice(namespace.length + 1), value]),
+  );
+
+test('the copy has the documents, options and indexes of that time, and the database keeps running', async () => {
+  const { pid } = await db.command({ serverStatus: 1 });
+  const restore = command('shop.orders', 'shop.orders_old');
+  expect((await stack.belay([...restore, '--plan'])).out).toMatch(
+    /into a temporary directory.*new collection shop.orders_old/s,
+  );
+  await db.underWrites(() => stack.run(...restore, '--name', 'back'));
+  expect((await untilRestore(stack, 'back')).message).toMatch(
+    /101 documents .*index at_1 had expireAfterSeconds/,
+  );
+  const expected = only(before, 'shop.orders');
+  expect(only(await recordState(client), 'shop.orders_old')).toEqual({
+    ...expected,
+    'index at_1': expected['index at_1']?.replace(`["expireAfterSeconds",${YEARS}],`, ''),
+  });
+  expect(await shop.collection('orders').countDocuments()).toBe(11);
+  expect(await db.command({ serverStatus: 1 })).toMatchObject({ pid });
+  expect(spareDirectories(stack)).toEqual([]);
+});
+
+test('a dropped time series collection returns under its own name', async () => {
+  await stack.run(...command('shop.series', 'shop.series'));
+  expect(only(await recordState(client), 'shop.series')).toEqual(only(before, 'shop.series'));
+  expect(await shop.listCollections({ name: /belay/ }).toArray()).toEqual([]);
+});
+
+test.each([
+  ['shop.orders', 'shop.orders', 'shop.orders already exists'],
+  ['shop.order', 'shop.new', 'shop.order did not exist at that time; shop had orders, series'],
+  ['shop.*', 'shop.new', 'must be one collection'],
+  ['shop.orders', 'admin.new', 'must not be a system namespace'],
+])('%s as %s fails and changes nothing', async (from, to, message) => {
+  const state = await recordState(client);
+  const { code, out, err } = await stack.belay(command(from, to));
+  expect(out + err).toContain(message);
+  expect(code).not.toBe(0);
+  expect(await recordState(client)).toEqual(state);
+});

@@ -1,0 +1,200 @@
+/** Faults during snapshots and prunes of a standalone, on a filesystem. The tests build on each other. */
+import { once } from 'node:events';
+import { globSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { objectPath } from '../../../src/cli/connection/client.ts';
+import { Backups, documentOf } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { pbmEnvironment } from '../../support/pbm.ts';
+import {
+  addBlobs,
+  applyPassword,
+  checkRepository,
+  ENCRYPTION,
+  fillOplog,
+  LOCKED_PASS,
+  lockedMembers,
+  SNAPSHOT,
+  shrinkOplogs,
+  suspendRestic,
+} from '../../support/snapshots.ts';
+import { kill, LONG, Stack } from '../../support/stack.ts';
+
+vi.setConfig({ testTimeout: 2 * LONG, hookTimeout: 4 * LONG });
+
+let stack: Stack;
+let database: Database;
+let backups: Backups;
+let root: string;
+/** The database's directory in the storage. */
+let folder: string;
+
+const applyStorage = (fields = {}): Promise<unknown> =>
+  stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: root, ...fields }));
+const inRepository = (directory: string): string[] => readdirSync(path.join(folder, 'restic', directory));
+const packs = (): string[] => globSync(`${folder}/restic/data/*/*`);
+const intact = (): Promise<void> => checkRepository(stack, { type: 'filesystem', path: folder });
+
+async function stopAgent(signal: NodeJS.Signals): Promise<void> {
+  const agent = stack.agents.get('local');
+  if (agent?.kill(signal)) await once(agent, 'exit');
+}
+
+async function recheckStorage(): Promise<void> {
+  const document = documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: root, ...ENCRYPTION });
+  await stack.apply({
+    ...document,
+    metadata: { name: 'disk', annotations: { checked: String(Date.now()) } },
+  });
+}
+
+beforeAll(async () => {
+  stack = await Stack.start({ env: await pbmEnvironment() });
+  root = path.join(stack.dir, 'disk');
+  mkdirSync(root);
+  await applyStorage();
+  database = await Database.create(stack, 'shop', { type: 'Standalone', backup: { storage: 'disk' } });
+  backups = new Backups(database);
+  await addBlobs(database, 10);
+});
+afterAll(() => stack?.stop());
+
+test('a snapshot needs a password, and on a single member the permission to interrupt', async () => {
+  await expect(stack.run('backup', 'create', 'shop', '--type', 'snapshot')).rejects.toThrow(
+    'spec.encryption.passwordSecretKeyRef',
+  );
+  await applyPassword(stack);
+  await applyStorage(ENCRYPTION);
+  await expect(backups.take('refused', SNAPSHOT)).rejects.toThrow('interruption: Allowed');
+  await database.change({ maintenance: { interruption: 'Allowed' } });
+  const good = await backups.take('good', SNAPSHOT);
+  expect(good.source?.type).toBe('Standalone');
+  folder = good.destination ?? '';
+});
+
+const FAULTS: Readonly<
+  Record<string, readonly [RegExp, (restic: number, name: string) => Promise<unknown>]>
+> = {
+  'restic-killed': [/^Failed restic backup: killed by SIGKILL/, async (restic) => kill(restic)],
+  cancelled: [/^Cancelled/, (_, name) => backups.cancel(name)],
+  'agent-killed': [
+    /^Failed the agent restarted/,
+    async (restic) => {
+      await stopAgent('SIGKILL');
+      kill(restic);
+      await stack.startAgent('local');
+    },
+  ],
+  'agent-stopped': [
+    /^Failed the agent restarted/,
+    async (restic) => {
+      await stopAgent('SIGTERM');
+      expect(await lockedMembers(database)).toBe(0);
+      kill(restic, 'SIGCONT');
+      await stack.startAgent('local');
+    },
+  ],
+  'member-killed': [/^Failed given up/, async () => database.crash(await database.member({}))],
+  'unlocked-by-hand': [
+    /^Failed given up/,
+    async (restic) => {
+      await database.command({ fsyncUnlock: 1 });
+      kill(restic, 'SIGCONT');
+    },
+  ],
+};
+
+test.each(Object.entries(FAULTS))(
+  '%s under fsyncLock: no lock and no snapshot remain',
+  async (name, [result, fault]) => {
+    await backups.request(name, SNAPSHOT);
+    const restic = await suspendRestic(stack, LOCKED_PASS);
+    expect(await lockedMembers(database)).toBe(1);
+    await fault(restic, name);
+    const { state, message } = await backups.finished(name);
+    expect(`${state} ${message}`).toMatch(result);
+    expect(await lockedMembers(database)).toBe(0);
+    await addBlobs(database, 1);
+    expect(await stack.run('maintenance', 'nodes', '-o', 'json')).not.toContain('for a snapshot');
+    expect(inRepository('snapshots')).toHaveLength(1);
+    expect(globSync(`${folder}/*.snapshot.json`)).toHaveLength(1);
+  },
+);
+
+test("a user's own fsyncLock is left alone", async () => {
+  await database.command({ fsync: 1, lock: true });
+  await backups.request('foreign', SNAPSHOT);
+  const { message } = await backups.until(
+    'foreign',
+    (status) => status.message?.includes('fsyncLock') === true,
+  );
+  expect(message).toContain('under fsyncLock');
+  expect((await database.command({ fsyncUnlock: 1 }))['lockCount']).toBe(0);
+  await backups.finished('foreign');
+});
+
+test.each([
+  ['restic', 'restic-killed'],
+  ['the agent', 'agent-killed'],
+])('killing %s during a prune leaves a stale lock, which is removed', async (victim, name) => {
+  await stack.server.api.request('DELETE', objectPath('backups', 'default', name));
+  const restic = await suspendRestic(stack, 'prune', () =>
+    inRepository('locks').some((file) => file.length === 64),
+  );
+  if (victim !== 'restic') await stopAgent('SIGKILL');
+  kill(restic);
+  expect(inRepository('locks')).toHaveLength(1);
+  if (victim !== 'restic') await stack.startAgent('local');
+  await backups.take(`after-${name}`, SNAPSHOT);
+  await backups.gone(name);
+  expect(inRepository('locks')).toEqual([]);
+  await intact();
+});
+
+test('a snapshot without its metadata is Missing until the file is back', async () => {
+  const file = path.join(folder, `${(await backups.finished('good')).pbmName}.snapshot.json`);
+  renameSync(file, `${file}.away`);
+  await recheckStorage();
+  await backups.until('good', ({ state }) => state === 'Missing');
+  renameSync(`${file}.away`, file);
+  await recheckStorage();
+  expect(await backups.until('good', ({ state }) => state === 'Succeeded')).not.toHaveProperty('problem');
+});
+
+test('a lost pack damages only the snapshots that need it, and neither later ones nor deletions', async () => {
+  const before = packs();
+  await addBlobs(database, 10);
+  await backups.take('damaged', SNAPSHOT);
+  const [largest = ''] = packs()
+    .filter((pack) => !before.includes(pack))
+    .sort((a, b) => statSync(b).size - statSync(a).size);
+  rmSync(largest);
+  await recheckStorage();
+  expect(await backups.condition('LastBackupDamaged')).toContain('missing from the restic repository');
+  expect(await backups.finished('good')).not.toHaveProperty('problem');
+  await backups.delete('good');
+  await backups.take('healed', SNAPSHOT);
+  await backups.delete('damaged');
+  await intact();
+});
+
+test('after a gap in the oplog, saving starts again and a new snapshot is the base', async () => {
+  await shrinkOplogs(database);
+  await database.change({ backup: { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } } });
+  await backups.untilSummary(({ restorable }) => restorable.length > 0);
+  const [agent = 0] = await backups.agents();
+  kill(agent, 'SIGSTOP');
+  const stoppedAt = Date.now() / 1000;
+  await fillOplog(database, async () => {
+    await database.command({ fsync: 1 });
+    const { oplog } = await database.command({ serverStatus: 1, oplog: 1 });
+    return oplog.earliestOptime.t > stoppedAt + 1;
+  });
+  kill(agent, 'SIGCONT');
+  const { restorable, lastSuccessful } = await backups.untilSummary(
+    ({ restorable }) => restorable.length > 1,
+  );
+  expect(restorable[0]?.endReason).toContain('gap');
+  expect(await backups.finished(lastSuccessful?.name ?? '')).toHaveProperty('snapshot');
+});

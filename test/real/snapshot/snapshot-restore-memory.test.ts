@@ -1,0 +1,144 @@
+/** Snapshot restores by an agent whose cgroup has little memory. The tests build on each other. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
+import type { MongoClient } from 'mongodb';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { MIB } from '../../../src/base/units.ts';
+import { JOB_MEMORY } from '../../../src/protocol/recovery.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
+import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const OWN = /^\d+:memory:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
+/** A child of the current cgroup, whose limits therefore still apply. */
+const GROUP = `/sys/fs/cgroup/memory${OWN}/belay-memory-${process.pid}`;
+const DOCUMENTS = 150_000;
+
+let stack: Stack;
+let db: Database;
+let client: MongoClient;
+let base: string;
+let time: string;
+
+const read = (file: string, name: string): number =>
+  Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(readFileSync(`${GROUP}/${file}`, 'utf8'))?.[1]);
+const leave = (bytes: number): void =>
+  writeFileSync(`${GROUP}/memory.limit_in_bytes`, String(read('memory.stat', 'total_rss') + bytes));
+const restore = (...args: readonly string[]) =>
+  stack.belay(['restore', 'create', 'orders', '--time', time, ...args]);
+/** The processes' memory varies, so the limit follows it until the plan is as expected. */
+const plan = (available: number, ...args: readonly string[]) =>
+  expect.poll(
+    async () => {
+      leave(available);
+      const { out, err } = await restore('--plan', ...args);
+      return out + err;
+    },
+    { timeout: stack.patience },
+  );
+const scratchPid = (): number | undefined =>
+  readFileSync(`${GROUP}/cgroup.procs`, 'utf8')
+    .split('\n')
+    .map(Number)
+    .find((pid) => {
+      try {
+        return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('scratch.conf');
+      } catch {
+        return false;
+      }
+    });
+
+async function expectRestored(): Promise<void> {
+  await db.ready();
+  const shop = client.db('shop');
+  await expect
+    .poll(() => shop.collection('marks').countDocuments().catch(String), { timeout: stack.patience })
+    .toBe(1);
+  expect(await shop.collection('items').countDocuments({ text: { $gt: '' } }, { hint: 'text_1' })).toBe(
+    DOCUMENTS,
+  );
+  expect(read('memory.oom_control', 'oom_kill')).toBe(0);
+}
+
+describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1', () => {
+  beforeAll(async () => {
+    mkdirSync(GROUP);
+    stack = await startWithPassword([]);
+    await stack.startAgent('local', { prefix: ['sh', '-c', 'echo $$ >"$0"/cgroup.procs; exec "$@"', GROUP] });
+    db = await Database.create(stack, 'orders', {
+      type: 'Standalone',
+      version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
+      maintenance: { interruption: 'Allowed' },
+      ...snapshotPolicy('disk', true),
+    });
+    base = await nextBackup(db);
+    client = await stack.connect('orders', 'orders-app');
+    // All of this is replayed: more data than the cache holds, and an index build.
+    const shop = client.db('shop');
+    for (let written = 0; written < DOCUMENTS; written += 1000)
+      await shop
+        .collection('items')
+        .insertMany(Array.from({ length: 1000 }, () => ({ text: randomBytes(400).toString('hex') })));
+    await shop.collection('items').createIndex({ text: 1 });
+    time = await timeBetweenMarks(db, base);
+  }, 600_000);
+  afterAll(async () => {
+    await client?.close();
+    await stack?.stop();
+    if (existsSync(GROUP)) rmdirSync(GROUP);
+  });
+
+  test('the agent ends its job before the kernel would kill the member', async () => {
+    const { pid } = await db.command({ serverStatus: 1 });
+    await plan(JOB_MEMORY.small + 60 * MIB).toContain('smaller buffers');
+    await stack.apply(restoreDocument(db, 'squeezed', { backup: base, pointInTime: time }));
+    await expect.poll(scratchPid, { timeout: stack.patience, interval: 20 }).toBeDefined();
+    leave(50 * MIB);
+    expect(await untilRestore(stack, 'squeezed')).toMatchObject({
+      state: 'Failed',
+      message: expect.stringMatching(
+        /to protect the running mongod.*raise the memory limit.*no data was changed/,
+      ),
+    });
+    expect(await db.command({ serverStatus: 1 })).toMatchObject({ pid });
+    expect(read('memory.oom_control', 'oom_kill')).toBe(0);
+  });
+
+  test('the least memory that is accepted is enough', async () => {
+    await plan(JOB_MEMORY.small + 16 * MIB).toContain('smaller buffers');
+    const result = await restore('--yes');
+    expect(result, result.out + result.err).toMatchObject({ code: 0 });
+    await expectRestored();
+  });
+
+  test('with less, it is refused, and the way that the message names works', async () => {
+    // Fills the member's cache, which deleting its data frees.
+    leave(1024 * MIB);
+    await nextBackup(db, Date.parse(time));
+    await client
+      .db('shop')
+      .collection('items')
+      .updateMany({}, { $set: { other: 1 } });
+    await plan(JOB_MEMORY.small - 40 * MIB).toMatch(
+      /of memory available and needs about .*raise the memory limit.*--previous-data discard/,
+    );
+    await plan(JOB_MEMORY.small - 40 * MIB, '--previous-data', 'discard').toContain(
+      'the current data is deleted first',
+    );
+    const result = await restore('--previous-data', 'discard', '--yes');
+    expect(result, result.out + result.err).toMatchObject({ code: 0 });
+    await expectRestored();
+  });
+
+  test('a member that the kernel kills for lack of memory is reported as such', async () => {
+    leave(20 * MIB);
+    const everything = [{ $group: { _id: null, all: { $push: '$text' }, distinct: { $addToSet: '$text' } } }];
+    await expect(client.db('shop').collection('items').aggregate(everything).toArray()).rejects.toThrow();
+    leave(1024 * MIB);
+    await expect
+      .poll(() => stack.run('events'), { timeout: stack.patience })
+      .toContain('SIGKILL after memory ran out');
+  });
+});

@@ -1,0 +1,58 @@
+/** Snapshot restores of three members, under a client that never reconnects. The tests build on each other. */
+import type { MongoClient } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Database } from '../../support/database.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { contents, insert, range, timeBetweenMarks } from '../../support/restores.ts';
+import {
+  initialSyncs,
+  nextBackup,
+  snapshotPolicy,
+  startWithPassword,
+} from '../../support/snapshotRestores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let client: MongoClient;
+let base: string;
+
+beforeAll(async () => {
+  stack = await startWithPassword();
+  db = await Database.create(stack, 'orders', {
+    type: 'ReplicaSet',
+    members: 3,
+    version: MONGODB_8,
+    ...snapshotPolicy('disk', true),
+  });
+  base = await nextBackup(db);
+  await insert(db, 'shop.orders', range(100));
+  client = await stack.connect('orders', 'orders-app');
+});
+afterAll(async () => {
+  await client?.close();
+  await stack?.stop();
+});
+
+async function expectServing(marks: readonly number[]): Promise<void> {
+  expect(await db.ready()).toMatchObject({ readyMembers: 3 });
+  expect(await contents(db)).toEqual({ 'shop.orders': range(100), 'shop.marks': marks });
+  const orders = client.db('shop').collection<{ _id: number }>('orders', { writeConcern: { w: 3 } });
+  const write = (): Promise<unknown> =>
+    orders.updateOne({ _id: 0 }, { $currentDate: { at: true } }).then(() => 'written', String);
+  await expect.poll(write, { timeout: stack.patience }).toBe('written');
+  expect(await initialSyncs(db)).toEqual([0, 0, 0]);
+}
+
+test('every member is seeded to a point in time', async () => {
+  const time = await timeBetweenMarks(db, base);
+  const restore = ['restore', 'create', 'orders', '--time', time];
+  expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepare data.*open snapshot/s);
+  expect(await stack.run(...restore, '--name', 'back', '--yes')).not.toContain('warning');
+  await expectServing([1]);
+});
+
+test('the restore is undone', async () => {
+  await stack.run('restore', 'undo', 'back', '--yes');
+  await expectServing([1, 2]);
+});

@@ -1,0 +1,161 @@
+/** Opens everything that Belay 0.2.0 stores: the store, an agent's directory, backups and a state backup. The tests run in order. */
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { BackupStorage } from '../../../src/model/index.ts';
+import { documentOf, untilStatus } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { breaks } from '../../support/interfaces.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { metricLabels, printedFields } from '../../support/outputs.ts';
+import { pbmEnvironment } from '../../support/pbm.ts';
+import { installRelease } from '../../support/release.ts';
+import { backUp, contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
+import { BELAY, Stack } from '../../support/stack.ts';
+
+const COMMANDS = [
+  'get mongodb',
+  'get mongodbusers',
+  'get backups',
+  'get hosts',
+  'maintenance nodes',
+  'token list',
+];
+/** Nothing but an unchanged configuration keeps these members from restarting. */
+const RESTARTABLE = { maintenance: { interruption: 'Allowed' } };
+/** Time for an unwanted restart to begin. */
+const OBSERVE_MILLIS = 3_000;
+
+let stack: Stack;
+let orders: Database;
+let sharded: Database;
+let pointInTime: string;
+let pids: readonly number[];
+let fields: ReadonlySet<string>;
+let labels: ReadonlySet<string>;
+
+const at = (name: string): string => path.join(stack.dir, name);
+
+async function terminate(child: ChildProcess | undefined): Promise<void> {
+  if (child?.kill('SIGTERM')) await once(child, 'exit');
+}
+
+async function expectUnchanged(): Promise<void> {
+  for (const db of [orders, sharded]) {
+    await db.change({});
+    await expect
+      .poll(
+        () =>
+          stack.server.api.request('POST', '/api/v1/apply', {
+            body: db.document(),
+            query: { dryRun: 'plan' },
+          }),
+        {
+          timeout: 60_000,
+          interval: 500,
+        },
+      )
+      .toMatchObject({ converges: true, steps: [], waits: [] });
+  }
+  await setTimeout(OBSERVE_MILLIS);
+  expect(stack.mongods()).toEqual(pids);
+}
+
+beforeAll(async () => {
+  stack = await Stack.start({ executable: await installRelease('0.2.0'), env: await pbmEnvironment() });
+  mkdirSync(at('backups'));
+  await stack.apply(documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: at('backups') }));
+  [orders, sharded] = await Promise.all([
+    Database.create(stack, 'orders', {
+      ...ONE_MEMBER,
+      ...RESTARTABLE,
+      resources: { memory: '1Gi' },
+      security: { tls: { additionalCertificateDomains: ['shop.test'] } },
+      backup: { storage: 'disk', pitr: { enabled: true, oplogSpan: '3s' } },
+    }),
+    Database.create(stack, 'sharded', {
+      ...RESTARTABLE,
+      type: 'ShardedCluster',
+      version: MONGODB_8,
+      shardCount: 1,
+      mongodsPerShardCount: 1,
+      configServerCount: 1,
+      mongosCount: 1,
+    }),
+  ]);
+  await insert(orders, 'shop.items', [1]);
+  await backUp(orders, 'old');
+  pointInTime = await timeBetweenMarks(orders, 'old');
+  await stack.run('state', 'backup', at('state.db'), '--data', at('server'));
+  [pids, fields, labels] = [stack.mongods(), await printedFields(stack, COMMANDS), await metricLabels(stack)];
+  expect(pids).toHaveLength(4);
+});
+afterAll(() => stack?.stop());
+
+test('the new control plane keeps locks and audit records, serves the old CLI and agent, and restarts no member', async () => {
+  await stack.run('maintenance', 'create', '--host', 'local', '--name', 'held', '--mode', 'force', '--wait');
+  const kept = () =>
+    Promise.all(
+      ['maintenancetasks/held', 'audit?type=change'].map((route) =>
+        stack.server.api.get<object>(`/api/v1/${route}`),
+      ),
+    );
+  const before = await kept();
+  const release = stack.executable;
+  await terminate(stack.server.process);
+  stack.executable = BELAY;
+  stack.server = await stack.startServer('server');
+  stack.executable = release;
+  expect(await kept()).toMatchObject(before);
+  await stack.run('maintenance', 'drop', 'held');
+  await expectUnchanged();
+  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+});
+
+test('the new agent adopts the members, and outputs and metrics keep their fields', async () => {
+  await terminate(stack.agents.get('local'));
+  stack.executable = BELAY;
+  await stack.startAgent('local');
+  await expectUnchanged();
+  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+  await expect.poll(async () => breaks(labels, await metricLabels(stack)), { interval: 1000 }).toEqual([]);
+});
+
+test('its storage gets a marker from the host that sees the backups', async () => {
+  const { identity, missing } = await untilStatus<NonNullable<BackupStorage['status']>>(
+    stack,
+    'backupstorages',
+    'disk',
+    (status) => status.identity !== undefined,
+  );
+  expect([identity?.confirmed, missing]).toEqual([true, []]);
+  expect(readdirSync(at('backups'))).toContain(identity?.marker);
+});
+
+test('ca.pem verifies the databases', async () => {
+  for (const db of [orders, sharded]) {
+    await using client = await stack.connect(db.name, 'clusterAdmin', {
+      ca: undefined,
+      tlsCAFile: at('server/ca.pem'),
+    });
+    expect(await client.db().command({ ping: 1 })).toMatchObject({ ok: 1 });
+  }
+});
+
+test('its state backup is restored under the running members', async () => {
+  await terminate(stack.server.process);
+  const key = ['--master-key-file', at('master.key')];
+  renameSync(at('server/master.key'), at('master.key'));
+  rmSync(at('server'), { recursive: true });
+  await stack.run('state', 'restore', at('state.db'), '--data', at('server'), ...key);
+  stack.server = await stack.startServer('server', { args: key });
+  await expectUnchanged();
+});
+
+test('its backup and oplog are restored to a point in time', async () => {
+  await restore(orders, 'back', { backup: 'old', pointInTime });
+  expect(await contents(orders)).toEqual({ 'shop.items': [1], 'shop.marks': [1] });
+});

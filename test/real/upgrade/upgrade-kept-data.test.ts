@@ -1,0 +1,99 @@
+/** Kept data across an upgrade from the second build of 0.2.0, and across recoveries of the control plane. The tests run in order. */
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync } from 'node:fs';
+import path from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Backups, documentOf } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { breaks } from '../../support/interfaces.ts';
+import { printedFields } from '../../support/outputs.ts';
+import { pbmEnvironment } from '../../support/pbm.ts';
+import { installRelease } from '../../support/release.ts';
+import { contents, insert, ONE_MEMBER, restore, untilRestore } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { BELAY, Stack } from '../../support/stack.ts';
+
+const COMMANDS = ['get mongodb', 'get backups', 'get restores', 'get hosts'];
+let stack: Stack;
+let db: Database;
+
+const at = (name: string): string => path.join(stack.dir, name);
+const setAside = (): readonly string[] => globSync(`${stack.agentDir()}/volumes/*/kept/*`);
+const backUpState = (file: string) => stack.run('state', 'backup', at(file), '--data', at('server'));
+
+async function terminate(child: ChildProcess | undefined): Promise<void> {
+  if (child?.kill('SIGTERM')) await once(child, 'exit');
+}
+
+/** Applying the document ends the pause. */
+async function restoreState(file: string): Promise<void> {
+  await terminate(stack.server.process);
+  await stack.run('state', 'restore', at(file), '--data', at('server'), '--replace');
+  stack.server = await stack.startServer('server');
+  await db.change({});
+}
+
+async function undo(name: string): Promise<string> {
+  await stack.until(async () => (await stack.object('restores', name)) !== null, `Restore ${name}`);
+  const { undoUntil = '' } = await untilRestore(stack, name);
+  await stack.run('restore', 'undo', name, '--previous-data', 'discard', '--yes');
+  await db.ready();
+  return undoUntil;
+}
+
+beforeAll(async () => {
+  stack = await Stack.start({
+    executable: await installRelease('0.2.0-d9a6a3c'),
+    env: await pbmEnvironment(),
+  });
+  await applyPassword(stack);
+  await stack.apply(
+    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: at('backups'), ...ENCRYPTION }),
+  );
+  db = await Database.create(stack, 'orders', {
+    ...ONE_MEMBER,
+    maintenance: { interruption: 'Allowed' },
+    backup: { storage: 'disk' },
+  });
+  await insert(db, 'shop.items', [1]);
+  await stack.run('backup', 'create', 'orders', '--name', 'first', '--type', 'snapshot');
+  await insert(db, 'shop.items', [2]);
+  await backUpState('old.db');
+  const since = Date.now();
+  await restore(db, 'released', { backup: 'first' });
+  await nextBackup(db, since);
+});
+afterAll(() => stack?.stop());
+
+test('the upgrade restarts no member, and keeps the outputs and the kept data', async () => {
+  const [pids, fields] = [stack.mongods(), await printedFields(stack, COMMANDS)];
+  await terminate(stack.server.process);
+  stack.executable = BELAY;
+  stack.server = await stack.startServer('server');
+  await db.change({});
+  await terminate(stack.agents.get('local'));
+  await stack.startAgent('local');
+  await db.change({});
+  expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+  expect([stack.mongods(), setAside().length]).toEqual([pids, 1]);
+});
+
+test("with a state backup from before that release's restore, the data gets a Restore and is returned to", async () => {
+  await restoreState('old.db');
+  await undo('orders-kept-0');
+  expect(await contents(db)).toEqual({ 'shop.items': [1, 2] });
+});
+
+test('with a state backup from before a restore, that restore is undone by its name', async () => {
+  await stack.run('backup', 'create', 'orders');
+  await new Backups(db).untilSummary(({ running }) => running === undefined);
+  await backUpState('new.db');
+  await restore(db, 'current', { backup: 'first', keepFor: '7d' });
+  const { undoUntil = '' } = await untilRestore(stack, 'current');
+  expect(await contents(db)).toEqual({ 'shop.items': [1] });
+  await restoreState('new.db');
+  expect(Date.parse(await undo('current'))).toBeGreaterThanOrEqual(Date.parse(undoUntil));
+  expect(await contents(db)).toEqual({ 'shop.items': [1, 2] });
+});

@@ -1,0 +1,257 @@
+/** Upgrades an installation of Belay 0.1.0 under running databases. The tests of each group run in order. */
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { MongoClient } from 'mongodb';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Secret } from '../../../src/base/secret.ts';
+import { ApiClient } from '../../../src/cli/connection/client.ts';
+import { certificateSerials } from '../../support/clients.ts';
+import { Database } from '../../support/database.ts';
+import { user } from '../../support/documents.ts';
+import { breaks } from '../../support/interfaces.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { metricLabels, printedFields } from '../../support/outputs.ts';
+import { installRelease } from '../../support/release.ts';
+import { BELAY, freePorts, kill, lineOf, Stack } from '../../support/stack.ts';
+
+const SINGLE = {
+  type: 'ReplicaSet',
+  members: 1,
+  version: MONGODB_8,
+  maintenance: { interruption: 'Allowed' },
+};
+/** Time for an unwanted restart to begin. */
+const OBSERVE_MILLIS = 3_000;
+const COMMANDS = [
+  'get mongodb',
+  'get mongodbusers',
+  'get hosts',
+  'maintenance nodes',
+  'token list',
+  'catalog',
+];
+let release: string;
+
+beforeAll(async () => {
+  release = await installRelease('0.1.0');
+});
+
+async function terminate(child: ChildProcess | undefined): Promise<void> {
+  if (child?.kill('SIGTERM')) await once(child, 'exit');
+}
+
+const printedUri = async ({ stack, name }: Database): Promise<string> =>
+  (await stack.run('connect', name, '--print', '--user', `${name}-app`)).trim();
+
+/** Inserts a document over a new connection and returns the number of documents. */
+async function insert(uri: string): Promise<number> {
+  const client = new MongoClient(uri, { writeConcern: { w: 'majority' }, serverSelectionTimeoutMS: 120_000 });
+  try {
+    const items = client.db('shop').collection('items');
+    await items.insertOne({});
+    return await items.countDocuments();
+  } finally {
+    await client.close();
+  }
+}
+
+/** Applies the original documents again and checks that Belay has no work left. */
+async function expectUnchanged(db: Database): Promise<void> {
+  const { stack, name } = db;
+  const version = async (): Promise<unknown> => (await stack.object('mongodb', name))?.spec['version'];
+  const before = await version();
+  await db.change({});
+  await stack.apply(user(name));
+  await stack.untilPhase(`${name}-app`, 'Ready', 'default', 'mongodbusers');
+  const plan = (): Promise<unknown> =>
+    stack.server.api.request('POST', '/api/v1/apply', { body: db.document(), query: { dryRun: 'plan' } });
+  await expect
+    .poll(plan, { timeout: stack.patience, interval: 500 })
+    .toMatchObject({ converges: true, steps: [] });
+  expect(await version()).toBe(before);
+}
+
+describe('a control plane and an agent', () => {
+  let stack: Stack;
+  let orders: Database;
+  let cache: Database;
+  let added: Database;
+  let ordersUri: string;
+  let cacheUri: string;
+
+  const untilAgentConnected = (): Promise<unknown> =>
+    stack.until(
+      async () => (await stack.object('hosts', 'local'))?.status?.['connected'] === true,
+      'agent connected',
+    );
+  const runtime = async (): Promise<unknown> => ({
+    pids: stack.mongods(),
+    serials: await certificateSerials(orders),
+  });
+
+  beforeAll(async () => {
+    stack = await Stack.start({ executable: release });
+    orders = await Database.create(stack, 'orders', {
+      type: 'ReplicaSet',
+      members: 3,
+      version: MONGODB_8,
+      security: { tls: { mode: 'requireTLS' }, authentication: { modes: ['SCRAM-SHA-256'] } },
+    });
+    cache = await Database.create(stack, 'cache', {
+      ...SINGLE,
+      security: { authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1', 'X509'] } },
+    });
+    [ordersUri, cacheUri] = [await printedUri(orders), await printedUri(cache)];
+    expect(ordersUri).toContain('tlsCAFile=');
+    expect([await insert(ordersUri), await insert(cacheUri)]).toEqual([1, 1]);
+    expect(stack.mongods()).toHaveLength(4);
+  });
+  afterAll(() => stack?.stop());
+
+  test('the new control plane adopts the databases and the old agent, and restarts no member', async () => {
+    const before = await runtime();
+    const [fields, labels] = [await printedFields(stack, COMMANDS), await metricLabels(stack)];
+    await orders.underWrites(async () => {
+      await terminate(stack.server.process);
+      stack.executable = BELAY;
+      stack.server = await stack.startServer('server');
+      await untilAgentConnected();
+      for (const db of [orders, cache]) await expectUnchanged(db);
+      await setTimeout(OBSERVE_MILLIS);
+    });
+    expect(await runtime()).toEqual(before);
+    expect([await insert(ordersUri), await insert(cacheUri)]).toEqual([2, 2]);
+    expect(await printedUri(orders)).toBe(ordersUri);
+    expect(breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+    expect(breaks(labels, await metricLabels(stack))).toEqual([]);
+    expect((await stack.object('hosts', 'local'))?.status?.['agentKeys']).toHaveLength(1);
+  });
+
+  test('a database on the control-plane CA says so, is refused the control plane’s names, and starts to move', async () => {
+    const { conditions } = await orders.status();
+    expect(conditions?.find(({ type }) => type === 'TLSCertificate')?.message).toContain(
+      'belay rotate ca orders',
+    );
+    await expect(
+      orders.apply({ security: { tls: { additionalCertificateDomains: [hostname()] } } }),
+    ).rejects.toMatchObject({
+      problems: expect.arrayContaining([
+        expect.objectContaining({ message: expect.stringContaining('a name of the control plane') }),
+      ]),
+    });
+    await stack.run('rotate', 'ca', 'orders', '--no-wait');
+  });
+
+  test('the old agent changes a configuration, adds a user and creates a database', async () => {
+    await cache.change({ additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 321 } } });
+    expect((await cache.command({ getCmdLineOpts: 1 }))['parsed'].operationProfiling).toEqual({
+      slowOpThresholdMs: 321,
+    });
+    expect(await insert(cacheUri)).toBe(3);
+    await stack.apply(user('orders', 'report'));
+    await stack.untilPhase('orders-report', 'Ready', 'default', 'mongodbusers');
+    added = await Database.create(stack, 'added', SINGLE);
+    const bundle = `tlsCAFile=${path.join(stack.dir, 'server/ca.pem')}`;
+    expect(await insert((await printedUri(added)).replace(/tlsCAFile=[^&]+/, bundle))).toBe(1);
+    expect((await added.login()).caPem).not.toContain((await cache.login()).caPem);
+  });
+
+  test('the new agent adopts the running members', async () => {
+    await stack.run('rotate', 'ca', 'orders');
+    const before = await runtime();
+    await terminate(stack.agents.get('local'));
+    await stack.until(
+      async () => (await stack.object('hosts', 'local'))?.status?.['connected'] === false,
+      'agent disconnected',
+    );
+    await stack.startAgent('local');
+    for (const db of [orders, cache, added]) await expectUnchanged(db);
+    await setTimeout(OBSERVE_MILLIS);
+    expect(await runtime()).toEqual(before);
+    expect([await insert(ordersUri), await insert(cacheUri)]).toEqual([3, 4]);
+  });
+
+  test('a database completes the move to its own CA without a restart', async () => {
+    const pids = stack.mongods();
+    const updatedUri = await printedUri(orders);
+    await orders.underWrites(() => stack.run('rotate', 'ca', 'orders', '--clients-updated'));
+    expect((await orders.login()).caPem).not.toContain((await cache.login()).caPem);
+    expect(await certificateSerials(orders)).toHaveLength(3);
+    expect([await insert(updatedUri), await insert(cacheUri)]).toEqual([4, 5]);
+    expect(stack.mongods()).toEqual(pids);
+  });
+});
+
+test('an old agent joins the new control plane, renews its certificate and reconnects with it', async () => {
+  const stack = await Stack.start({ agents: [] });
+  onTestFinished(() => stack.stop());
+  const host = async (): Promise<unknown> => (await stack.object('hosts', 'local'))?.status;
+  stack.executable = release;
+  const agent = await stack.startAgent('local');
+  await stack.run('rotate', 'ca', '--no-wait');
+  await expect
+    .poll(() => stack.server.api.get('/api/v1/ca/rotation'), { timeout: stack.patience })
+    .toMatchObject({ phase: 'introduced', waiting: 0 });
+  await terminate(agent);
+  await expect.poll(host).toMatchObject({ connected: false });
+  await stack.startAgent('local');
+  expect(await host()).toHaveProperty('agentKeys.1');
+});
+
+test('a data directory of belay up --simulate opens with its data', async () => {
+  const stack = await Stack.start({ executable: release, agents: [] });
+  onTestFinished(() => stack.stop());
+  await terminate(stack.server.process);
+  const data = path.join(stack.dir, 'data');
+  const [api, agents] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
+  const up = async (): Promise<void> => {
+    const child = stack.spawn([
+      'up',
+      '--simulate',
+      '--data',
+      data,
+      '--listen',
+      api,
+      '--agent-listen',
+      agents,
+    ]);
+    await lineOf(child, 'Ctrl-C');
+    const [url, token] = [
+      `http://${api}`,
+      readFileSync(path.join(data, 'server/admin.token'), 'utf8').trim(),
+    ];
+    stack.server = {
+      process: child,
+      url,
+      agentUrl: `https://${agents}`,
+      token,
+      api: new ApiClient(url, new Secret(token)),
+    };
+  };
+  await up();
+  const [firstPort] = await freePorts(1);
+  await stack.apply({
+    apiVersion: 'belay.dev/v1',
+    kind: 'Host',
+    metadata: { name: 'local' },
+    spec: { firstPort },
+  });
+  const db = await Database.create(stack, 'demo', { type: 'ReplicaSet', members: 1 });
+  const uri = await printedUri(db);
+  expect(await insert(uri)).toBe(1);
+
+  // The member stops too, so that the current simulator has to read the files.
+  await terminate(stack.server.process);
+  expect(stack.mongods()).toHaveLength(1);
+  for (const pid of stack.mongods()) kill(pid, 'SIGTERM');
+  await stack.until(() => stack.mongods().length === 0, 'member stopped');
+  stack.executable = BELAY;
+  await up();
+  expect(await insert(uri)).toBe(2);
+  await expectUnchanged(db);
+  expect((await db.command({ buildInfo: 1 }))['version']).toBe('8.0.32-14');
+});
