@@ -3,10 +3,10 @@ import type { StoredObject } from '../src/engine/store.ts';
 import type { TaskSpec } from '../src/maintenance/availability/index.ts';
 import { InformerFleet, MaintenanceService } from '../src/maintenance/service/index.ts';
 import type { FreshHealth } from '../src/mongodb/plan/index.ts';
-import { openMemoryStore } from '../src/store/memory.ts';
 import { ManualClock } from '../test/support/engine/clock.ts';
 import { quiet } from '../test/support/maintenance/fakeFleet.ts';
 import { taskOf } from '../test/support/maintenance/tasks.ts';
+import { openMemoryStore } from '../test/support/store/memory.ts';
 import { type BenchResult, compared, median } from './lib.ts';
 
 export const name = 'locks';

@@ -7,12 +7,12 @@ import {
 import { MaintenanceService } from '../src/maintenance/service/index.ts';
 import { AvailabilityMode } from '../src/server/grpc/gen/maintenance_pb.js';
 import { type Caller, serveMaintenance } from '../src/server/grpc/index.ts';
-import { openMemoryStore } from '../src/store/memory.ts';
 import { ManualClock } from '../test/support/engine/clock.ts';
 import { MaintenanceClient } from '../test/support/grpc/client.ts';
 import { asTopology, TOPOLOGY } from '../test/support/grpc/stage.ts';
 import { FakeFleet, quiet } from '../test/support/maintenance/fakeFleet.ts';
 import { plainOf, plainPass } from '../test/support/maintenance/recount.ts';
+import { openMemoryStore } from '../test/support/store/memory.ts';
 import { type BenchResult, compared, load, measured, median, quantile, round } from './lib.ts';
 
 export const name = 'maintenance';

@@ -4,7 +4,7 @@ import { build } from 'rolldown';
 await build({
   input: {
     main: 'src/cli/daemons/containerAgent.ts',
-    communityWorker: 'src/agent/install/communityWorker.ts',
+    communityWorker: 'src/install/communityWorker.ts',
   },
   platform: 'node',
   // Optional dependencies of the driver and of ws, which both load inside try blocks.

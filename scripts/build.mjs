@@ -16,7 +16,7 @@ execFileSync(process.execPath, ['scripts/build-console.mjs', 'dist/console'], { 
 await build({
   input: {
     main: 'src/cli/main.ts',
-    communityWorker: 'src/agent/install/communityWorker.ts',
+    communityWorker: 'src/install/communityWorker.ts',
     yamlBody: 'src/server/rest/yamlBody.ts',
     readiness: 'src/agent/readiness.ts',
     mongod: 'simulator/src/process/mongod.ts',

@@ -36,13 +36,33 @@ export const MODULES: readonly Module[] = [
   },
   { name: 'net', purpose: 'HTTP requests, direct or through a proxy', imports: [] },
   { name: 'engine', purpose: 'generic reconciler: queue, leases, journal, executor', imports: ['base'] },
-  { name: 'store', purpose: 'SQLite, PostgreSQL and in-memory stores', imports: WITHOUT_PLANNERS },
+  { name: 'store', purpose: 'SQLite and PostgreSQL stores', imports: WITHOUT_PLANNERS },
   {
     name: 'security',
     purpose: 'certificate authorities, encrypted secrets, tokens',
     imports: WITHOUT_PLANNERS,
   },
   { name: 'channel', purpose: 'both ends of the agent channel', imports: [...WITHOUT_PLANNERS, 'net'] },
+  {
+    name: 'system',
+    purpose: 'durable files, lock files, /proc and time limits',
+    imports: ['base', 'engine'],
+  },
+  {
+    name: 'install',
+    purpose: 'installation of MongoDB, PBM and restic',
+    imports: ['base', 'model', 'net', 'system'],
+  },
+  {
+    name: 'driver',
+    purpose: "reading a MongoDB server's status and statistics",
+    imports: ['base', 'protocol', 'channel', 'system'],
+  },
+  {
+    name: 'backup',
+    purpose: "backup storages and their contents: PBM's files, the oplog, restic repositories",
+    imports: ['base', 'model', 'protocol', 'channel', 'net', 'system', 'install', 'driver'],
+  },
   {
     name: 'platforms',
     purpose: 'placement, runtimes and volumes of members',
@@ -78,13 +98,8 @@ export const MODULES: readonly Module[] = [
       'maintenance/service',
       'mongodb/effects',
       'net',
-    ],
-    interfaces: [
-      'agent/database/lag.ts',
-      'agent/database/reading.ts',
-      'agent/database/replication.ts',
-      'agent/monitor/measure.ts',
-      'agent/storage/run.ts',
+      'driver',
+      'backup',
     ],
   },
   {
@@ -96,7 +111,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'agent',
     purpose: 'process supervision and MongoDB commands',
-    imports: [...WITHOUT_PLANNERS, 'channel', 'net'],
+    imports: [...WITHOUT_PLANNERS, 'channel', 'net', 'system', 'install', 'driver', 'backup'],
   },
   {
     name: 'operator',
@@ -106,7 +121,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'cli',
     purpose: 'the belay command',
-    imports: [...CORE, 'store', 'security', 'channel', 'server', 'agent', 'operator'],
+    imports: [...CORE, 'store', 'security', 'channel', 'system', 'install', 'server', 'agent', 'operator'],
   },
 ];
 

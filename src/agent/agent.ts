@@ -1,6 +1,7 @@
 /** The agent of one host: all its members, its operations, and the channel to the control planes. */
 
 import { delimiter } from 'node:path';
+import { runStorageCommand } from '../backup/storage/run.ts';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
@@ -12,9 +13,14 @@ import {
   connectAgent,
   FenceGate,
 } from '../channel/index.ts';
+import { type Installer, UNUSABLE_FIX } from '../install/installer.ts';
+import { obtainPbm, type PbmBuild } from '../install/pbm.ts';
+import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { FEATURES, type Feature } from '../protocol/features.ts';
-import { systemClock } from './clock.ts';
+import { systemClock } from '../system/clock.ts';
+import { takeLock } from '../system/lock.ts';
+import { keepReserve } from '../system/reserve.ts';
 import { containerMemory } from './config/containerMemory.ts';
 import { Preflights } from './config/preflight.ts';
 import { Tunnels } from './database/tunnels.ts';
@@ -30,14 +36,9 @@ import {
   type Membership,
 } from './host/identity.ts';
 import { Inventory } from './host/inventory.ts';
-import { takeLock } from './host/lock.ts';
 import { openJournal } from './host/operationJournal.ts';
 import { Operations } from './host/operations.ts';
 import { productionWarnings } from './host/productionNotes.ts';
-import { keepReserve } from './host/reserve.ts';
-import { type Installer, UNUSABLE_FIX } from './install/installer.ts';
-import { obtainPbm, type PbmBuild } from './install/pbm.ts';
-import { obtainRestic, type ResticBuild } from './install/restic.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
 import { Member } from './member.ts';
@@ -45,7 +46,6 @@ import { answerMonitor } from './monitor/answer.ts';
 import { quiesceMillis } from './process/quiesce.ts';
 import { Routes } from './routes/routes.ts';
 import type { PublicSettings } from './routes/settings.ts';
-import { runStorageCommand } from './storage/run.ts';
 
 export interface AgentOptions {
   /** Everything of this agent lies below this folder. */

@@ -1,6 +1,6 @@
 /** Where the agent keeps what, below its data folder. */
 import { join, resolve } from 'node:path';
-import { makeFolder } from './files.ts';
+import { makeFolder } from '../system/files.ts';
 
 export interface ServicePaths {
   readonly folder: string;

@@ -34,8 +34,6 @@ export const PROBE_CAP: Millis = 1 * SECOND;
 export const RECONNECT_FIRST: Millis = 250;
 /** … doubling up to this. */
 export const RECONNECT_CAP: Millis = 4 * SECOND;
-/** One observation, whatever it asks. */
-export const OBSERVE_TIMEOUT: Millis = 4 * SECOND;
 /** Looks at a set in which something is going on, at first … */
 export const STATUS_FIRST: Millis = 500;
 /** … slowing down to this, which is also how often a quiet set is asked for its lag. */

@@ -6,11 +6,12 @@ import { BelayError } from '../base/error.ts';
 import type { DataFacts, DiscardDataCommand } from '../protocol/dataDirectory.ts';
 import type { DatabaseFacts } from '../protocol/facts.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../protocol/goalConfig.ts';
-import { bounded } from './clock.ts';
+import { bounded } from '../system/clock.ts';
+import { readText } from '../system/files.ts';
+import { commandLine, identify, isAlive } from '../system/procfs.ts';
 import { done } from './commands/context.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from './database/mongo.ts';
 import { findNewerGeneration } from './database/superseded.ts';
-import { readText } from './files.ts';
 import {
   discardDirectory,
   finishSwitch,
@@ -21,7 +22,6 @@ import {
 import { type Inventory, type ServiceRecord, sameOwner } from './host/inventory.ts';
 import { STOP_POLL, STOP_TIMEOUT } from './limits.ts';
 import { signal } from './process/launch.ts';
-import { commandLine, identify, isAlive } from './process/procfs.ts';
 
 interface Options {
   readonly serviceId: string;

@@ -8,15 +8,15 @@ import { quiet } from '../../test/support/channel/facts.ts';
 import { makeTestCa } from '../../test/support/channel/pki.ts';
 import { DAY, HOUR } from '../base/units.ts';
 import type { AgentConnection } from '../channel/index.ts';
-import { settleLag } from './database/lag.ts';
-import { readHello, readStatus } from './database/reading.ts';
-import { atomicWrite, PRIVATE, readText } from './files.ts';
+import { settleLag } from '../driver/lag.ts';
+import { readHello, readStatus } from '../driver/replies.ts';
+import { atomicWrite, PRIVATE, readText } from '../system/files.ts';
+import { takeLock } from '../system/lock.ts';
+import { listenerOf } from '../system/procfs.ts';
 import { openExecutables } from './host/executables.ts';
 import { keepRenewed, loadMembership, type Membership, needsRenewal } from './host/identity.ts';
-import { takeLock } from './host/lock.ts';
 import { readSpace, steadySpace } from './host/space.ts';
 import { judgeExit } from './process/exits.ts';
-import { listenerOf } from './process/procfs.ts';
 
 let box: Scratch;
 beforeEach(() => {

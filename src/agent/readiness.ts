@@ -9,14 +9,15 @@ import { parseArgs } from 'node:util';
 import type { Document } from 'mongodb';
 import { asBelayError, BelayError } from '../base/error.ts';
 import { hideSnapshot } from '../channel/index.ts';
+import { codeOf } from '../driver/command.ts';
+import { readHello } from '../driver/replies.ts';
 import type { MemberStateName } from '../protocol/facts.ts';
 import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
-import { codeOf, dropClient, endpointOf, listens, openClient } from './database/mongo.ts';
-import { readHello } from './database/reading.ts';
-import { readJson } from './files.ts';
+import { OBSERVE_TIMEOUT } from '../system/clock.ts';
+import { readJson } from '../system/files.ts';
+import { dropClient, endpointOf, listens, openClient } from './database/mongo.ts';
 import type { ServiceRecord, VolumeRecord } from './host/inventory.ts';
 import { layoutOf, servicePaths } from './layout.ts';
-import { OBSERVE_TIMEOUT } from './limits.ts';
 
 export interface Verdict {
   readonly ok: boolean;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { createToy, silentLog, startToyEngine, toyKey } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
-import { openMemoryStore } from '../store/memory.ts';
+import { openMemoryStore } from '../../test/support/store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
 

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { createToy, Reaper, startToyEngine, toyKey } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { type ToyHooks, ToyWorld } from '../../test/support/engine/toy.ts';
+import { openMemoryStore } from '../../test/support/store/memory.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
-import { openMemoryStore } from '../store/memory.ts';
 import type { Store } from './store.ts';
 
 function scene(hooks?: ToyHooks) {

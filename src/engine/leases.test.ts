@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { silentLog } from '../../test/support/engine/bench.ts';
 import { ManualClock } from '../../test/support/engine/clock.ts';
+import { openMemoryStore } from '../../test/support/store/memory.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
-import { openMemoryStore } from '../store/memory.ts';
 import { LeaseKeeper, type LeaseOptions } from './leases.ts';
 import type { Store } from './store.ts';
 

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { createToy, silentLog, toyKey } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { type ToyHooks, ToyWorld, toyProvider } from '../../test/support/engine/toy.ts';
+import { openMemoryStore } from '../../test/support/store/memory.ts';
 import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { HOUR, SECOND } from '../base/units.ts';
-import { openMemoryStore } from '../store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
 

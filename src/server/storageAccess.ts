@@ -9,5 +9,5 @@ export const LOCAL_ACCESS: LocalAccess = {
   serves: (storage) =>
     managerOf(storage) !== undefined && textAt(storage.spec, 'credentialsSecretRef', 'name') !== undefined,
   run: async (command, timeoutMillis) =>
-    (await import('../agent/storage/run.ts')).runStorageCommand(command, timeoutMillis),
+    (await import('../backup/storage/run.ts')).runStorageCommand(command, timeoutMillis),
 };

@@ -1,8 +1,8 @@
-/** Audit queries and retention, in SQL and in memory. */
+/** Audit queries and retention. */
 import { AUDIT_TYPES, type AuditQuery, type AuditRecord, type StoredAuditRecord } from '../engine/audit.ts';
 import type { Db, Tx } from './dialect.ts';
 
-const EQUALITY_FILTERS = ['type', 'actor', 'target'] as const;
+export const EQUALITY_FILTERS = ['type', 'actor', 'target'] as const;
 
 export async function readAudit(db: Db, query: AuditQuery): Promise<readonly StoredAuditRecord[]> {
   if (query.namespaces?.length === 0) return [];
@@ -37,24 +37,4 @@ export async function trimAudit(tx: Tx, keep: number): Promise<void> {
       .offset(keep);
     await tx.deleteFrom('audit').where('type', '=', type).where('seq', '<=', newestDropped).execute();
   }
-}
-
-export const filterAudit = (
-  records: Iterable<StoredAuditRecord>,
-  query: AuditQuery,
-): readonly StoredAuditRecord[] =>
-  [...records]
-    .filter((record) =>
-      EQUALITY_FILTERS.every((key) => query[key] === undefined || query[key] === record[key]),
-    )
-    .filter(({ namespace }) => query.namespaces?.some((wanted) => wanted === namespace) ?? true)
-    .filter(({ at }) => at >= (query.since ?? -Infinity) && at < (query.until ?? Infinity))
-    .filter(({ seq }) => seq < (query.beforeSeq ?? Infinity))
-    .reverse()
-    .slice(0, query.limit);
-
-export function trimMemoryAudit(records: Map<string, StoredAuditRecord>, keep: number): void {
-  for (const type of AUDIT_TYPES)
-    for (const { seq } of filterAudit(records.values(), { type, limit: Infinity }).slice(keep))
-      records.delete(String(seq));
 }

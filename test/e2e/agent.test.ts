@@ -2,8 +2,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { servicePaths } from '../../src/agent/layout.ts';
-import { identify } from '../../src/agent/process/procfs.ts';
 import { secret } from '../../src/base/secret.ts';
+import { identify } from '../../src/system/procfs.ts';
 import {
   type Bench,
   configOf,

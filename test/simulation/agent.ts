@@ -6,10 +6,9 @@
 import { CommandQueue } from '../../src/agent/commands/queue.ts';
 import { isRepairCommand, runRepair } from '../../src/agent/commands/repair.ts';
 import { checkSnapshot, runOf } from '../../src/agent/config/snapshotRules.ts';
-import { LAG_CONFIRM } from '../../src/agent/database/lag.ts';
 import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
 import { Operations } from '../../src/agent/host/operations.ts';
-import { OBSERVE_TIMEOUT, STATUS_CAP, STATUS_FIRST } from '../../src/agent/limits.ts';
+import { STATUS_CAP, STATUS_FIRST } from '../../src/agent/limits.ts';
 import { type Goal, Supervisor } from '../../src/agent/process/supervisor.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { equalValues } from '../../src/base/equal.ts';
@@ -17,6 +16,7 @@ import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { HostOperation, Precondition } from '../../src/channel/agents.ts';
 import { FenceGate } from '../../src/channel/fence.ts';
+import { LAG_CONFIRM } from '../../src/driver/lag.ts';
 import type { Fence } from '../../src/engine/store.ts';
 import { seriesOf } from '../../src/model/index.ts';
 import type {
@@ -29,6 +29,7 @@ import type {
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
 import type { ExternalCommand } from '../../src/protocol/external.ts';
+import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { runExternal } from './adoption/inspection.ts';
 import { noServer, runCommand } from './commands.ts';

@@ -11,8 +11,8 @@ import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../src/mainte
 import { singleCa } from '../../src/mongodb/effects/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../src/platforms/hosts/platform.ts';
-import { openMemoryStore } from '../../src/store/memory.ts';
-import type { MemoryDisk } from '../../src/store/memory-tables.ts';
+import { openMemoryStore } from '../support/store/memory.ts';
+import type { MemoryDisk } from '../support/store/memoryTables.ts';
 import { type Serials, worldAuthority } from './authority.ts';
 import { Channel, type Fate } from './channel.ts';
 import type { Fabric } from './fabric.ts';

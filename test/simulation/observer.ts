@@ -4,8 +4,8 @@ import { NO_TERM, type ReplicaSetConfig } from '../../simulator/src/member/confi
 import type { OpTime } from '../../simulator/src/member/optime.ts';
 import { peerOf } from '../../simulator/src/member/turn.ts';
 import { STATES } from '../../simulator/src/member/types.ts';
-import { type LagMemory, settleLag } from '../../src/agent/database/lag.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
+import { type LagMemory, settleLag } from '../../src/driver/lag.ts';
 import type {
   DatabaseFacts,
   Login,

@@ -1,11 +1,11 @@
 /** A simulated mongod or mongos, as the agent's supervisor controls it. */
 import { X509Certificate } from 'node:crypto';
 import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
-import type { ProcessIdentity } from '../../src/agent/process/procfs.ts';
 import type { ProcessControl } from '../../src/agent/process/supervisor.ts';
 import { remembered } from '../../src/base/memo.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
+import type { ProcessIdentity } from '../../src/system/procfs.ts';
 import type { DataFolder } from './data.ts';
 import type { Machine, Run } from './machine.ts';
 import { type Exit, Mongod } from './mongod.ts';

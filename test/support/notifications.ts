@@ -16,8 +16,8 @@ import {
 } from '../../src/server/notifications/destinations.ts';
 import { Notifier } from '../../src/server/notifications/notifier.ts';
 import type { Send } from '../../src/server/notifications/webhook.ts';
-import { openMemoryStore } from '../../src/store/memory.ts';
 import { ManualClock } from './engine/clock.ts';
+import { openMemoryStore } from './store/memory.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

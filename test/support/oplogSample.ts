@@ -1,9 +1,9 @@
 /** Runs a restore's check of documents against a server's own oplog. */
 import type { MongoClient } from 'mongodb';
-import { RawDocument } from '../../src/agent/oplog/rawDocument.ts';
-import { OplogSample } from '../../src/agent/oplog/sample.ts';
-import { type CollectionName, checkSample } from '../../src/agent/oplog/sampleCheck.ts';
-import { liveCollections } from '../../src/agent/pbm/liveCatalog.ts';
+import { RawDocument } from '../../src/backup/oplog/rawDocument.ts';
+import { OplogSample } from '../../src/backup/oplog/sample.ts';
+import { type CollectionName, checkSample } from '../../src/backup/oplog/sampleCheck.ts';
+import { liveCollections } from '../../src/backup/settings/liveCatalog.ts';
 
 export async function sampleOf(client: MongoClient): Promise<OplogSample> {
   const sample = new OplogSample();

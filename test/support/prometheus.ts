@@ -2,7 +2,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { cacheDirectory } from '../../src/agent/install/settings.ts';
+import { cacheDirectory } from '../../src/install/settings.ts';
 import { freePort } from './engine/freePort.ts';
 import { has, lineOf, ROOT, type Stack } from './stack.ts';
 

@@ -1,5 +1,5 @@
 /** Real restic for the tests that need it. The first use installs it from conda-forge. */
-import { obtainRestic, type ResticBuild, resticInstaller } from '../../src/agent/install/restic.ts';
+import { obtainRestic, type ResticBuild, resticInstaller } from '../../src/install/restic.ts';
 
 const installer = resticInstaller({ installSources: 'mirror,conda' }, process.env);
 

@@ -1,10 +1,10 @@
 /** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
 
 import { BSON, type Document, type MongoClient } from 'mongodb';
+import { withoutDocuments } from '../../backup/redact.ts';
 import type { DataCheck } from '../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '../database/mongo.ts';
-import { withoutDocuments } from '../pbm/redact.ts';
 import { type CommandContext, done } from './context.ts';
 
 type Command = Extract<DatabaseCommand, { kind: 'checkData' }>;

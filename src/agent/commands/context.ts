@@ -1,9 +1,9 @@
 /** What every command of a member gets. */
 import type { Db, Document, MongoClient } from 'mongodb';
+import { codeOf } from '../../driver/command.ts';
 import type { CommandOutcome, Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import {
   type ClientPool,
-  codeOf,
   dropClient,
   type Endpoint,
   endpointOf,

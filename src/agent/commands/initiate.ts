@@ -1,9 +1,10 @@
 /** `replSetInitiate`, once in a set's life. */
 
 import { BSON, type Document } from 'mongodb';
+import { codeOf } from '../../driver/command.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
-import { codeOf, mayHaveHappened, refusal } from '../database/mongo.ts';
+import { mayHaveHappened, refusal } from '../database/mongo.ts';
 import { probe } from '../database/peers.ts';
 import { admin, type CommandContext, done, hello } from './context.ts';
 import { type Refusal, refused } from './refusals.ts';

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import type { ClientPool } from '../database/mongo.ts';
 import { leads } from './members.ts';
 

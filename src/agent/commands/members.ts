@@ -2,9 +2,10 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { BSON, type Db, type Document } from 'mongodb';
+import { codeOf } from '../../driver/command.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
-import { codeOf, mayHaveHappened, refusal } from '../database/mongo.ts';
+import { mayHaveHappened, refusal } from '../database/mongo.ts';
 import { admin, type CommandContext, type Connection, done, hello } from './context.ts';
 import { whenStale } from './refusals.ts';
 

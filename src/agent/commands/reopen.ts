@@ -3,10 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, Long } from 'mongodb';
 import { equalValues } from '../../base/equal.ts';
+import { codeOf } from '../../driver/command.ts';
 import { modesOf, satisfiesMode } from '../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
-import { codeOf, internalLogin } from '../database/mongo.ts';
+import { internalLogin } from '../database/mongo.ts';
 import { admin, type CommandContext, done, notPrimary } from './context.ts';
 
 const ELECTION_POLL = 100;

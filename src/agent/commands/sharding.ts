@@ -1,7 +1,9 @@
 /** Commands that only a router knows. */
+
+import type { Ask } from '../../driver/command.ts';
 import type { CommandOutcome, MemberCommand } from '../../protocol/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../database/mongo.ts';
-import { type Ask, readAutoMerge, writeAutoMerge } from '../database/router.ts';
+import { readAutoMerge, writeAutoMerge } from '../database/router.ts';
 import { admin, type CommandContext, done } from './context.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
-import { bounded, systemClock } from '../clock.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
 import { clientCertificate, dropClient, internalLogin, openClient } from '../database/mongo.ts';
 import { admin, type CommandContext, done } from './context.ts';
 import { refusedHere } from './localRefusals.ts';

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
 import { MINUTE } from '../../base/units.ts';
 import type { ConfigInputs } from '../../protocol/goalConfig.ts';
-import { PRIVATE } from '../files.ts';
+import { processEnvironment } from '../../system/environment.ts';
+import { PRIVATE } from '../../system/files.ts';
 import { servicePaths } from '../layout.ts';
-import { processEnvironment } from '../process/launch.ts';
 import { renderConfig } from './render.ts';
 
 const EXIT_BAD_OPTIONS = 2;

@@ -9,7 +9,7 @@ import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from './mongo.ts';
 
 const POLL_INTERVAL: Millis = 100;

@@ -223,6 +223,3 @@ export const mayHaveHappened = (failure: unknown): boolean =>
   failure instanceof Error &&
   !NEVER_SENT.has(failure.name) &&
   isDriverError(failure.name);
-
-export const codeOf = (failure: unknown): number | null =>
-  failure instanceof MongoServerError && typeof failure.code === 'number' ? failure.code : null;

@@ -7,6 +7,17 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Document, MongoClient } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
+import { LAG_CONFIRM, type LagMemory, settleLag } from '../../driver/lag.ts';
+import { ReplicationMonitor } from '../../driver/replication.ts';
+import {
+  type HelloReading,
+  knownPrimary,
+  readHello,
+  readStatus,
+  replicaSetIdOf,
+  type StatusReading,
+} from '../../driver/replies.ts';
 import { seriesOf } from '../../model/index.ts';
 import {
   type DatabaseFacts,
@@ -18,7 +29,7 @@ import {
   type RouterFacts,
 } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import { plain } from '../commands/members.ts';
 import {
   FCV_EVERY,
@@ -32,17 +43,7 @@ import {
   STATUS_FIRST,
 } from '../limits.ts';
 import { readIndexBuilds } from './indexBuilds.ts';
-import { LAG_CONFIRM, type LagMemory, settleLag } from './lag.ts';
-import { codeOf, dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
-import {
-  type HelloReading,
-  knownPrimary,
-  readHello,
-  readStatus,
-  replicaSetIdOf,
-  type StatusReading,
-} from './reading.ts';
-import { ReplicationMonitor } from './replication.ts';
+import { dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
 import { readRouter } from './router.ts';
 
 export interface ObserverOptions {

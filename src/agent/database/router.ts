@@ -1,10 +1,7 @@
 /** What a router (mongos) tells over loopback, as facts. */
 import { type Document, MongoServerError } from 'mongodb';
+import { type Ask, codeOf } from '../../driver/command.ts';
 import type { RouterFacts } from '../../protocol/facts.ts';
-import { codeOf } from './mongo.ts';
-
-/** Runs one command against a database of the router, bounded in time. */
-export type Ask = (database: string, command: Document) => Promise<Document>;
 
 /**
  * Shards and balancer as the config servers have them. A router that answers with an error does not reach them; one that

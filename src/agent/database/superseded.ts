@@ -4,11 +4,12 @@
  */
 import type { Document } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
+import { codeOf } from '../../driver/command.ts';
 import { EPOCH_STEP } from '../../protocol/dataDirectory.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
-import { clientCertificate, codeOf, dropClient, endpointOf, internalLogin, openClient } from './mongo.ts';
+import { bounded } from '../../system/clock.ts';
+import { clientCertificate, dropClient, endpointOf, internalLogin, openClient } from './mongo.ts';
 
 const AUTHENTICATION_FAILED = 18;
 

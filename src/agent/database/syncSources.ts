@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import { clientCertificate, dropClient, internalLogin, openClient } from './mongo.ts';
 
 const PRIMARY = 1;

@@ -1,12 +1,18 @@
 /** Reads the result of a restore back from a primary or a router. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
+import {
+  clusterSettingsOf,
+  describeValue,
+  differingKeys,
+  readClusterDocuments,
+} from '../../backup/settings/cluster.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
 import type { RestoreCheck } from '../../protocol/databaseSettings.ts';
 import type { CommandOutcome, DatabaseCommand, MemberRole } from '../../protocol/goalConfig.ts';
 import { type CommandContext, done } from '../commands/context.ts';
-import { codeOf, dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
-import { clusterSettingsOf, describeValue, differingKeys, readClusterDocuments } from './cluster.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
 import { configDifferences } from './commands.ts';
 
 type Command = Extract<DatabaseCommand, { kind: 'checkRestore' }>;

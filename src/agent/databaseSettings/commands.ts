@@ -1,4 +1,14 @@
 /** Sets a database's settings after a restore. */
+
+import {
+  clusterSettingsOf,
+  describeValue,
+  differingKeys,
+  isRemovable,
+  normalised,
+  readClusterDocuments,
+  setClusterSetting,
+} from '../../backup/settings/cluster.ts';
 import { SECOND } from '../../base/units.ts';
 import {
   type ConfigSettings,
@@ -12,15 +22,6 @@ import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
 import { admin, type CommandContext, done } from '../commands/context.ts';
 import { internalLogin, refusal } from '../database/mongo.ts';
-import {
-  clusterSettingsOf,
-  describeValue,
-  differingKeys,
-  isRemovable,
-  normalised,
-  readClusterDocuments,
-  setClusterSetting,
-} from './cluster.ts';
 
 type Of<K extends DatabaseCommand['kind']> = Extract<DatabaseCommand, { kind: K }>;
 

@@ -1,15 +1,15 @@
 /** The settings record of a backup that PBM took, and the settings in its dump. */
 import { BSON, type Document } from 'mongodb';
+import type { BackupMetadata } from '../../backup/pbmMetadata.ts';
+import type { SettingsChanges } from '../../backup/settings/changes.ts';
+import { CONCERNS_ID, clusterSettingsOf } from '../../backup/settings/cluster.ts';
+import { documentsOf, MissingFile } from '../../backup/storage/documents.ts';
+import { readDumpIndex } from '../../backup/storage/dumpIndex.ts';
+import type { StorageFiles } from '../../backup/storage/files.ts';
+import { readParsed } from '../../backup/storage/layout.ts';
+import { readManifest, writeManifest } from '../../backup/storage/manifest.ts';
+import { SUFFIXES } from '../../backup/storage/verify.ts';
 import type { ClusterSettings } from '../../protocol/databaseSettings.ts';
-import type { BackupMetadata } from '../pbm/metadata.ts';
-import { documentsOf, MissingFile } from '../storage/documents.ts';
-import { readDumpIndex } from '../storage/dumpIndex.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { readParsed } from '../storage/layout.ts';
-import { readManifest, writeManifest } from '../storage/manifest.ts';
-import { SUFFIXES } from '../storage/verify.ts';
-import type { SettingsChanges } from './changes.ts';
-import { CONCERNS_ID, clusterSettingsOf } from './cluster.ts';
 import { recordSchema, type SettingsRecord } from './record.ts';
 
 const EXACT = { relaxed: false };

@@ -1,7 +1,14 @@
 /** Reads the record of a database's settings, which every backup stores, and compares restored data with it. */
 import { BSON, type Document, type MongoClient, Timestamp } from 'mongodb';
 import { z } from 'zod';
+import {
+  type ClusterDocuments,
+  clusterSettingsOf,
+  readClusterDocuments,
+} from '../../backup/settings/cluster.ts';
+import { changedSince, contentDifferences, readContents } from '../../backup/settings/contents.ts';
 import { MIB, MINUTE } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
 import { isHarmlessOption } from '../../model/harmlessOptions.ts';
 import {
   databaseSettingsSchema,
@@ -16,9 +23,7 @@ import { seriesOf } from '../../model/series.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/serverOptions.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { codeOf, refusal } from '../database/mongo.ts';
-import { type ClusterDocuments, clusterSettingsOf, readClusterDocuments } from './cluster.ts';
-import { changedSince, contentDifferences, readContents } from './contents.ts';
+import { refusal } from '../database/mongo.ts';
 
 const contentsSchema = z.object({
   /** The oplog timestamp, as a decimal number, at which the digests were true. */

@@ -2,8 +2,8 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { MongoClient } from 'mongodb';
-import { PRIVATE } from '../files.ts';
-import { changedSince } from './contents.ts';
+import { changedSince } from '../../backup/settings/contents.ts';
+import { PRIVATE } from '../../system/files.ts';
 import { compareWithRecord, recordedAt, recordSchema, type SettingsRecord } from './record.ts';
 
 const fileIn = (dataPath: string): string => join(dataPath, 'belay-settings.json');

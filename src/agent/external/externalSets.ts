@@ -2,6 +2,9 @@
 import type { Db, Document } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
+import { ReplicationMonitor } from '../../driver/replication.ts';
+import { readHello, readStatus, replicaSetIdOf } from '../../driver/replies.ts';
 import type {
   ExternalCommand,
   ExternalMemberFacts,
@@ -10,15 +13,13 @@ import type {
 } from '../../protocol/external.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import { type Connection, unless } from '../commands/context.ts';
 import { plain, reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
-import { ClientPool, codeOf, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
+import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
 import { probe } from '../database/peers.ts';
-import { readHello, readStatus, replicaSetIdOf } from '../database/reading.ts';
-import { ReplicationMonitor } from '../database/replication.ts';
 import { readClients } from './clients.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;

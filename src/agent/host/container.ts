@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { makeFolder, readJson, writeJson } from '../files.ts';
+import { makeFolder, readJson, writeJson } from '../../system/files.ts';
 import { layoutOf } from '../layout.ts';
 
 /**

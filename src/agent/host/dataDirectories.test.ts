@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { readJson, writeJson } from '../files.ts';
+import { readJson, writeJson } from '../../system/files.ts';
 import { type Layout, layoutOf } from '../layout.ts';
 import { finishSwitch, readDataFacts, switchDirectory } from './dataDirectories.ts';
 import type { VolumeRecord } from './inventory.ts';

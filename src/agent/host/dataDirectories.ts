@@ -9,7 +9,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Millis } from '../../base/units.ts';
 import type { DataFacts, DataGoal } from '../../protocol/dataDirectory.ts';
-import { makeFolder, syncFolder, writeJson } from '../files.ts';
+import { makeFolder, syncFolder, writeJson } from '../../system/files.ts';
 import type { Layout } from '../layout.ts';
 import type { ServiceRecord, VolumeRecord } from './inventory.ts';
 

@@ -3,15 +3,11 @@ import { execFile } from 'node:child_process';
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
 import { BelayError } from '../../base/error.ts';
+import { PRODUCTS, VERSION_LINE } from '../../install/products.ts';
+import { processEnvironment } from '../../system/environment.ts';
 import { VERSION_TIMEOUT } from '../limits.ts';
-import { processEnvironment } from '../process/launch.ts';
 
-/** A version as `--version` prints it: `db version v8.0.32-14`. */
-export const VERSION_LINE = /(?:db|mongos) version v(\d+\.\d+\.\d+(?:-[0-9A-Za-z.]+)?)/;
 const VERSION_FOLDER = /^\d+\.\d+\.\d+(-[0-9A-Za-z.]+)?$/;
-
-/** Programs an agent can run. */
-export const PRODUCTS = ['mongod', 'mongos'] as const;
 
 export interface Executables {
   /** Product to versions found, newest look. */

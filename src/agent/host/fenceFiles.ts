@@ -1,7 +1,7 @@
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { FenceMemory } from '../../channel/fence.ts';
-import { derivedWrite, readJson, readText, writeJson } from '../files.ts';
+import { derivedWrite, readJson, readText, writeJson } from '../../system/files.ts';
 import type { Layout } from '../layout.ts';
 
 export const fenceFiles = (layout: Layout, log: Log): FenceMemory => ({

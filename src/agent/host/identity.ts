@@ -16,7 +16,7 @@ import {
 } from '../../channel/index.ts';
 import type { HostIdentity } from '../../protocol/facts.ts';
 import { trustOf } from '../../protocol/trust.ts';
-import { makeFolder, PRIVATE, readJson, writeJson } from '../files.ts';
+import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { JOIN_RETRY } from '../limits.ts';
 
 export interface Membership {

@@ -6,7 +6,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { DataGoal } from '../../protocol/dataDirectory.ts';
 import type { OwnerMarker, ServiceFacts } from '../../protocol/facts.ts';
-import { makeFolder, readJson, syncFolder, writeJson } from '../files.ts';
+import { makeFolder, readJson, syncFolder, writeJson } from '../../system/files.ts';
 import { type Layout, OWNER_FILE } from '../layout.ts';
 
 /** What is known of a service apart from its snapshot. Nothing in here is secret. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Millis } from '../../base/units.ts';
 import type { HostOperation } from '../../channel/agents.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
-import { PUBLIC, readJson, removeQuietly, writeJson } from '../files.ts';
+import { PUBLIC, readJson, removeQuietly, writeJson } from '../../system/files.ts';
 import type { Layout } from '../layout.ts';
 import { OPERATIONS_KEPT } from '../limits.ts';
 

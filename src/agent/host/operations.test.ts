@@ -9,7 +9,7 @@ import { manualClock } from '../../../test/support/channel/clock.ts';
 import { quiet } from '../../../test/support/channel/facts.ts';
 import type { HostOperation } from '../../channel/agents.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
-import { PUBLIC, readJson, writeJson } from '../files.ts';
+import { PUBLIC, readJson, writeJson } from '../../system/files.ts';
 import { openLayout } from '../layout.ts';
 import { OPERATIONS_KEPT } from '../limits.ts';
 import { openExecutables } from './executables.ts';

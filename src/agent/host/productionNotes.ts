@@ -1,8 +1,8 @@
 /** Compares this host with the production notes of the MongoDB manual. A setting that cannot be read is not reported. */
 import { statfsSync } from 'node:fs';
 import type { HostWarning } from '../../protocol/facts.ts';
+import { readKernelFile } from '../../system/procfs.ts';
 import type { StartupWarning } from '../database/startupWarnings.ts';
-import { readKernelFile } from '../process/procfs.ts';
 
 const XFS = 0x58465342;
 const LIMIT = 64_000;

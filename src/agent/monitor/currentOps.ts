@@ -5,7 +5,7 @@ import { BelayError } from '../../base/error.ts';
 import { MAX_CURRENT_OPS } from '../../channel/queries.ts';
 import { listAt, mapAt, textAt } from '../../model/paths.ts';
 import type { CurrentOp } from '../../protocol/queries.ts';
-import { OBSERVE_TIMEOUT } from '../limits.ts';
+import { OBSERVE_TIMEOUT } from '../../system/clock.ts';
 import { shapeOf } from './queryShape.ts';
 import { INTERNAL_NAMESPACE, OWN_APP, planOf } from './slowEntries.ts';
 

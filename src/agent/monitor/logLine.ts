@@ -1,6 +1,7 @@
 /** Makes a line of a server's log safe to send and display. */
+
+import { Redactor } from '../../backup/redact.ts';
 import { escapeControls } from '../../protocol/logEntry.ts';
-import { Redactor } from '../pbm/redact.ts';
 
 /** mongod itself truncates each attribute at 10 KiB. */
 const MAX_LINE = 32_768;

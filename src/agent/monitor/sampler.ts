@@ -5,10 +5,16 @@ import { BelayError } from '../../base/error.ts';
 import { hash } from '../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { type MemberStatistics, SAMPLE_INTERVAL, SAMPLES_KEPT, type Sample } from '../../channel/monitor.ts';
+import {
+  type Activity,
+  type Oplog,
+  readActivity,
+  readDatabaseNames,
+  readOplog,
+} from '../../driver/statistics.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import type { Space } from '../host/space.ts';
-import { type Activity, type Oplog, readActivity, readDatabaseNames, readOplog } from './measure.ts';
 
 const OPLOG_INTERVAL: Millis = MINUTE;
 

@@ -1,11 +1,11 @@
 /** Direct access to the storages and replica sets that PBM is configured for. */
 
 import type { MongoClient } from 'mongodb';
+import type { StorageFiles } from '../../backup/storage/files.ts';
+import { openStorage } from '../../backup/storage/run.ts';
 import { MINUTE } from '../../base/units.ts';
 import { type StorageMarker, storageLocation } from '../../protocol/pbm.ts';
 import { dropClient } from '../database/mongo.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { openStorage } from '../storage/run.ts';
 import type { PbmCollections } from './collections.ts';
 
 export interface PbmAccess {

@@ -1,22 +1,22 @@
 /** Takes a backup, checks that it can be restored, and writes its settings record and its manifest. */
 
 import type { MongoClient, Timestamp } from 'mongodb';
+import type { Corrections } from '../../backup/oplog/corrections.ts';
+import { inspectRestore, isRefusal, refuseSkipped } from '../../backup/oplog/inspect.ts';
+import { RawDocument } from '../../backup/oplog/rawDocument.ts';
+import type { BackupMetadata } from '../../backup/pbmMetadata.ts';
+import { liveCollections, liveIndexes } from '../../backup/settings/liveCatalog.ts';
+import { DamagedFile } from '../../backup/storage/documents.ts';
+import { repairDumpIndex } from '../../backup/storage/dumpIndex.ts';
+import type { StorageFiles } from '../../backup/storage/files.ts';
+import { readMetadata, sizesOf } from '../../backup/storage/layout.ts';
+import { type Manifest, readManifest, writeManifest } from '../../backup/storage/manifest.ts';
 import { MINUTE } from '../../base/units.ts';
-import { codeOf } from '../database/mongo.ts';
+import { codeOf } from '../../driver/command.ts';
 import { setsOf, writeStoredRecord } from '../databaseSettings/logical.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
-import type { Corrections } from '../oplog/corrections.ts';
-import { inspectRestore, isRefusal, refuseSkipped } from '../oplog/inspect.ts';
-import { RawDocument } from '../oplog/rawDocument.ts';
-import { DamagedFile } from '../storage/documents.ts';
-import { repairDumpIndex } from '../storage/dumpIndex.ts';
-import type { StorageFiles } from '../storage/files.ts';
-import { readMetadata, sizesOf } from '../storage/layout.ts';
-import { type Manifest, readManifest, writeManifest } from '../storage/manifest.ts';
 import type { TransferJob } from './cli.ts';
 import { type JobContext, type JobResult, poll } from './context.ts';
-import { liveCollections, liveIndexes } from './liveCatalog.ts';
-import type { BackupMetadata } from './metadata.ts';
 import { runTransfer } from './transfer.ts';
 
 /** The index options that PBM leaves out of a logical backup. */

@@ -2,11 +2,8 @@
 
 import { createHash } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
-import { asBelayError } from '../../base/error.ts';
-import { MINUTE } from '../../base/units.ts';
-import { withholdWriteConcern } from '../databaseSettings/logical.ts';
-import { joined, removeCopy, writeCopy } from '../oplog/copy.ts';
-import type { Corrections } from '../oplog/corrections.ts';
+import { joined, removeCopy, writeCopy } from '../../backup/oplog/copy.ts';
+import type { Corrections } from '../../backup/oplog/corrections.ts';
 import {
   correctedEntries,
   endOf,
@@ -16,12 +13,15 @@ import {
   NotRestorable,
   ownOplogFiles,
   type RestoreTarget,
-} from '../oplog/inspect.ts';
-import { OplogSample } from '../oplog/sample.ts';
-import { checkSample } from '../oplog/sampleCheck.ts';
-import { DamagedFile } from '../storage/documents.ts';
-import { repairDumpIndex } from '../storage/dumpIndex.ts';
-import { readMetadata } from '../storage/layout.ts';
+} from '../../backup/oplog/inspect.ts';
+import { OplogSample } from '../../backup/oplog/sample.ts';
+import { checkSample } from '../../backup/oplog/sampleCheck.ts';
+import { DamagedFile } from '../../backup/storage/documents.ts';
+import { repairDumpIndex } from '../../backup/storage/dumpIndex.ts';
+import { readMetadata } from '../../backup/storage/layout.ts';
+import { asBelayError } from '../../base/error.ts';
+import { MINUTE } from '../../base/units.ts';
+import { withholdWriteConcern } from '../databaseSettings/logical.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
 import { type JobContext, type JobResult, poll } from './context.ts';

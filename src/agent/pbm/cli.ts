@@ -3,10 +3,10 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';
+import type { PbmBuild } from '../../install/pbm.ts';
 import { compareVersions } from '../../model/series.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
-import type { PbmBuild } from '../install/pbm.ts';
-import { processEnvironment } from '../process/launch.ts';
+import { processEnvironment } from '../../system/environment.ts';
 
 const CLI_TIMEOUT: Millis = 10 * MINUTE;
 

@@ -4,11 +4,18 @@
  */
 
 import { type Document, type FindOptions, type MongoClient, type ObjectId, Timestamp } from 'mongodb';
+import {
+  backupMetadata,
+  backupOf,
+  type Chunk,
+  isStale,
+  mergeChunks,
+  rangesOf,
+} from '../../backup/pbmMetadata.ts';
+import type { Redactor } from '../../backup/redact.ts';
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { type PbmBackup, type PbmInventory, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
-import { backupMetadata, backupOf, type Chunk, isStale, mergeChunks, rangesOf } from './metadata.ts';
-import type { Redactor } from './redact.ts';
 import { bucketOf, type StoredConfig, storageFromConfig } from './storageConfig.ts';
 
 const BOUNDED = { timeoutMS: 10 * SECOND };

@@ -9,10 +9,10 @@ import { mkdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import { bounded, systemClock } from '../clock.ts';
-import { derivedWriteIfChanged, readJson, readText } from '../files.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { processEnvironment } from '../../system/environment.ts';
+import { derivedWriteIfChanged, readJson, readText } from '../../system/files.ts';
 import { servicePaths } from '../layout.ts';
-import { processEnvironment } from '../process/launch.ts';
 
 const SYSTEM = [
   '/usr',

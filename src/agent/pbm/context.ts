@@ -3,11 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { ResticBuild } from '../../install/restic.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
 import type { SnapshotProgress } from '../../protocol/snapshot.ts';
-import type { ResticBuild } from '../install/restic.ts';
-import type { FsyncLock } from '../restic/fsyncLock.ts';
+import type { FsyncLock } from '../snapshot/fsyncLock.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 import type { JournalEntry } from './journal.ts';

@@ -1,10 +1,10 @@
 /** PBM jobs that are safe to repeat after an interruption. */
 import { mkdir } from 'node:fs/promises';
+import { requireMarker } from '../../backup/storage/marker.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../model/pbmSupport.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { SnapshotJob } from '../../protocol/snapshot.ts';
-import { requireMarker } from '../storage/marker.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
 import { saveRestOfOplog } from './oplogEnd.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pbmJob } from '../../channel/pbm.ts';
 import { decode, reveal } from '../../channel/wire.ts';
 import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
-import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../files.ts';
+import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
 
 const REPORTED = 32;
 /** Restores are never forgotten. */

@@ -6,9 +6,9 @@ import { pbmGoal } from '../../channel/pbm.ts';
 import { decode, reveal } from '../../channel/wire.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import type { PbmCommand, PbmFacts, PbmGoal } from '../../protocol/pbm.ts';
+import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../commands/context.ts';
-import { makeFolder, PRIVATE, readJson, writeJson } from '../files.ts';
-import { FsyncLock } from '../restic/fsyncLock.ts';
+import { FsyncLock } from '../snapshot/fsyncLock.ts';
 import type { SnapshotMember } from './context.ts';
 import { Sidecar, type SidecarOptions } from './sidecar.ts';
 

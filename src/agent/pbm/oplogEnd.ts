@@ -1,10 +1,10 @@
 /** Saves the oplog after PBM's last chunk. PBM does that when slicing stops, but not if slicing was interrupted or had not resumed. */
 import type { MongoClient, Timestamp } from 'mongodb';
+import { compressed } from '../../backup/oplog/copy.ts';
+import { reopensData, startsRestore } from '../../backup/oplog/operation.ts';
+import { RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
-import { bounded, systemClock } from '../clock.ts';
-import { compressed } from '../oplog/copy.ts';
-import { reopensData, startsRestore } from '../oplog/operation.ts';
-import { RawDocument } from '../oplog/rawDocument.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
 import type { JobContext } from './context.ts';
 import { chunkKey } from './oplogStart.ts';
 

@@ -3,9 +3,9 @@
  * entries, written before slicing is enabled, fixes where it starts.
  */
 import { Timestamp } from 'mongodb';
+import { RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { SECOND } from '../../base/units.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
-import { RawDocument } from '../oplog/rawDocument.ts';
 import type { JobContext } from './context.ts';
 
 type OplogOnly = NonNullable<Extract<PbmJob, { kind: 'configure' }>['oplogOnly']>;

@@ -1,9 +1,9 @@
 import { Timestamp } from 'mongodb';
 import { expect, test } from 'vitest';
+import { type Chunk, rangesOf } from '../../backup/pbmMetadata.ts';
+import { Redactor } from '../../backup/redact.ts';
 import { secret } from '../../base/secret.ts';
 import { errorText, transferArguments } from './cli.ts';
-import { type Chunk, rangesOf } from './metadata.ts';
-import { Redactor } from './redact.ts';
 
 test('a restore is confirmed with --yes only where PBM has the flag', () => {
   const job = {

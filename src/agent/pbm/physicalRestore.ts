@@ -1,11 +1,11 @@
 /** Follows a physical restore. mongod is down, so its progress is read from the storage. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { stateOf } from '../../backup/pbmMetadata.ts';
+import { directoryFiles } from '../../backup/storage/files.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
-import { bounded, systemClock } from '../clock.ts';
-import { directoryFiles } from '../storage/files.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
 import type { JobContext, JobResult, Polled } from './context.ts';
-import { stateOf } from './metadata.ts';
 import { storageConfig } from './storageConfig.ts';
 
 const INTERVAL: Millis = 2 * SECOND;
@@ -49,7 +49,7 @@ export function physicalRestoreCheck(
 async function readHeartbeat(storage: PbmStorage, name: string, signal: AbortSignal): Promise<string> {
   const files =
     storage.type === 's3'
-      ? (await import('../storage/s3.ts')).s3Files(storage, signal)
+      ? (await import('../../backup/storage/s3.ts')).s3Files(storage, signal)
       : directoryFiles(storage.path, signal);
   try {
     return String(await bounded(systemClock, files.read(`.pbm.restore/${name}/cluster.hb`), MINUTE));

@@ -4,22 +4,30 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, realpathSync, renameSync, statSync, truncateSync } from 'node:fs';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Redactor } from '../../backup/redact.ts';
+import { inheritedEnvironment } from '../../backup/storage/environment.ts';
 import { backoff } from '../../base/backoff.ts';
 import { asBelayError } from '../../base/error.ts';
 import { MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { PbmBuild } from '../../install/pbm.ts';
 import { pbmRefusal } from '../../model/pbmSupport.ts';
 import type { BackupKind } from '../../model/series.ts';
 import type { Login } from '../../protocol/goalConfig.ts';
 import type { PbmFacts } from '../../protocol/pbm.ts';
+import {
+  derivedWrite,
+  PRIVATE,
+  readJson,
+  readTail,
+  readText,
+  removeQuietly,
+  writeJson,
+} from '../../system/files.ts';
+import { findByConfig, identify, isAlive, type ProcessIdentity } from '../../system/procfs.ts';
 import type { Endpoint } from '../database/mongo.ts';
-import { derivedWrite, PRIVATE, readJson, readTail, readText, removeQuietly, writeJson } from '../files.ts';
-import type { PbmBuild } from '../install/pbm.ts';
 import { launch, signal } from '../process/launch.ts';
-import { findByConfig, identify, isAlive, type ProcessIdentity } from '../process/procfs.ts';
-import { inheritedEnvironment } from '../storage/environment.ts';
 import { runPbm } from './cli.ts';
 import { Confinement } from './confinement.ts';
-import type { Redactor } from './redact.ts';
 
 const STOP_TIMEOUT: Millis = 5 * SECOND;
 const START_TIMEOUT: Millis = 2 * MINUTE;

@@ -1,14 +1,14 @@
 /** Runs a member's journalled PBM jobs in order. */
 
+import type { Redactor } from '../../backup/redact.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
-import { takeSnapshot } from '../restic/take.ts';
+import { takeSnapshot } from '../snapshot/take.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
 import { runCheckedRestore } from './checkedRestore.ts';
 import { type JobContext, type JobResult, waitUntilReady } from './context.ts';
 import { runRepeatable } from './jobs.ts';
 import type { JournalEntry, PbmJournal } from './journal.ts';
-import type { Redactor } from './redact.ts';
 
 interface Options extends Pick<JobContext, 'access' | 'collections' | 'member' | 'process' | 'signal'> {
   readonly journal: PbmJournal;

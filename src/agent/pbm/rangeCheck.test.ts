@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BSON, Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { rangesOf } from '../../backup/pbmMetadata.ts';
+import { listBackups } from '../../backup/storage/backups.ts';
+import { directoryFiles, type StorageFiles } from '../../backup/storage/files.ts';
+import { parseOplogFiles } from '../../backup/storage/layout.ts';
 import { MINUTE } from '../../base/units.ts';
 import { OPLOG_NOT_SAVED, type PbmInventory, type PbmRange } from '../../protocol/pbm.ts';
-import { listBackups } from '../storage/backups.ts';
-import { directoryFiles, type StorageFiles } from '../storage/files.ts';
-import { parseOplogFiles } from '../storage/layout.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
-import { rangesOf } from './metadata.ts';
 import { RangeCheck } from './rangeCheck.ts';
 
 const LOST = expect.stringContaining('missing from the storage');

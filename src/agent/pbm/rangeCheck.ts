@@ -1,7 +1,5 @@
 /** Reads each new oplog chunk in the background, so that the reported ranges are those that a restore can replay. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { type PbmInventory, storageLocation } from '../../protocol/pbm.ts';
 import {
   checkChunk,
   OPLOG_CHECK_FILE,
@@ -9,8 +7,10 @@ import {
   readOplogCheck,
   splitRanges,
   withReturnedChunks,
-} from '../oplog/breaks.ts';
-import { type OplogFile, parseOplogFiles } from '../storage/layout.ts';
+} from '../../backup/oplog/breaks.ts';
+import { type OplogFile, parseOplogFiles } from '../../backup/storage/layout.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type PbmInventory, storageLocation } from '../../protocol/pbm.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 

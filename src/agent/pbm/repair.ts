@@ -1,11 +1,11 @@
 /** After PBM has restored a replica set: gives each collection the source's options and indexes, and compares the result. */
 import type { Document, MongoClient } from 'mongodb';
-import { COLLMOD_OPTIONS, type Collection, indexDefinition } from '../oplog/catalog.ts';
-import type { Corrections } from '../oplog/corrections.ts';
-import { isSelected, NotRestorable, type RestoreTarget } from '../oplog/inspect.ts';
-import { publicName } from '../oplog/operation.ts';
-import type { Fields } from '../oplog/rawDocument.ts';
-import { liveCollections, liveIndexes } from './liveCatalog.ts';
+import { COLLMOD_OPTIONS, type Collection, indexDefinition } from '../../backup/oplog/catalog.ts';
+import type { Corrections } from '../../backup/oplog/corrections.ts';
+import { isSelected, NotRestorable, type RestoreTarget } from '../../backup/oplog/inspect.ts';
+import { publicName } from '../../backup/oplog/operation.ts';
+import type { Fields } from '../../backup/oplog/rawDocument.ts';
+import { liveCollections, liveIndexes } from '../../backup/settings/liveCatalog.ts';
 
 const MAJORITY = { writeConcern: { w: 'majority' } };
 /** These are set without a rebuild. An index with prepareUnique may hold duplicates, so it cannot be built that way. */

@@ -1,11 +1,12 @@
 /** The last part of a logical restore: compares the data with the backup's settings record, and repairs a sharded cluster. */
+
+import { isSelected, NotRestorable, type RestoreTarget } from '../../backup/oplog/inspect.ts';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import type { SettingsChanges } from '../../backup/settings/changes.ts';
+import { isCollectionKey, splitKey } from '../../backup/settings/contents.ts';
 import type { ClusterSettings } from '../../protocol/databaseSettings.ts';
-import type { SettingsChanges } from '../databaseSettings/changes.ts';
-import { isCollectionKey, splitKey } from '../databaseSettings/contents.ts';
 import { readStoredRecord, setsOf, settingsAfter } from '../databaseSettings/logical.ts';
 import { compareWithRecord } from '../databaseSettings/record.ts';
-import { isSelected, NotRestorable, type RestoreTarget } from '../oplog/inspect.ts';
-import { splitNamespace } from '../oplog/operation.ts';
 import type { JobContext } from './context.ts';
 import { repairShards } from './shardedRepair.ts';
 

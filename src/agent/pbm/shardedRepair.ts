@@ -1,7 +1,7 @@
 /** After PBM has restored a sharded cluster: removes the documents and the metadata that no shard owns. */
 import { type Document, MaxKey, MinKey, type MongoClient } from 'mongodb';
-import { splitNamespace } from '../oplog/operation.ts';
-import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { type Fields, RawDocument } from '../../backup/oplog/rawDocument.ts';
 import type { PbmAccess } from './access.ts';
 
 const SESSIONS = 'config.system.sessions';

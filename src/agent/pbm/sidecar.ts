@@ -3,22 +3,23 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { MongoClient } from 'mongodb';
+import { Redactor } from '../../backup/redact.ts';
+import { MarkerMissing, MarkerWatch } from '../../backup/storage/marker.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { PbmFacts, PbmGoal, PbmInventory, StorageMarker } from '../../protocol/pbm.ts';
-import { bounded, systemClock } from '../clock.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
 import {
   clientCertificate,
-  codeOf,
   dropClient,
   type Endpoint,
   internalLogin,
   openClient,
 } from '../database/mongo.ts';
-import { MarkerMissing, MarkerWatch } from '../storage/marker.ts';
 import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
 import type { SnapshotMember } from './context.ts';
@@ -26,7 +27,6 @@ import { PbmJournal } from './journal.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';
 import { PbmQueue } from './queue.ts';
 import { RangeCheck } from './rangeCheck.ts';
-import { Redactor } from './redact.ts';
 import { type Role, SlicingWatch } from './slicingWatch.ts';
 
 const TICK: Millis = SECOND;

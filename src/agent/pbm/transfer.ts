@@ -1,5 +1,6 @@
 /** Backups and restores: started at most once, then followed to their end, also by a later agent process. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { stateOf } from '../../backup/pbmMetadata.ts';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { backupKinds } from '../../model/pbmSupport.ts';
@@ -14,7 +15,6 @@ import {
   poll,
   STALE_TIMEOUT,
 } from './context.ts';
-import { stateOf } from './metadata.ts';
 import { physicalRestoreCheck } from './physicalRestore.ts';
 
 /** Between polls that start the CLI. */

@@ -1,8 +1,8 @@
 /** Which settings are in effect on a running member. */
 import type { MemberFacts } from '../../protocol/facts.ts';
-import { readText } from '../files.ts';
+import { readText } from '../../system/files.ts';
+import { readKernelFile } from '../../system/procfs.ts';
 import type { LaunchSpec } from './launch.ts';
-import { readKernelFile } from './procfs.ts';
 
 /** Reads the file that the process was started with, because an adopted process may predate this agent. */
 export function readEnforced(

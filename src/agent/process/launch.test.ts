@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
-import { type LaunchSpec, processEnvironment, scoped, serviceManager } from './launch.ts';
+import { processEnvironment } from '../../system/environment.ts';
+import { type LaunchSpec, scoped, serviceManager } from './launch.ts';
 
 const spec: LaunchSpec = {
   executable: '/usr/bin/mongod',

@@ -1,9 +1,9 @@
 /** Starting and ending one process so that it outlives this one. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
-import { release } from 'node:os';
 import type { Bytes } from '../../base/units.ts';
-import { readKernelFile } from './procfs.ts';
+import { processEnvironment } from '../../system/environment.ts';
+import { readKernelFile } from '../../system/procfs.ts';
 
 export interface LaunchSpec {
   readonly executable: string;
@@ -18,26 +18,6 @@ export interface LaunchSpec {
 
 const CAP_NET_ADMIN = 1n << 12n;
 const SETPRIV = '/usr/bin/setpriv';
-
-/** Names of this process's environment that a database process gets; anything else could be a secret of ours. */
-const PASSED_ON =
-  /^(PATH|HOME|LANG|LC_\w+|TZ|TMPDIR|XDG_CACHE_HOME|XDG_RUNTIME_DIR|NODE_COMPILE_CACHE|BELAY_SIM_\w+)$/;
-
-/** What a database process sees: no telemetry and nothing it does not need. */
-export function processEnvironment(
-  extra: Readonly<Record<string, string>>,
-  own: NodeJS.ProcessEnv = process.env,
-  kernel: string = release(),
-): Record<string, string> {
-  const passed = Object.entries(own).filter(
-    (entry): entry is [string, string] => PASSED_ON.test(entry[0]) && entry[1] !== undefined,
-  );
-  // MongoDB 8.0 advises glibc.pthread.rseq=0, but refuses to start with it on Linux 6.19 and later.
-  const tunables = own['GLIBC_TUNABLES'];
-  const [major = 0, minor = 0] = kernel.split(/\D/).map(Number);
-  if (tunables && (major < 6 || (major === 6 && minor < 19))) passed.push(['GLIBC_TUNABLES', tunables]);
-  return { ...Object.fromEntries(passed), ...extra, PERCONA_TELEMETRY_DISABLE: '1' };
-}
 
 /** Whose service manager takes the members: the machine's, this user's, or none (then there are no limits). */
 export type Manager = 'system' | 'user' | null;

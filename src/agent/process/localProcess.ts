@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from '../files.ts';
+import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from '../../system/files.ts';
+import { findByConfig, identify, isAlive } from '../../system/procfs.ts';
 import { oomKills } from '../host/memory.ts';
 import type { ServicePaths } from '../layout.ts';
 import { LOG_TAIL } from '../limits.ts';
 import { launch, signal } from './launch.ts';
-import { findByConfig, identify, isAlive } from './procfs.ts';
 import type { ProcessControl, RunRecord } from './supervisor.ts';
 
 /** Controls a member's mongod or mongos on this host. */

@@ -5,10 +5,10 @@ import { type Scratch, scratch } from '../../../test/support/agent/scratch.ts';
 import { type ManualClock, manualClock } from '../../../test/support/channel/clock.ts';
 import { quiet } from '../../../test/support/channel/facts.ts';
 import { BelayError } from '../../base/error.ts';
+import { findByConfig, identify } from '../../system/procfs.ts';
 import { servicePaths } from '../layout.ts';
 import { signal } from './launch.ts';
 import { localProcess } from './localProcess.ts';
-import { findByConfig, identify } from './procfs.ts';
 import { type RunPlan, Supervisor } from './supervisor.ts';
 
 let box: Scratch;

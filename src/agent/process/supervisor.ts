@@ -8,9 +8,9 @@ import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { KillFacts, ProcessFacts } from '../../protocol/facts.ts';
+import type { ProcessIdentity } from '../../system/procfs.ts';
 import { ADOPTED_POLL, RAN_WELL, RESTART_CAP, RESTART_FIRST, STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
 import { EXIT_PORT, type Exit, judgeExit, namesFullDisk } from './exits.ts';
-import type { ProcessIdentity } from './procfs.ts';
 
 /** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
 export interface RunPlan {

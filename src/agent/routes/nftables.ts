@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { hostPort } from '../../base/address.ts';
 import { SECOND } from '../../base/units.ts';
-import { atomicWrite, readText } from '../files.ts';
+import { atomicWrite, readText } from '../../system/files.ts';
 import { familyOf, type PublicSettings, rangesFor } from './settings.ts';
 
 export interface Forward {

@@ -4,9 +4,9 @@ import { LAST_PORT } from '../../base/address.ts';
 import { BelayError } from '../../base/error.ts';
 import { isCidr } from '../../model/network.ts';
 import type { RouteRequest } from '../../protocol/exposure.ts';
-import { readJson, writeJson } from '../files.ts';
+import { readJson, writeJson } from '../../system/files.ts';
+import { portsInUse } from '../../system/procfs.ts';
 import type { Inventory, ServiceRecord } from '../host/inventory.ts';
-import { portsInUse } from '../process/procfs.ts';
 
 const reservation = z.object({
   volumeId: z.string(),

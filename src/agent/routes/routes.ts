@@ -8,7 +8,7 @@ import type { HostOperation } from '../../channel/agents.ts';
 import type { MemberItem } from '../../channel/index.ts';
 import type { ExposureFacts } from '../../protocol/exposure.ts';
 import type { HostFacts, HostWarning, MemberFacts } from '../../protocol/facts.ts';
-import { readText } from '../files.ts';
+import { readText } from '../../system/files.ts';
 import type { Inventory, ServiceRecord } from '../host/inventory.ts';
 import type { Layout } from '../layout.ts';
 import { type Forward, NftTable } from './nftables.ts';

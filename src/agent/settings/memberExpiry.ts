@@ -4,7 +4,7 @@ import { nestConfig } from '../../model/managedKeys.ts';
 import { valueAt } from '../../model/paths.ts';
 import type { ExpiryFacts } from '../../protocol/expiry.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
 import { type ClientPool, endpointOf, internalLogin } from '../database/mongo.ts';
 
 interface Options {

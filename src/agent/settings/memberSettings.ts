@@ -8,13 +8,20 @@ import { type Loose, textAt, valueAt } from '../../model/paths.ts';
 import { type SettingValue, settingsChange } from '../../model/runtimeSettings.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type ApplySettingsCommand, RESTART_REQUIRED, SETTING_REFUSED } from '../../protocol/settings.ts';
-import { bounded } from '../clock.ts';
+import { bounded } from '../../system/clock.ts';
+import {
+  atomicWrite,
+  derivedWriteIfChanged,
+  PRIVATE,
+  readJson,
+  readText,
+  removeQuietly,
+} from '../../system/files.ts';
 import { done } from '../commands/context.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
 import { containerMemory, withContainerCache } from '../config/containerMemory.ts';
 import { renderConfig } from '../config/render.ts';
 import { type ClientPool, endpointOf, internalLogin, refusal } from '../database/mongo.ts';
-import { atomicWrite, derivedWriteIfChanged, PRIVATE, readJson, readText, removeQuietly } from '../files.ts';
 import type { ServicePaths } from '../layout.ts';
 import { quiesceMillis } from '../process/quiesce.ts';
 import type { Supervisor } from '../process/supervisor.ts';

@@ -2,11 +2,11 @@
 
 import path from 'node:path';
 import { openExecutables } from '../../agent/host/executables.ts';
-import type { Installer } from '../../agent/install/installer.ts';
-import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
-import { installPbm, pbmInstaller } from '../../agent/install/pbm.ts';
-import { installRestic, resticInstaller } from '../../agent/install/restic.ts';
 import { BelayError } from '../../base/error.ts';
+import type { Installer } from '../../install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../../install/mongodb.ts';
+import { installPbm, pbmInstaller } from '../../install/pbm.ts';
+import { installRestic, resticInstaller } from '../../install/restic.ts';
 import { chooseBuild, resolveVersion } from '../../model/index.ts';
 import { findSeries, SUPPORTED_SERIES } from '../../model/series.ts';
 import { MCP_VERSION } from '../../server/mcp/installation.ts';

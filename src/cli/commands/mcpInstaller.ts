@@ -3,11 +3,11 @@
 import { execFile } from 'node:child_process';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { Installer } from '../../agent/install/installer.ts';
-import { npmSource } from '../../agent/install/npm.ts';
-import { cacheDirectory, chooseSources, type InstallFlags } from '../../agent/install/settings.ts';
-import type { Software } from '../../agent/install/source.ts';
 import { MINUTE } from '../../base/units.ts';
+import { Installer } from '../../install/installer.ts';
+import { npmSource } from '../../install/npm.ts';
+import { cacheDirectory, chooseSources, type InstallFlags } from '../../install/settings.ts';
+import type { Software } from '../../install/source.ts';
 import { MCP_ENTRY, MCP_VERSION } from '../../server/mcp/installation.ts';
 import { packageFile } from '../packageFile.ts';
 

@@ -2,11 +2,11 @@
 import { writeFileSync } from 'node:fs';
 import { runAgent } from '../../agent/agent.ts';
 import { takeOverVolume } from '../../agent/host/container.ts';
-import { mongodbInstaller } from '../../agent/install/mongodb.ts';
-import { pbmInstaller } from '../../agent/install/pbm.ts';
-import { resticInstaller } from '../../agent/install/restic.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
+import { mongodbInstaller } from '../../install/mongodb.ts';
+import { pbmInstaller } from '../../install/pbm.ts';
+import { resticInstaller } from '../../install/restic.ts';
 import { makeLog } from '../../security/log.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 

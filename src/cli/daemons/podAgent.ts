@@ -1,8 +1,8 @@
 /** `belay pod-agent`. The variables and default paths are those of the MongoDB Kubernetes operator's pods. */
 import { type Command, Option } from 'commander';
-import type { InstallFlags } from '../../agent/install/settings.ts';
 import type { PodAgentOptions } from '../../agent/pod/podAgent.ts';
 import { BelayError } from '../../base/error.ts';
+import type { InstallFlags } from '../../install/settings.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 
 type Flags = InstallFlags &
@@ -43,9 +43,9 @@ async function run(flags: Flags): Promise<void> {
   const [{ runPodAgent }, { mongodbInstaller }, { pbmInstaller }, { resticInstaller }, { makeLog }] =
     await Promise.all([
       import('../../agent/pod/podAgent.ts'),
-      import('../../agent/install/mongodb.ts'),
-      import('../../agent/install/pbm.ts'),
-      import('../../agent/install/restic.ts'),
+      import('../../install/mongodb.ts'),
+      import('../../install/pbm.ts'),
+      import('../../install/restic.ts'),
       import('../../security/log.ts'),
     ]);
   const log = makeLog({ level: 'info' });

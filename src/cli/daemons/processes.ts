@@ -3,12 +3,12 @@
 import os from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { runAgent } from '../../agent/index.ts';
-import { type InstallFlags, mongodbInstaller } from '../../agent/install/mongodb.ts';
-import { pbmInstaller } from '../../agent/install/pbm.ts';
-import { resticInstaller } from '../../agent/install/restic.ts';
 import { type NetworkFlags, networkOptions, networkWarnings } from '../../agent/routes/settings.ts';
 import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
+import { type InstallFlags, mongodbInstaller } from '../../install/mongodb.ts';
+import { pbmInstaller } from '../../install/pbm.ts';
+import { resticInstaller } from '../../install/restic.ts';
 import { makeLog } from '../../security/log.ts';
 import { parseAddress } from '../../server/address.ts';
 import { startServer } from '../../server/start.ts';

@@ -1,16 +1,16 @@
 /** `belay setup`: installs the agent or the control plane as a systemd service. Settings that are not given again are kept. */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { systemClock } from '../../agent/clock.ts';
-import { atomicWrite, PRIVATE, readJson, readText } from '../../agent/files.ts';
 import { loadMembership, loadOrJoin } from '../../agent/host/identity.ts';
 import { layoutOf } from '../../agent/layout.ts';
-import { listenerOf } from '../../agent/process/procfs.ts';
 import { networkOptions, networkWarnings } from '../../agent/routes/settings.ts';
 import { Secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { makeLog } from '../../security/log.ts';
 import { createKeyFile } from '../../security/master-key.ts';
+import { systemClock } from '../../system/clock.ts';
+import { atomicWrite, PRIVATE, readJson, readText } from '../../system/files.ts';
+import { listenerOf } from '../../system/procfs.ts';
 import type { Io } from '../io.ts';
 import { type Arguments, formatArguments, readArguments, withVariables } from './environmentFile.ts';
 import {

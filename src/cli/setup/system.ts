@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { atomicWrite } from '../../agent/files.ts';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
+import { atomicWrite } from '../../system/files.ts';
 import { packageFile } from '../packageFile.ts';
 
 const USER = 'belay';

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import { create, replicaSet } from '../../../test/support/effects/rig.ts';
 import { silentLog } from '../../../test/support/engine/bench.ts';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { Informer } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { OperationIndex, requestOf } from './operationObjects.ts';
 
 async function input() {

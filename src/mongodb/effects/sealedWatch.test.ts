@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { silentLog } from '../../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../../test/support/engine/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { SECOND } from '../../base/units.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { watchSealed } from './sealedWatch.ts';
 
 async function input() {

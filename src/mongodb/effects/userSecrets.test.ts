@@ -3,11 +3,11 @@ import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { appUser, create } from '../../../test/support/effects/rig.ts';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { UserSecrets } from './userObjects.ts';
 
 async function input(change: Readonly<Record<string, unknown>> = {}) {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/store/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { DAY } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
 import { keyFileSecret } from '../../mongodb/effects/names.ts';
@@ -7,7 +8,6 @@ import type { HostFacts, HostIdentity } from '../../protocol/facts.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { CA_PHASE_MINIMUM, CaRotation } from './caRotation.ts';
 import { StoredDatabaseCas } from './databaseCas.ts';
 

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { beforeEach, expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/store/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { DAY, HOUR, SECOND } from '../../base/units.ts';
 import { makeSigningRequest } from '../../channel/index.ts';
 import type { Store } from '../../engine/store.ts';
@@ -8,7 +9,6 @@ import { openCertificateAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
 import type { CertificateAuthority } from '../../security/types.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { authenticateExpired, authenticateHost, enrollHost, renewHost } from './hostKeys.ts';
 
 const HOST = { kind: 'Host', namespace: 'default', name: 'db1' };

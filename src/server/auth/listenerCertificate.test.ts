@@ -1,11 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../../test/support/store/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { DAY } from '../../base/units.ts';
 import { openCertificateAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';
 import { openSecrets } from '../../security/secrets.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { listenerCertificate } from './listenerCertificate.ts';
 
 const certificateIn = (pem: string): X509Certificate =>

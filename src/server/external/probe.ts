@@ -1,12 +1,12 @@
 /** Reads the state of a watched replica set. Every command only reads, and needs no more than clusterMonitor. */
 import { BSON, type Document, type MongoClient } from 'mongodb';
-import { type LagMemory, settleLag } from '../../agent/database/lag.ts';
-import { knownPrimary, readHello, readStatus, replicaSetIdOf } from '../../agent/database/reading.ts';
-import { ReplicationMonitor } from '../../agent/database/replication.ts';
-import { readActivity, readOplog } from '../../agent/monitor/measure.ts';
 import type { Clock } from '../../base/clock.ts';
 import { SECOND } from '../../base/units.ts';
 import type { MemberStatistics } from '../../channel/monitor.ts';
+import { type LagMemory, settleLag } from '../../driver/lag.ts';
+import { ReplicationMonitor } from '../../driver/replication.ts';
+import { knownPrimary, readHello, readStatus, replicaSetIdOf } from '../../driver/replies.ts';
+import { readActivity, readOplog } from '../../driver/statistics.ts';
 import type { Reading, WatchObservation } from '../../mongodb/plan/external/watch/health.ts';
 import type { PeerFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import {

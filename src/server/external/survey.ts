@@ -1,7 +1,7 @@
 /** Reads what discovery needs from an external deployment. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
-import { readHello, readStatus } from '../../agent/database/reading.ts';
 import type { Secret } from '../../base/secret.ts';
+import { readHello, readStatus } from '../../driver/replies.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import { referenceOf } from '../../mongodb/plan/external/discovery/report.ts';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type ApiRig, host, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { BelayError } from '../../base/error.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { openStreams } from './stream.ts';
 
 let rig: ApiRig;

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
+import { memoryDisk } from '../../../test/support/store/memoryTables.ts';
 import type { Store } from '../../engine/store.ts';
 import { topologyFleet } from '../../maintenance/availability/index.ts';
 import type { Topology, TopologyHealth } from '../../model/index.ts';
-import { openMemoryStore } from '../../store/memory.ts';
-import { memoryDisk } from '../../store/memory-tables.ts';
 import { recordHealth } from './topologyHealth.ts';
 
 const node = (id: number) => ({ id, host: `y${id}`, location: {}, disks: [] });

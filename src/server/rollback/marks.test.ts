@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
+import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { TIMELINE_SETTING } from '../../engine/store.ts';
-import { openMemoryStore } from '../../store/memory.ts';
 import { openMarks } from './marks.ts';
 
 test("only this installation's mark of a missing heartbeat proves a rollback, until the store is adopted", async () => {

@@ -4,8 +4,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { commandLine } from '../../../src/agent/process/procfs.ts';
 import { caFingerprint } from '../../../src/channel/index.ts';
+import { commandLine } from '../../../src/system/procfs.ts';
 import {
   type Bench,
   BIN_DIR,

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { identify, listenerFor, portHolder, portsInUse } from '../../../src/agent/process/procfs.ts';
+import { identify, listenerFor, portHolder, portsInUse } from '../../../src/system/procfs.ts';
 import {
   type Bench,
   BIN_DIR,

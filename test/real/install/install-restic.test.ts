@@ -3,13 +3,8 @@ import { execFile, execFileSync } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
-import { Installer } from '../../../src/agent/install/installer.ts';
-import {
-  obtainRestic,
-  RESTIC,
-  resticInstaller,
-  resticVendorSource,
-} from '../../../src/agent/install/restic.ts';
+import { Installer } from '../../../src/install/installer.ts';
+import { obtainRestic, RESTIC, resticInstaller, resticVendorSource } from '../../../src/install/restic.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { checksumLine, startSite } from '../../support/agent/site.ts';
 import { resticBuild } from '../../support/restic.ts';

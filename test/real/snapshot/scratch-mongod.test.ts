@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import type { RecoveryContext } from '../../../src/agent/recovery/context.ts';
-import { withMongod } from '../../../src/agent/recovery/scratchMongod.ts';
+import type { RecoveryContext } from '../../../src/agent/snapshotRestore/context.ts';
+import { withMongod } from '../../../src/agent/snapshotRestore/scratchMongod.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
 
 const NEVER = new Promise<never>(() => {});

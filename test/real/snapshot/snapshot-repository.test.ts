@@ -14,10 +14,10 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { runRestic } from '../../../src/agent/restic/cli.ts';
-import { damagedSnapshots, repairRepository } from '../../../src/agent/restic/repository.ts';
-import { deleteBackups } from '../../../src/agent/storage/backups.ts';
-import { directoryFiles } from '../../../src/agent/storage/files.ts';
+import { runRestic } from '../../../src/backup/restic/cli.ts';
+import { damagedSnapshots, repairRepository } from '../../../src/backup/restic/repository.ts';
+import { deleteBackups } from '../../../src/backup/storage/backups.ts';
+import { directoryFiles } from '../../../src/backup/storage/files.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { resticBuild } from '../../support/restic.ts';

@@ -5,10 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
-import { pbmInstaller } from '../../../src/agent/install/pbm.ts';
-import { resticInstaller } from '../../../src/agent/install/restic.ts';
 import { openLayout } from '../../../src/agent/layout.ts';
-import { findByConfig } from '../../../src/agent/process/procfs.ts';
 import { asBelayError } from '../../../src/base/error.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';
@@ -20,6 +17,8 @@ import {
   createJoinHandler,
 } from '../../../src/channel/index.ts';
 import { systemClock } from '../../../src/engine/systemClock.ts';
+import { pbmInstaller } from '../../../src/install/pbm.ts';
+import { resticInstaller } from '../../../src/install/restic.ts';
 import type { MemberFacts, OperationFacts, OwnerMarker } from '../../../src/protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -28,6 +27,7 @@ import type {
   MemberGoalConfig,
   ServiceSpec,
 } from '../../../src/protocol/goalConfig.ts';
+import { findByConfig } from '../../../src/system/procfs.ts';
 import { quiet } from '../channel/facts.ts';
 import { makeTestCa, type TestCa } from '../channel/pki.ts';
 import { freePort } from '../engine/freePort.ts';

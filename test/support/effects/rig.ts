@@ -17,10 +17,10 @@ import type {
   IssuedCertificate,
   Secrets,
 } from '../../../src/security/types.ts';
-import { openMemoryStore } from '../../../src/store/memory.ts';
 import { silentLog } from '../engine/bench.ts';
 import { ManualClock } from '../engine/clock.ts';
 import { FakeFleet } from '../engine/fleet.ts';
+import { openMemoryStore } from '../store/memory.ts';
 
 const MASTER_KEY = masterKeyFrom(randomBytes(32));
 

@@ -25,9 +25,9 @@ import type { Platform } from '../../../src/platforms/platform.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openSecrets } from '../../../src/security/secrets.ts';
-import { openMemoryStore } from '../../../src/store/memory.ts';
 import { silentLog } from '../engine/bench.ts';
 import { ManualClock } from '../engine/clock.ts';
+import { openMemoryStore } from '../store/memory.ts';
 import { create, replicaSet } from './rig.ts';
 
 const FENCE = { lease: 'clusters/0', epoch: 1 };

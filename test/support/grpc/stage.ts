@@ -5,11 +5,11 @@ import { BELAY_BEHAVIOUR, type Compat, type FleetSpec } from '../../../src/maint
 import { MaintenanceService } from '../../../src/maintenance/service/index.ts';
 import { serveMaintenance } from '../../../src/server/grpc/index.ts';
 import type { ServiceDeps } from '../../../src/server/grpc/service.ts';
-import { openMemoryStore } from '../../../src/store/memory.ts';
 import { flagsOf } from '../../cases/runner/managerDriver.ts';
 import { START, type World } from '../../cases/runner/scenario.ts';
 import { ManualClock } from '../engine/clock.ts';
 import { FakeFleet, quiet } from '../maintenance/fakeFleet.ts';
+import { openMemoryStore } from '../store/memory.ts';
 import { MaintenanceClient } from './client.ts';
 
 /** Name of the topology the played cluster is. */

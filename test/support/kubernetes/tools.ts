@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { lockVersion } from '../../../src/agent/install/cache.ts';
-import { cacheDirectory } from '../../../src/agent/install/settings.ts';
 import { HOUR } from '../../../src/base/units.ts';
+import { lockVersion } from '../../../src/install/cache.ts';
+import { cacheDirectory } from '../../../src/install/settings.ts';
 
 export const TOOLS: string = path.join(cacheDirectory(process.env), 'test-kubernetes');
 

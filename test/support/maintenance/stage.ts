@@ -5,9 +5,9 @@ import { MINUTE } from '../../../src/base/units.ts';
 import type { Store } from '../../../src/engine/store.ts';
 import type { Action, TaskReply, TaskSpec } from '../../../src/maintenance/availability/index.ts';
 import { MaintenanceService } from '../../../src/maintenance/service/service.ts';
-import { openMemoryStore } from '../../../src/store/memory.ts';
-import { memoryDisk } from '../../../src/store/memory-tables.ts';
 import { ManualClock } from '../engine/clock.ts';
+import { openMemoryStore } from '../store/memory.ts';
+import { memoryDisk } from '../store/memoryTables.ts';
 import { FakeFleet, fakeReplicaSet, quiet } from './fakeFleet.ts';
 import { taskOf } from './tasks.ts';
 

@@ -3,8 +3,8 @@ import { expect } from 'vitest';
 import type { BelayError } from '../../../src/base/error.ts';
 import { makeRng, type Rng } from '../../../src/base/rng.ts';
 import type { Store } from '../../../src/engine/store.ts';
-import { openMemoryStore } from '../../../src/store/memory.ts';
 import type { ManualClock } from './clock.ts';
+import { openMemoryStore } from './memory.ts';
 
 /** Small, so that all limits are passed on the way. */
 export const LIMITS = {

@@ -1,7 +1,7 @@
 /** Builds the disk of a Debian guest with the packed Belay package, MongoDB and PBM. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { cacheDirectory } from '../../../src/agent/install/settings.ts';
+import { cacheDirectory } from '../../../src/install/settings.ts';
 import { run } from '../kubernetes/tools.ts';
 import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';

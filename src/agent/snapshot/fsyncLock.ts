@@ -1,0 +1,101 @@
+/** A member's `fsyncLock`. It outlives its connection, so a file records it until mongod has confirmed the unlock. */
+import { existsSync, rmSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Document } from 'mongodb';
+import { asBelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { atomicWrite } from '../../system/files.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
+
+const NOT_LOCKED = 20;
+/** Above the time that mongod itself waits for running writes. */
+const LOCK_TIMEOUT: Millis = 2 * MINUTE;
+const UNLOCK_TIMEOUT: Millis = 10 * SECOND;
+const RETRY: Millis = SECOND;
+
+interface Options {
+  readonly path: string;
+  readonly config: () => MemberGoalConfig | null;
+  readonly unlocked: () => void;
+  readonly log: Log;
+}
+
+export class FsyncLock {
+  readonly #options: Options;
+  /** This process took the lock, and has not tried to release it. Otherwise the number of nested locks is unknown. */
+  #held = false;
+  #releasing: Promise<void> | null = null;
+  #closed = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** The member may be locked. */
+  get pending(): boolean {
+    return existsSync(this.#options.path);
+  }
+
+  /** The caller releases it, even if this throws. */
+  async acquire(): Promise<void> {
+    if (this.pending || this.#closed) throw new Error('the member is still being unlocked');
+    atomicWrite(this.#options.path, '');
+    await this.#run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
+    this.#held = true;
+  }
+
+  /** Keeps trying until mongod answers. Never rejects. */
+  release(): Promise<void> {
+    if (!this.pending) return Promise.resolve();
+    this.#releasing ??= this.#unlock().finally(() => {
+      this.#releasing = null;
+    });
+    return this.#releasing;
+  }
+
+  /** Makes one more attempt. The next agent does the rest. */
+  close(): Promise<void> {
+    this.#closed = true;
+    return this.release();
+  }
+
+  async #unlock(): Promise<void> {
+    const { path, unlocked, log } = this.#options;
+    for (let failures = 0; ; failures++) {
+      try {
+        await this.#unlockOnce();
+        rmSync(path, { force: true });
+        return unlocked();
+      } catch (error) {
+        if (failures === 0) log.warn('cannot unlock the member yet', { error: asBelayError(error).message });
+      }
+      if (this.#closed) return;
+      await sleep(RETRY, undefined, { ref: false });
+    }
+  }
+
+  async #unlockOnce(): Promise<void> {
+    const held = this.#held;
+    this.#held = false;
+    try {
+      let count: number;
+      do count = Number((await this.#run({ fsyncUnlock: 1 }, UNLOCK_TIMEOUT))['lockCount']);
+      while (count > 0 && !held);
+    } catch (error) {
+      if (codeOf(error) !== NOT_LOCKED) throw error;
+    }
+  }
+
+  async #run(command: Document, timeoutMS: Millis): Promise<Document> {
+    const config = this.#options.config();
+    if (config === null) throw new Error('the member has no configuration');
+    const client = openClient(endpointOf(config), internalLogin(config));
+    return client
+      .db('admin')
+      .command(command, { timeoutMS })
+      .finally(() => dropClient(client));
+  }
+}

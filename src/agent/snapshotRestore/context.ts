@@ -1,0 +1,47 @@
+/** What the stages of a recovery job share. */
+
+import { isDiskFull } from '../../base/error.ts';
+import { type Bytes, formatBytes } from '../../base/units.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import type { MemoryFacts } from '../../protocol/facts.ts';
+import type { RecoveryFault, RecoveryStage } from '../../protocol/recovery.ts';
+
+export interface RecoveryContext {
+  /** A private directory on the member's volume. The data is restored into its `data`. */
+  readonly directory: string;
+  readonly restic: ResticBuild;
+  readonly mongod: string;
+  readonly environment: Readonly<Record<string, string>>;
+  /** The member's mongod options by dotted name, with the source's file layout. */
+  readonly options: Readonly<Record<string, unknown>>;
+  /** Memory is short, so the temporary mongod and restic get smaller buffers. */
+  readonly small: boolean;
+  readonly signal: AbortSignal;
+  readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes) => void;
+  readonly warn: (message: string) => void;
+}
+
+export class RecoveryFailure extends Error {
+  readonly fault: RecoveryFault;
+
+  constructor(fault: RecoveryFault, message: string) {
+    super(message);
+    this.fault = fault;
+  }
+}
+
+export class MemoryShortage extends RecoveryFailure {
+  constructor({ availableBytes, limitBytes }: MemoryFacts) {
+    const whose =
+      limitBytes === undefined ? "the host's memory" : `the memory limit of ${formatBytes(limitBytes)}`;
+    super(
+      'member',
+      `stopped to protect the running mongod, with ${formatBytes(availableBytes)} of ${whose} left`,
+    );
+  }
+}
+
+export function faultOf(error: unknown): RecoveryFault {
+  if (error instanceof RecoveryFailure) return error.fault;
+  return isDiskFull(error) ? 'member' : 'transient';
+}

@@ -1,0 +1,350 @@
+/** A member's recovery jobs. Only their reports are stored: the control plane sends an interrupted job again. */
+import { createHash } from 'node:crypto';
+import { globSync } from 'node:fs';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { Redactor } from '../../backup/redact.ts';
+import type { Log } from '../../base/log.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import { flattenConfig } from '../../model/managedKeys.ts';
+import { LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import {
+  JOB_MEMORY,
+  type RecoveryCommand,
+  type RecoveryJob,
+  type RecoveryReport,
+  type RecoveryStage,
+} from '../../protocol/recovery.ts';
+import { abortable, bounded, systemClock } from '../../system/clock.ts';
+import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
+import { done } from '../commands/context.ts';
+import { refusedHere } from '../commands/localRefusals.ts';
+import { discardDirectory, setAsideDirectory } from '../host/dataDirectories.ts';
+import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
+import { readMemory } from '../host/memory.ts';
+import type { MemberData } from '../memberData.ts';
+import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
+import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { prepareDirectory } from './dataDirectory.ts';
+import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from './limits.ts';
+import { checkSource } from './replay.ts';
+import { dataPathOf, killOrphans } from './scratchMongod.ts';
+import { watchJob } from './watch.ts';
+
+const STAGES: Readonly<Record<RecoveryStage, string>> = {
+  files: 'reading the snapshot',
+  oplog: 'reading the oplog',
+  replay: 'replaying the oplog',
+  finish: 'checking the restored data',
+  copy: 'copying the documents',
+  indexes: 'building the indexes',
+};
+
+interface RecoveryOptions {
+  readonly serviceId: string;
+  /** For the reports, in the service's directory. */
+  readonly directory: string;
+  readonly inventory: Inventory;
+  readonly data: MemberData;
+  readonly config: () => MemberGoalConfig | null;
+  readonly mongod: (version: string) => Promise<string>;
+  readonly restic: () => Promise<ResticBuild>;
+  readonly changed: () => void;
+  readonly log: Log;
+}
+
+interface Entry {
+  report: RecoveryReport;
+  copy?: CopyRecord;
+  /** As in `RecoveryContext`. */
+  readonly small?: boolean;
+  run?: { readonly abort: AbortController; readonly ended: Promise<void> };
+}
+
+const keyOf = (requestId: string): string =>
+  createHash('sha256').update(requestId).digest('hex').slice(0, 16);
+const remove = (path: string): Promise<void> =>
+  bounded(systemClock, rm(path, { recursive: true, force: true, maxRetries: 5 }), REMOVAL_LIMIT);
+/** False if the job is still removing its files. */
+const hasEnded = ({ run }: Entry): Promise<boolean> =>
+  bounded(systemClock, run?.ended ?? Promise.resolve(), ABORT_GRACE + KILL_LIMIT).then(
+    () => true,
+    () => false,
+  );
+const interrupted = (report: RecoveryReport, message: string): RecoveryReport => ({
+  ...report,
+  state: 'failed',
+  fault: 'transient',
+  message,
+});
+
+function optionsFor(config: MemberGoalConfig | null, { source }: RecoveryJob): RecoveryContext['options'] {
+  const options = [...flattenConfig(config?.userConfig ?? {})];
+  if (source.fileLayout === undefined) return Object.fromEntries(options);
+  return Object.fromEntries([
+    ...options.filter(([key]) => !(key in LAYOUT_OPTIONS)),
+    ...Object.entries(source.fileLayout).map(([key, value]) => [key, value === 'true' || value]),
+  ]);
+}
+
+export class Recoveries {
+  readonly #options: RecoveryOptions;
+  readonly #entries = new Map<string, Entry>();
+  #commands: Promise<unknown> = Promise.resolve();
+  #closed = false;
+
+  constructor(options: RecoveryOptions) {
+    this.#options = options;
+  }
+
+  /** Removes what the jobs of an earlier agent have left. */
+  open(): void {
+    const { directory } = this.#options;
+    for (const file of globSync('*.json', { cwd: directory })) {
+      const entry = readJson(join(directory, file)) as Entry | null;
+      if (!entry?.report) continue;
+      if (entry.report.state === 'running')
+        entry.report = interrupted(entry.report, 'the agent was restarted');
+      this.#entries.set(basename(file, '.json'), entry);
+    }
+    if (this.#service === null) return;
+    const left = globSync('*', { cwd: this.#workPath('') }).map((name) => this.#workPath(name));
+    killOrphans(left);
+    this.#commands = Promise.allSettled(left.map(remove));
+  }
+
+  get reports(): readonly RecoveryReport[] {
+    return [...this.#entries.values()].map((entry) => this.#report(entry));
+  }
+
+  #report({ report }: Entry): RecoveryReport {
+    const { state, directory } = report;
+    return state === 'succeeded' && directory !== undefined && !this.#hasDirectory(directory)
+      ? interrupted(report, 'the prepared directory is gone')
+      : report;
+  }
+
+  #hasDirectory(directory: number): boolean {
+    const { facts } = this.#options.data;
+    return facts.directory === directory || facts.setAside.includes(directory);
+  }
+
+  get #service(): ServiceRecord | null {
+    return this.#options.inventory.service(this.#options.serviceId);
+  }
+
+  get #volume(): ReturnType<Inventory['volumePaths']> {
+    const service = this.#service;
+    if (service === null) throw new RecoveryFailure('member', 'the member has been removed');
+    return this.#options.inventory.volumePaths(service.volumeId);
+  }
+
+  #workPath(key: string): string {
+    return join(this.#volume.folder, 'recovery', key);
+  }
+
+  #save(key: string, { report, copy }: Entry): void {
+    // A check is for disks that may be full, and repeating it does no harm.
+    if (report.kind === 'check') return;
+    makeFolder(this.#options.directory);
+    writeJson(join(this.#options.directory, `${key}.json`), { report, copy }, PRIVATE);
+  }
+
+  #forget(key: string): void {
+    this.#entries.delete(key);
+    removeQuietly(join(this.#options.directory, `${key}.json`));
+  }
+
+  run(command: RecoveryCommand): Promise<CommandOutcome> {
+    const outcome = this.#commands.then(() => {
+      if (this.#closed) return refusedHere('ServiceNotFound', 'the member is being removed', 'transient');
+      return command.kind === 'startRecovery'
+        ? this.#start(command.requestId, command.job)
+        : this.#cancel(keyOf(command.requestId));
+    });
+    this.#commands = outcome.catch(() => {}).then(this.#options.changed);
+    return outcome;
+  }
+
+  #start(requestId: string, job: RecoveryJob): CommandOutcome {
+    const key = keyOf(requestId);
+    const known = this.#entries.get(key);
+    if (known !== undefined && this.#report(known).fault !== 'transient') return done();
+    if (job.kind === 'directory' && this.#hasDirectory(job.directory))
+      return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
+    const available = readMemory()?.availableBytes ?? JOB_MEMORY.normal;
+    const entry: Entry = {
+      small: available < JOB_MEMORY.normal || known?.small === true || known?.report.outOfMemory === true,
+      report: {
+        requestId,
+        kind: job.kind,
+        ...(job.kind === 'directory' && { directory: job.directory }),
+        state: 'running',
+        stage: 'files',
+        message: STAGES.files,
+        doneBytes: 0,
+        totalBytes: 0,
+      },
+      ...(job.kind === 'collection' && {
+        copy: known?.copy ?? { temporary: `${splitNamespace(job.to)[0]}.belay.restoring.${key}` },
+      }),
+    };
+    this.#save(key, entry);
+    this.#entries.set(key, entry);
+    const abort = new AbortController();
+    entry.run = { abort, ended: this.#execute(key, entry, job, abort) };
+    return done();
+  }
+
+  async #cancel(key: string): Promise<CommandOutcome> {
+    const { config, data } = this.#options;
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return done();
+    entry.run?.abort.abort(new Error('cancelled'));
+    if (!(await hasEnded(entry))) return refusedHere('JobStopping', 'the job is still stopping', 'transient');
+    const { state, directory } = entry.report;
+    if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), entry.copy)))
+      return refusedHere(
+        'NotWritablePrimary',
+        `cannot drop ${entry.copy.temporary} without a primary`,
+        'transient',
+      );
+    if (state === 'succeeded' && directory !== undefined && config()?.data?.directory !== directory) {
+      await bounded(systemClock, discardDirectory(this.#volume, directory), REMOVAL_LIMIT);
+      data.refresh();
+    }
+    this.#forget(key);
+    return done();
+  }
+
+  /** Never rejects. The final report appears after the cleanup, so that a repeated job starts on an empty directory. */
+  async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<void> {
+    const { changed, log, config, data } = this.#options;
+    let directory: string | undefined;
+    const stopWatching = watchJob({
+      report: () => entry.report,
+      directory: () => (job.kind === 'check' ? undefined : directory),
+      changed,
+      abort,
+    });
+    let report: RecoveryReport;
+    try {
+      const onVolume = this.#workPath(key);
+      directory =
+        job.kind === 'check' ? await mkdtemp(join(tmpdir(), 'belay-check-')).catch(() => onVolume) : onVolume;
+      const context = await abortable(this.#context(directory, entry, job, abort.signal), abort.signal);
+      const result = await abortable(this.#perform(context, key, entry, job), abort.signal, ABORT_GRACE);
+      report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
+      if (job.kind === 'directory') abort.signal.throwIfAborted();
+      // The report is saved first, so that after a crash no directory is without its job.
+      this.#save(key, { ...entry, report });
+      if (job.kind === 'directory') {
+        setAsideDirectory(this.#volume, dataPathOf(context), job.directory);
+        entry.report = report;
+        data.refresh();
+      }
+    } catch (error) {
+      const cause: unknown = abort.signal.aborted ? abort.signal.reason : error;
+      const text = cause instanceof Error ? cause.message : String(cause);
+      const message = new Redactor().add(job).add(config()).message(text);
+      report = { ...entry.report, state: 'failed', fault: faultOf(cause), message };
+      // The next attempt gets smaller buffers.
+      if (cause instanceof MemoryShortage)
+        report = { ...report, outOfMemory: true, fault: entry.small ? 'member' : 'transient' };
+      log.warn('recovery failed', { request: report.requestId, stage: report.stage, error: message });
+      const { aborted } = abort.signal;
+      // Work that was given up may still be running.
+      abort.abort();
+      if (entry.copy && !aborted) await removeUnfinishedCopy(config(), entry.copy);
+    }
+    stopWatching();
+    if (directory !== undefined) await remove(directory).catch(() => {});
+    entry.report = report;
+    try {
+      if (report.state === 'failed' && !this.#closed && this.#entries.get(key) === entry)
+        this.#save(key, entry);
+    } catch {
+      // After a restart, it is reported as interrupted.
+    }
+    changed();
+  }
+
+  async #context(
+    directory: string,
+    entry: Entry,
+    job: RecoveryJob,
+    signal: AbortSignal,
+  ): Promise<RecoveryContext> {
+    const { inventory, config, mongod, restic } = this.#options;
+    const service = this.#service;
+    if (!service?.version) throw new RecoveryFailure('transient', 'the member has not been deployed');
+    const owner = inventory.volume(service.volumeId)?.owner ?? service.owner;
+    if (!sameOwner(owner, service.owner))
+      throw new RecoveryFailure('member', 'the volume belongs to another member');
+    const tools = { restic: await restic(), mongod: await mongod(service.version) };
+    signal.throwIfAborted();
+    await remove(dataPathOf({ directory }));
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    return {
+      directory,
+      ...tools,
+      small: entry.small === true,
+      environment: service.environment,
+      options: optionsFor(config(), job),
+      signal,
+      progress: (stage, doneBytes = 0, totalBytes = 0) => {
+        if (signal.aborted) return;
+        entry.report = { ...entry.report, stage, message: STAGES[stage], doneBytes, totalBytes };
+      },
+      warn: (message) => {
+        const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
+        entry.report = { ...entry.report, warnings };
+      },
+    };
+  }
+
+  async #perform(
+    context: RecoveryContext,
+    key: string,
+    entry: Entry,
+    job: RecoveryJob,
+  ): Promise<Pick<RecoveryReport, 'message' | 'position'>> {
+    if (job.kind === 'directory')
+      return { position: await prepareDirectory(context, job), message: 'the data directory is prepared' };
+    if (job.kind === 'check') {
+      await checkSource(context, job);
+      return { message: 'the snapshot is readable' };
+    }
+    const message = await restoreCollection(context, job, {
+      config: this.#options.config,
+      record: () => entry.copy as CopyRecord,
+      save: (copy) => {
+        context.signal.throwIfAborted();
+        entry.copy = copy;
+        this.#save(key, entry);
+      },
+    });
+    return { message };
+  }
+
+  /** Call before the member switches to this directory, which no cancellation may delete from then on. */
+  switching(directory: number | undefined): void {
+    for (const [key, { report, run }] of this.#entries) {
+      const prepared = report.kind === 'directory' && report.directory === directory;
+      if (prepared || report.kind === 'collection')
+        run?.abort.abort(new Error('the member switched its data directory'));
+      if (prepared) this.#forget(key);
+    }
+  }
+
+  /** Waits a limited time until the jobs' processes and files are gone. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    const entries = [...this.#entries.values()];
+    for (const { run } of entries) run?.abort.abort(new Error('the agent was stopped'));
+    await Promise.all(entries.map(hasEnded));
+  }
+}

@@ -1,0 +1,174 @@
+/** Brings restored files to the target time. The saved entries are appended to their oplog, and startup recovery applies them. */
+import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
+import type { Cursor } from '../../backup/oplog/cursor.ts';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { RawDocument } from '../../backup/oplog/rawDocument.ts';
+import { OplogSample } from '../../backup/oplog/sample.ts';
+import { type CollectionName, checkSample } from '../../backup/oplog/sampleCheck.ts';
+import { liveCollections } from '../../backup/settings/liveCatalog.ts';
+import { openStorage } from '../../backup/storage/run.ts';
+import type { Millis } from '../../base/units.ts';
+import type { RecoverySource } from '../../protocol/recovery.ts';
+import { type RecoveryContext, RecoveryFailure } from './context.ts';
+import { insertRaw } from './rawInsert.ts';
+import { savedEntries, timestampAt } from './savedOplog.ts';
+import { withMongod } from './scratchMongod.ts';
+import { checkFiles, restoreFiles } from './snapshotFiles.ts';
+
+/** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */
+const MARKER = 'belay.replayed';
+/** The largest size that mongod accepts, so that it truncates no entry. */
+const UNLIMITED_MB = 1024 ** 3;
+
+/**
+ * Recovery runs on a replica set member that is not in its own configuration, whose only host is a socket that does not
+ * exist. `recoverFromOplogAsStandalone` would give a replayed index without a collation the collation of its collection.
+ */
+const RECOVERY_CONFIG = {
+  _id: 'recovery',
+  version: 1,
+  protocolVersion: 1,
+  members: [{ _id: 0, host: './absent.sock' }],
+};
+
+const RECOVERY = {
+  replicaSet: RECOVERY_CONFIG._id,
+  parameters: {
+    takeUnstableCheckpointOnShutdown: true,
+    // Keeps no history of the replayed writes in the cache.
+    startupRecoveryForRestore: true,
+  },
+};
+const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
+
+interface Target {
+  readonly source: RecoverySource;
+  readonly time?: Millis;
+  readonly skipChecks?: boolean;
+}
+
+interface Recovered {
+  /** The last entry of the source that the data contains. */
+  readonly last: Cursor;
+  /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
+  readonly written: ReadonlySet<string>;
+}
+
+async function* entries(
+  context: RecoveryContext,
+  { source, time }: Target,
+  last: Cursor,
+): AsyncGenerator<RawDocument> {
+  if (time === undefined) return;
+  const files = await openStorage(source.storage, context.signal);
+  try {
+    yield* savedEntries(files, { replicaSet: source.replicaSet, last, time }, (done, total) =>
+      context.progress('oplog', done, total),
+    );
+  } finally {
+    files.close?.();
+  }
+}
+
+const markerAfter = ({ ts, term }: Cursor): RawDocument =>
+  RawDocument.from({
+    op: 'c',
+    ns: 'admin.$cmd',
+    ui: new UUID(),
+    o: { create: MARKER, idIndex: { v: 2, key: { _id: 1 }, name: '_id_' } },
+    ts: new Timestamp(ts + 1n),
+    t: Long.fromBigInt(term),
+    v: Long.fromNumber(2),
+    wall: new Date(),
+  });
+
+async function appendOplog(
+  context: RecoveryContext,
+  target: Target,
+  client: MongoClient,
+  sample: OplogSample,
+): Promise<Recovered> {
+  const local = client.db('local');
+  const top = await local
+    .collection('oplog.rs')
+    .findOne({}, { sort: { $natural: -1 }, projection: { ts: 1, t: 1 } });
+  if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog');
+  const last = { ts: top['ts'].toBigInt(), term: BigInt(top['t']) };
+  const written = new Set<string>();
+  async function* appended(): AsyncGenerator<Buffer> {
+    for await (const entry of entries(context, target, last)) {
+      const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
+      for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
+      sample.add(entry);
+      yield entry.bytes;
+    }
+    yield markerAfter(last).bytes;
+  }
+  await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
+  await insertRaw(local, { insert: 'oplog.rs' }, appended());
+  await local
+    .collection('replset.oplogTruncateAfterPoint')
+    .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(last.ts + 1n) } });
+  await local.collection('system.replset').deleteMany({});
+  await local.collection<typeof RECOVERY_CONFIG>('system.replset').insertOne(RECOVERY_CONFIG);
+  return { last, written };
+}
+
+/** At the target time these indexes did not exist yet, and no member would finish them. */
+async function dropUnfinishedIndexes(context: RecoveryContext, client: MongoClient): Promise<void> {
+  const unfinished = await client
+    .db('admin')
+    .aggregate([
+      { $listCatalog: {} },
+      { $unwind: '$md.indexes' },
+      { $match: { 'md.indexes.ready': false } },
+      { $project: { ns: 1, index: '$md.indexes.spec.name' } },
+    ])
+    .toArray();
+  for (const { ns, index } of unfinished) {
+    const [db, collection] = splitNamespace(ns);
+    await client.db(db).command({ dropIndexes: collection, index });
+    context.warn(`index ${index} of ${ns} was still being built, and is not restored`);
+  }
+}
+
+async function checkDocuments(client: MongoClient, sample: OplogSample): Promise<void> {
+  const names = new Map<string, CollectionName>();
+  for await (const collection of liveCollections(client)) names.set(collection.uuid, collection);
+  const difference = await checkSample(client, sample, names);
+  if (difference !== null)
+    throw new RecoveryFailure('source', `the restored data does not match the saved oplog: ${difference}`);
+}
+
+/** Runs `work` on a standalone mongod that has the data of the target time. */
+export async function withRecoveredData<T>(
+  context: RecoveryContext,
+  target: Target,
+  work: (client: MongoClient, recovered: Recovered) => Promise<T>,
+): Promise<T> {
+  await restoreFiles(context, target.source);
+  context.progress('oplog');
+  const sample = new OplogSample();
+  const recovered = await withMongod(context, APPEND, (client) =>
+    appendOplog(context, target, client, sample),
+  );
+  context.progress('replay');
+  // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
+  await withMongod(context, RECOVERY, async () => {});
+  context.progress('finish');
+  return withMongod(context, {}, async (client) => {
+    if (!(await client.db('admin').listCollections({ name: MARKER }).hasNext()))
+      throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
+    await client.db('admin').dropCollection(MARKER);
+    await dropUnfinishedIndexes(context, client);
+    if (!target.skipChecks) await checkDocuments(client, sample);
+    return work(client, recovered);
+  });
+}
+
+/** Reads all that a restore would, except that the snapshot's last entry is only known to the second. */
+export async function checkSource(context: RecoveryContext, target: Target): Promise<void> {
+  await checkFiles(context, target.source);
+  for await (const _ of entries(context, target, { ts: timestampAt(target.source.restoreTo), term: 0n }))
+    context.signal.throwIfAborted();
+}

@@ -1,0 +1,75 @@
+import { BSON, Long, Timestamp } from 'mongodb';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Scratch, scratch } from '../../../test/support/agent/scratch.ts';
+import { OPLOG_CHECK_FILE } from '../../backup/oplog/breaks.ts';
+import { directoryFiles, type StorageFiles } from '../../backup/storage/files.ts';
+import { SECOND } from '../../base/units.ts';
+import { savedEntries } from './savedOplog.ts';
+
+/** A second, or a second and a term. */
+type Entry = number | readonly [number, number];
+let directory: Scratch;
+let files: StorageFiles;
+
+beforeEach(() => {
+  directory = scratch();
+  files = directoryFiles(directory.path, new AbortController().signal);
+});
+afterEach(() => directory.remove());
+
+const keyOf = (from: number, to: number): string =>
+  `pbmPitr/rs/19700101/197001010000${from}-1.197001010000${to}-1.oplog`;
+
+async function save(...chunks: readonly (readonly Entry[])[]): Promise<void> {
+  for (const chunk of chunks) {
+    const entries = chunk.map((entry) => (typeof entry === 'number' ? ([entry, 1] as const) : entry));
+    const documents = entries.map(([t, term]) =>
+      BSON.serialize({ op: 'n', ts: new Timestamp({ t, i: 1 }), t: Long.fromNumber(term) }),
+    );
+    await files.write(keyOf(entries[0]?.[0] ?? 0, entries.at(-1)?.[0] ?? 0), Buffer.concat(documents));
+  }
+}
+
+/** The seconds of the entries after a snapshot that ends in second 11. */
+async function read(target: number, term = 1n): Promise<readonly number[]> {
+  const range = { replicaSet: 'rs', last: { ts: (11n << 32n) + term, term }, time: target * SECOND };
+  const seconds: number[] = [];
+  for await (const entry of savedEntries(files, range, () => {}))
+    seconds.push(Number(entry.uint64('ts') >> 32n));
+  return seconds;
+}
+
+test('each entry before the target second is read once, across elections', async () => {
+  await save([10, 11, 12], [12, 13], [13, [14, 2], [15, 2]]);
+  expect(await read(15)).toEqual([12, 13, 14]);
+  expect(await read(13)).toEqual([12]);
+  expect(await read(12)).toEqual([]);
+  expect(await read(15, 0n)).toEqual([12, 13, 14]);
+});
+
+// biome-ignore format: one case a line
+test.each<[string, Entry[][], string]>([
+  ['starts after the snapshot', [[12, 20]], 'has a gap'],
+  ['has a gap', [[10, 11, 12], [13, 20]], 'after 1970-01-01T00:00:12Z, the saved oplog has a gap'],
+  ['ends too early', [[10, 11, 14]], 'no oplog is saved'],
+  ["lacks the snapshot's last write", [[10, 12, 20]], 'rolled back'],
+  ['has it in another term', [[10, [11, 2], [20, 2]]], 'rolled back'],
+  ['was rolled back between chunks', [[10, 11, 12], [[12, 2], [20, 2]]], 'rolled back'],
+  ['continues after a restore', [[10, 11, [12, 60_000_000], [20, 60_000_000]]], 'the database was restored'],
+])('an oplog that %s is refused', async (_, chunks, message) => {
+  await save(...chunks);
+  await expect(read(15)).rejects.toMatchObject({ fault: 'source', message: expect.stringContaining(message) });
+});
+
+test('a time that the snapshot has passed is refused', async () => {
+  await expect(read(11)).rejects.toThrow('the snapshot has writes until');
+});
+
+test('a chunk that lost whole entries is noticed by its recorded size', async () => {
+  await save([10, 11, 20]);
+  await files.write(
+    OPLOG_CHECK_FILE,
+    JSON.stringify({ checked: {}, breaks: [], sizes: [[keyOf(10, 20), 999]] }),
+  );
+  await expect(read(15)).rejects.toThrow('is missing or damaged');
+});

@@ -1,0 +1,186 @@
+/** A temporary mongod on the restored files. It listens only on a Unix socket in the job's private directory. */
+
+import { spawn } from 'node:child_process';
+import { closeSync, existsSync, openSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MongoClient } from 'mongodb';
+import { MIB, type Millis } from '../../base/units.ts';
+import { nestConfig } from '../../model/managedKeys.ts';
+import { ENGINE_CONFIG, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
+import { abortable, bounded, systemClock } from '../../system/clock.ts';
+import { processEnvironment } from '../../system/environment.ts';
+import { PRIVATE, readTail } from '../../system/files.ts';
+import { findByConfig } from '../../system/procfs.ts';
+import { dropClient } from '../database/mongo.ts';
+import { signal as sendSignal } from '../process/launch.ts';
+import { type RecoveryContext, RecoveryFailure } from './context.ts';
+import { KILL_LIMIT, SHUTDOWN_LIMIT } from './limits.ts';
+
+const SETPRIV = '/usr/bin/setpriv';
+const SOCKET = 'mongod.sock';
+const MAX_SOCKET_PATH = 100;
+const POLL: Millis = 25;
+
+/** The options that determine how files are read and written. */
+const FILE_OPTIONS = [
+  ...Object.keys(LAYOUT_OPTIONS),
+  'security.encryptionKeyFile',
+  'security.vault',
+  'security.kmip',
+  'storage.wiredTiger.collectionConfig',
+  'storage.wiredTiger.indexConfig',
+  `${ENGINE_CONFIG}.journalCompressor`,
+  `${ENGINE_CONFIG}.zstdCompressionLevel`,
+];
+
+// No reader needs the cache, so changed pages may fill most of it. They are then written less often.
+const EVICTION =
+  'eviction_dirty_target=60,eviction_dirty_trigger=80,eviction_updates_target=40,eviction_updates_trigger=60';
+
+/** The option `cacheSizeGB` accepts no less than 256 MiB. WiredTiger's own setting does. */
+const cacheOf = (small: boolean): Readonly<Record<string, unknown>> => ({
+  [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25,
+  [`${ENGINE_CONFIG}.configString`]: small ? `${EVICTION},cache_size=48M` : EVICTION,
+});
+
+const SMALL_PARAMETERS = {
+  maxIndexBuildMemoryUsageMegabytes: 50,
+  replWriterThreadCount: 1,
+  replBatchLimitOperations: 500,
+};
+
+const PARAMETERS = {
+  ttlMonitorEnabled: false,
+  disableLogicalSessionCacheRefresh: true,
+  diagnosticDataCollectionEnabled: false,
+  // An oplog entry is larger and deeper than the document in it.
+  maxBSONDepth: 220,
+  maxIndexBuildMemoryUsageMegabytes: 100,
+  replBatchLimitBytes: 16 * MIB,
+};
+
+interface Mode {
+  /** Absent for a standalone. */
+  readonly replicaSet?: string;
+  readonly parameters?: Readonly<Record<string, boolean>>;
+}
+
+export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
+  join(directory, 'data');
+const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
+
+function configOf({ options, small }: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
+  const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
+  return {
+    ...nestConfig({ ...Object.fromEntries(kept), ...cacheOf(small) }),
+    net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
+    ...(replicaSet && { replication: { replSetName: replicaSet } }),
+    setParameter: { ...PARAMETERS, ...(small && SMALL_PARAMETERS), ...parameters },
+  };
+}
+
+/** For hosts on which a process cannot be tied to the life of the agent. */
+export function killOrphans(directories: readonly string[]): void {
+  for (const { pid } of findByConfig(new Set(directories.map(configPathOf))).values())
+    sendSignal(pid, 'SIGKILL');
+}
+
+const accepts = (path: string): Promise<boolean> =>
+  new Promise((resolve) => {
+    const socket = connect(path, () => {
+      socket.destroy();
+      resolve(true);
+    }).once('error', () => resolve(false));
+  });
+
+/** Other attributes can hold documents. */
+function describeLogLine(line: string): string {
+  try {
+    const { msg, attr: { error = '', message = '' } = {} } = JSON.parse(line);
+    return [msg, error.errmsg ?? error, message]
+      .filter((part) => part && typeof part === 'string')
+      .join(': ');
+  } catch {
+    return line;
+  }
+}
+
+function exitFailure(log: string, status: number | string | null): RecoveryFailure {
+  const text = readTail(log, MIB);
+  const lines = text.split('\n').filter((line) => /^[^{]|"s":"[EF]"/.test(line));
+  if (text.includes('No space left on device')) return new RecoveryFailure('member', 'the disk is full');
+  const cause = lines.slice(0, 2).map(describeLogLine).join('; ');
+  return new RecoveryFailure(
+    cause === '' ? 'transient' : 'member',
+    `mongod exited on the restored files (${status})${cause && `: ${cause}`}`,
+  );
+}
+
+/** Runs `work` once startup has finished, and shuts down cleanly. Any other outcome kills the process. */
+export async function withMongod<T>(
+  context: RecoveryContext,
+  mode: Mode,
+  work: (client: MongoClient) => Promise<T>,
+): Promise<T> {
+  const { directory, signal } = context;
+  signal.throwIfAborted();
+  const log = join(directory, 'mongod.log');
+  writeFileSync(configPathOf(directory), JSON.stringify(configOf(context, mode)), { mode: PRIVATE });
+  const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=KILL', '--'] : [];
+  const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
+  const output = openSync(log, 'w', PRIVATE);
+  const child = spawn(program, [...args, '--dbpath', dataPathOf(context)], {
+    cwd: directory,
+    stdio: ['ignore', output, output],
+    env: processEnvironment(context.environment),
+  });
+  closeSync(output);
+  let running = true;
+  const gone = new AbortController();
+  const exited = new Promise<number | string | null>((resolve) => {
+    child.once('error', (error) => resolve(error.message));
+    child.once('exit', (code, killedBy) => resolve(code ?? killedBy));
+  }).finally(() => {
+    running = false;
+    gone.abort(new Error('mongod has exited'));
+  });
+  const kill = (): void => void child.kill('SIGKILL');
+  signal.addEventListener('abort', kill);
+  const direct = join(directory, SOCKET);
+  const socket = Buffer.byteLength(direct) > MAX_SOCKET_PATH ? `/proc/${child.pid}/cwd/${SOCKET}` : direct;
+  const client = new MongoClient(`mongodb://${encodeURIComponent(socket)}`, {
+    directConnection: true,
+    serverMonitoringMode: 'poll',
+    retryReads: false,
+    retryWrites: false,
+  });
+  try {
+    // The job's watch should end it first. Otherwise, the kernel should prefer it to the member.
+    await writeFile(`/proc/${child.pid}/oom_score_adj`, '1000').catch(() => {});
+    while (running && !signal.aborted && !(await accepts(socket))) await sleep(POLL);
+    const ended = AbortSignal.any([signal, gone.signal]);
+    ended.throwIfAborted();
+    await abortable(client.db('admin').command({ ping: 1 }), ended);
+    const result = await abortable(work(client), ended);
+    dropClient(client);
+    child.kill('SIGTERM');
+    const status = await abortable(bounded(systemClock, exited, SHUTDOWN_LIMIT), signal);
+    if (status !== 0) throw new Error('mongod did not shut down cleanly');
+    return result;
+  } catch (error) {
+    signal.throwIfAborted();
+    // A crash closes the connections before the process has ended.
+    if (running && /^Mongo(Network|ServerSelection)/.test((error as Error).name))
+      await Promise.race([exited, sleep(100 * POLL)]);
+    throw running ? error : exitFailure(log, await exited);
+  } finally {
+    signal.removeEventListener('abort', kill);
+    kill();
+    // Closing a client whose server has just been killed may never end.
+    dropClient(client);
+    await bounded(systemClock, exited, KILL_LIMIT).catch(() => {});
+  }
+}

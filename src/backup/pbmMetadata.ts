@@ -1,0 +1,106 @@
+/** PBM's backup metadata and oplog chunks, as found in its collections and on a storage. */
+import { Timestamp } from 'mongodb';
+import { z } from 'zod';
+import { SECOND } from '../base/units.ts';
+import type { PbmBackup, PbmRange } from '../protocol/pbm.ts';
+import type { Redactor } from './redact.ts';
+
+/** PBM's own limit for a heartbeat, in seconds of cluster time. */
+const STALE_AFTER = 30;
+export const isStale = (heartbeat: Timestamp | undefined, now: number): boolean =>
+  now - (heartbeat?.t ?? 0) > STALE_AFTER;
+
+const timestamp = z.union([
+  z.instanceof(Timestamp),
+  z.object({ T: z.uint32(), I: z.uint32() }).transform(({ T, I }) => new Timestamp({ t: T, i: I })),
+]);
+
+export const backupMetadata = z.object({
+  name: z.string(),
+  type: z.string(),
+  status: z.string(),
+  error: z.string().optional(),
+  compression: z.string().default('none'),
+  store: z.object({ name: z.string().optional(), profile: z.boolean().optional() }).optional(),
+  size: z.number().default(0),
+  start_ts: z.number(),
+  last_transition_ts: z.number(),
+  last_write_ts: timestamp,
+  hb: timestamp.optional(),
+  mongodb_version: z.string().default(''),
+  fcv: z.string().default(''),
+  /** The balancer's mode before PBM stopped it. */
+  balancer: z.string().optional(),
+  replsets: z
+    .array(z.object({ name: z.string(), iscs: z.boolean().nullish() }))
+    .nullish()
+    .transform((sets) => sets ?? []),
+});
+export type BackupMetadata = z.output<typeof backupMetadata>;
+
+export function stateOf(status: string): PbmBackup['state'] {
+  if (status === 'done') return 'succeeded';
+  if (status === 'canceled') return 'cancelled';
+  return status === 'error' || status === 'partlyDone' ? 'failed' : 'running';
+}
+
+/** `now` is the cluster time in seconds. */
+export function backupOf(meta: BackupMetadata, now: number, redactor: Redactor): PbmBackup {
+  const stuck = stateOf(meta.status) === 'running' && isStale(meta.hb, now);
+  const error = stuck ? `pbm-agent stopped responding at stage ${meta.status}` : meta.error;
+  return {
+    name: meta.name,
+    type: meta.type,
+    state: stuck ? 'failed' : stateOf(meta.status),
+    ...(error ? { error: redactor.message(error) } : {}),
+    ...(meta.store?.profile && meta.store.name ? { profile: meta.store.name } : {}),
+    sizeBytes: meta.size,
+    startedAt: meta.start_ts * SECOND,
+    finishedAt: meta.last_transition_ts * SECOND,
+    restoreTo: meta.last_write_ts.t * SECOND,
+    mongodbVersion: meta.mongodb_version,
+    fcv: meta.fcv,
+    replicaSets: meta.replsets.map(({ name, iscs }) => ({ name, configServer: iscs === true })),
+  };
+}
+
+export interface Chunk {
+  readonly rs: string;
+  readonly start_ts: Timestamp;
+  readonly end_ts: Timestamp;
+}
+
+/** Joins the chunks of a replica set that touch or overlap. */
+export function mergeChunks(chunks: readonly Chunk[]): readonly Chunk[] {
+  const merged: Chunk[] = [];
+  for (const chunk of chunks.toSorted((a, b) => a.rs.localeCompare(b.rs) || a.start_ts.compare(b.start_ts))) {
+    const last = merged.at(-1);
+    if (last?.rs !== chunk.rs || last.end_ts.lessThan(chunk.start_ts)) merged.push(chunk);
+    else if (last.end_ts.lessThan(chunk.end_ts))
+      merged[merged.length - 1] = { ...last, end_ts: chunk.end_ts };
+  }
+  return merged;
+}
+
+/** The ranges covered on every replica set of the base backup or, without one, on every replica set that has chunks. */
+export function rangesOf(
+  chunks: readonly Chunk[],
+  base?: Pick<PbmBackup, 'replicaSets'>,
+): readonly PbmRange[] {
+  const bySet = Map.groupBy(mergeChunks(chunks), ({ rs }) => rs);
+  const [first = [], ...others] = (base?.replicaSets.map(({ name }) => name) ?? [...bySet.keys()]).map(
+    (name) =>
+      (bySet.get(name) ?? []).map((chunk) => ({
+        start: chunk.start_ts.t * SECOND,
+        end: chunk.end_ts.t * SECOND,
+      })),
+  );
+  return others.reduce(intersect, first);
+}
+
+const intersect = (left: PbmRange[], right: PbmRange[]): PbmRange[] =>
+  left.flatMap((a) =>
+    right
+      .map((b) => ({ start: Math.max(a.start, b.start), end: Math.min(a.end, b.end) }))
+      .filter(({ start, end }) => start <= end),
+  );

@@ -1,0 +1,159 @@
+/** Runs restic. The repository, its password and the storage's keys travel in the environment. */
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join, posix } from 'node:path';
+import { createInterface } from 'node:readline';
+import type { Secret } from '../../base/secret.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import type { PbmStorage } from '../../protocol/pbm.ts';
+import { abortable } from '../../system/clock.ts';
+import { processEnvironment } from '../../system/environment.ts';
+import { Redactor } from '../redact.ts';
+import { inheritedEnvironment } from '../storage/environment.ts';
+import { requireMarker } from '../storage/marker.ts';
+
+/** The repository's directory within a database's directory of a storage. */
+export const REPOSITORY = 'restic';
+/** After SIGINT, restic removes its lock from the repository. */
+const INTERRUPT_GRACE: Millis = 5 * SECOND;
+const ERROR_LINES = 3;
+const SETPRIV = '/usr/bin/setpriv';
+
+export interface Restic {
+  readonly build: ResticBuild;
+  readonly storage: PbmStorage;
+  readonly password: Secret<string>;
+  /** A private directory for restic's cache and temporary files. */
+  readonly workDirectory: string;
+}
+
+export interface ResticRun {
+  readonly signal: AbortSignal;
+  readonly cwd?: string;
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Receives each line of JSON. Without it, the lines are collected. */
+  readonly onMessage?: (message: ResticMessage) => void;
+  /** Receives the other lines of the output. */
+  readonly onText?: (line: string) => void;
+}
+
+export type ResticMessage = Readonly<Record<string, unknown>>;
+
+const EXITS = { 3: 'incomplete', 10: 'noRepository', 11: 'locked', 12: 'wrongPassword' } as const;
+
+/** Its message is redacted. */
+export class ResticError extends Error {
+  readonly kind: (typeof EXITS)[keyof typeof EXITS] | 'failed';
+  readonly killed: boolean;
+
+  constructor(message: string, exitCode: number | null) {
+    super(message);
+    this.kind = EXITS[exitCode as keyof typeof EXITS] ?? 'failed';
+    this.killed = exitCode === null;
+  }
+}
+
+async function repositoryAccess({
+  storage,
+  workDirectory,
+}: Restic): Promise<{ readonly options: readonly string[]; readonly env: Record<string, string> }> {
+  await requireMarker(storage);
+  if (storage.type === 'filesystem')
+    return { options: [], env: { RESTIC_REPOSITORY: join(storage.path, REPOSITORY) } };
+  const endpoint = new URL(storage.endpointUrl ?? `https://s3.${storage.region}.amazonaws.com`);
+  const caFile = join(workDirectory, 'ca.pem');
+  if (storage.caPem) await writeFile(caFile, storage.caPem);
+  // restic would combine the storage's keys with the host's session token.
+  const inherited = Object.entries(inheritedEnvironment()).filter(
+    ([name]) => storage.credentials === undefined || !/^AWS_/i.test(name),
+  );
+  return {
+    options: [
+      `--option=s3.bucket-lookup=${storage.forcePathStyle ? 'path' : 'dns'}`,
+      ...(storage.insecureSkipTLSVerify ? ['--insecure-tls'] : []),
+    ],
+    env: {
+      ...Object.fromEntries(inherited),
+      // Go reads the system's certificate directories in addition to this file.
+      ...(storage.caPem && { SSL_CERT_FILE: caFile }),
+      RESTIC_REPOSITORY: `s3:${endpoint.origin}/${posix.join(storage.bucket, storage.prefix, REPOSITORY)}`,
+      AWS_DEFAULT_REGION: storage.region,
+      ...(storage.credentials && {
+        AWS_ACCESS_KEY_ID: storage.credentials.accessKeyId.reveal(),
+        AWS_SECRET_ACCESS_KEY: storage.credentials.secretAccessKey.reveal(),
+      }),
+    },
+  };
+}
+
+function parse(line: string): ResticMessage | null {
+  try {
+    return /^[[{]/.test(line) ? JSON.parse(line) : null;
+  } catch {
+    return null;
+  }
+}
+
+/** Errors are JSON, except for warnings and those of `prune`. */
+function errorText(line: string): string {
+  const { message, error, item } = (parse(line) ?? { message: line }) as {
+    readonly message?: string;
+    readonly error?: { readonly message?: string };
+    readonly item?: string;
+  };
+  return [item, message ?? error?.message].filter(Boolean).join(': ');
+}
+
+/** Returns the lines of JSON that restic printed. Throws `ResticError`, or the signal's reason once restic has exited. */
+export async function runRestic(
+  restic: Restic,
+  args: readonly string[],
+  { signal, cwd = '/', environment, onMessage, onText }: ResticRun,
+): Promise<readonly ResticMessage[]> {
+  await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
+  const { options, env } = await repositoryAccess(restic);
+  signal.throwIfAborted();
+  // Where possible, restic ends with an agent that is killed.
+  const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=INT', '--'] : [];
+  const [program = '', ...rest] = [...wrapper, restic.build.executable, '--json', ...options, ...args];
+  const child = spawn(program, rest, {
+    cwd,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    env: processEnvironment({
+      ...env,
+      ...environment,
+      RESTIC_PASSWORD: restic.password.reveal(),
+      RESTIC_CACHE_DIR: join(restic.workDirectory, 'cache'),
+      RESTIC_PROGRESS_FPS: '1',
+      TMPDIR: restic.workDirectory,
+    }),
+  });
+  const messages: ResticMessage[] = [];
+  let errors: readonly string[] = [];
+  createInterface({ input: child.stdout }).on('line', (line) => {
+    const message = parse(line);
+    if (message === null) onText?.(line);
+    else (onMessage ?? messages.push.bind(messages))(message);
+  });
+  createInterface({ input: child.stderr }).on('line', (line) => {
+    if (line.trim() !== '') errors = [...errors, errorText(line)].slice(-ERROR_LINES);
+  });
+  const stop = (): void => {
+    child.kill('SIGINT');
+    setTimeout(() => child.kill('SIGKILL'), INTERRUPT_GRACE).unref();
+  };
+  signal.addEventListener('abort', stop);
+  // A process that waits for a hung mount survives SIGKILL.
+  const [code, killedBy] = await abortable(once(child, 'close'), signal, 2 * INTERRUPT_GRACE).finally(() =>
+    signal.removeEventListener('abort', stop),
+  );
+  signal.throwIfAborted();
+  if (code === 0) return messages;
+  const reason = killedBy === null ? errors.join('; ') || `exit code ${code}` : `killed by ${killedBy}`;
+  const redactor = new Redactor().add(restic.storage).add(restic.password);
+  throw new ResticError(redactor.message(`restic ${args[0]}: ${reason}`), code);
+}

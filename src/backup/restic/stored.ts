@@ -1,0 +1,129 @@
+/** The snapshots of a storage, for the storage commands. */
+import { createHash } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import { type PbmBackup, storageLocation } from '../../protocol/pbm.ts';
+import type { SnapshotRepository } from '../../protocol/snapshot.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import { REPOSITORY, type Restic } from './cli.ts';
+import { readSnapshotMetadata, SNAPSHOT_FILE, snapshotBackup, snapshotFile } from './metadata.ts';
+import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
+
+const CHECK_LIMIT: Millis = HOUR;
+/** A listing waits this long for a check, and then uses the result of the previous one. */
+const CHECK_WAIT: Millis = MINUTE;
+
+export const WRONG_PASSWORD =
+  'the password of the BackupStorage does not open the restic repository; put the previous password back into its Secret';
+
+export interface ResticTools {
+  readonly restic: () => Promise<ResticBuild>;
+  /** A directory for temporary files. */
+  readonly scratch: string;
+}
+
+type Sizes = ReadonlyMap<string, number>;
+
+async function withRestic<T>(
+  tools: ResticTools,
+  repository: SnapshotRepository,
+  work: (restic: Restic) => Promise<T>,
+): Promise<T> {
+  const build = await tools.restic();
+  const workDirectory = await mkdtemp(join(tools.scratch, 'restic-'));
+  return work({ ...repository, build, workDirectory }).finally(() =>
+    rm(workDirectory, { recursive: true, force: true }),
+  );
+}
+
+/** The snapshot whose metadata has this key; null if its files are gone. Needs no password. */
+export async function describeSnapshot(
+  files: StorageFiles,
+  key: string,
+  sizes: Sizes,
+): Promise<PbmBackup | null> {
+  const [, prefix, name = ''] = SNAPSHOT_FILE.exec(key) ?? [];
+  const directory = prefix === undefined ? '' : `${prefix}/`;
+  const metadata = await readSnapshotMetadata(files, directory + name);
+  if (metadata?.name !== name || !sizes.has(`${directory}${REPOSITORY}/snapshots/${metadata.id}`))
+    return null;
+  const config = `${directory}${REPOSITORY}/config`;
+  return { ...snapshotBackup(metadata), ...(!sizes.has(config) && { problem: `${config} is missing` }) };
+}
+
+/** Why the snapshot with this id cannot be restored. */
+export type Verdict = (id: string) => string | undefined;
+
+interface Check {
+  /** Of the files and the password; null after a check without a result. */
+  fingerprint: string | null;
+  running: Promise<void> | null;
+  verdict: Verdict;
+}
+
+/** By location. */
+const checks = new Map<string, Check>();
+
+/** Checks the repository if its files have changed. Never rejects. */
+export async function checkSnapshots(
+  tools: ResticTools,
+  repository: SnapshotRepository,
+  sizes: Sizes,
+): Promise<Verdict> {
+  const location = storageLocation(repository.storage);
+  const check = checks.get(location) ?? { fingerprint: null, running: null, verdict: () => undefined };
+  checks.set(location, check);
+  const hash = createHash('sha256').update(repository.password.reveal());
+  for (const [key, size] of sizes)
+    if (key.startsWith(`${REPOSITORY}/`) && !key.includes('/locks/')) hash.update(`${key} ${size}\n`);
+  const fingerprint = hash.digest('hex');
+  if (check.fingerprint !== fingerprint)
+    check.running ??= verdictOf(tools, repository).then((verdict) => {
+      Object.assign(check, { running: null, fingerprint: verdict && fingerprint }, verdict && { verdict });
+    });
+  await bounded(systemClock, Promise.resolve(check.running), CHECK_WAIT).catch(() => {});
+  return check.verdict;
+}
+
+async function verdictOf(tools: ResticTools, repository: SnapshotRepository): Promise<Verdict | null> {
+  try {
+    const damaged = await withRestic(tools, repository, (restic) =>
+      damagedSnapshots(restic, AbortSignal.timeout(CHECK_LIMIT)),
+    );
+    return (id) =>
+      damaged.some((short) => id.startsWith(short))
+        ? 'some of its data is missing from the restic repository, or is damaged'
+        : undefined;
+  } catch (error) {
+    return hasFailed(error, 'wrongPassword') ? () => WRONG_PASSWORD : null;
+  }
+}
+
+/** The metadata goes first, so a partly deleted snapshot is never listed. */
+export async function deleteSnapshot(
+  tools: ResticTools,
+  files: StorageFiles,
+  repository: SnapshotRepository | null,
+  name: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await files.remove(snapshotFile(name));
+  if ((await files.read(`${REPOSITORY}/config`)) === null) return;
+  if (repository === null)
+    throw new Error('its data cannot be freed without the password in spec.encryption of the BackupStorage');
+  try {
+    await withRestic(tools, repository, async (restic) => {
+      await forget(restic, [name], signal);
+      await prune(restic, signal);
+    });
+  } catch (error) {
+    if (hasFailed(error, 'locked'))
+      throw new Error(
+        'the restic repository is in use; the lock of a killed process expires after 30 minutes',
+      );
+    throw hasFailed(error, 'wrongPassword') ? new Error(WRONG_PASSWORD) : error;
+  }
+}

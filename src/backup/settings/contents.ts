@@ -1,0 +1,184 @@
+/**
+ * Digests of one replica set's catalog, users, roles and sharding metadata. A restore compares them with the restored
+ * data, except for the items that the oplog has changed since they were read.
+ */
+import { createHash } from 'node:crypto';
+import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
+import { MINUTE } from '../../base/units.ts';
+import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
+import { indexDefinition } from '../oplog/catalog.ts';
+import {
+  isApplicationDatabase,
+  isDumped,
+  operationOf,
+  publicName,
+  splitNamespace,
+} from '../oplog/operation.ts';
+import { RawDocument } from '../oplog/rawDocument.ts';
+import { normalised } from './cluster.ts';
+import { liveIndexes } from './liveCatalog.ts';
+
+/** By key: a scope, a tab and a name. The scope is the database of a collection, or the namespace of a document. */
+export type Digests = Readonly<Record<string, string>>;
+
+/** The namespaces whose documents are compared, with the fields that a restore changes. */
+const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
+  'admin.system.users': [],
+  'admin.system.roles': [],
+  'config.tags': [],
+  'config.collections': [],
+  // A clone's shards have other names.
+  'config.databases': ['primary'],
+  'config.settings': [],
+  'config.clusterParameters': [],
+};
+
+/** Belay sets its own users and PBM's role, and the config servers create the sessions collection. */
+const MANAGED = new RegExp(
+  String.raw`^admin\.system\.\w+\tadmin\.((belay-)?(${[...SYSTEM_USERNAMES, 'pbmAnyAction'].join('|')})|belay-recovery-.*)$|^config\.collections\tconfig\.`,
+);
+
+const DEFAULT_OPTIONS: Document = { validationLevel: 'strict', validationAction: 'error' };
+/** Options of older servers that have no effect, and that a logical restore omits. */
+const OBSOLETE_OPTIONS = ['autoIndexId', 'flags'];
+const READ = {
+  readPreference: 'primaryPreferred',
+  readConcern: { level: 'local' },
+  timeoutMS: 10 * MINUTE,
+} as const;
+
+const digest = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 12);
+const documentKey = (namespace: string, id: unknown): string =>
+  `${namespace}\t${typeof id === 'string' ? id : normalised(id)}`;
+
+export const splitKey = (key: string): readonly [scope: string, name: string] => {
+  const tab = key.indexOf('\t');
+  return [key.slice(0, tab), key.slice(tab + 1)];
+};
+
+export const isCollectionKey = (key: string): boolean => !(splitKey(key)[0] in DOCUMENTS);
+
+export interface Contents {
+  readonly digests: Digests;
+  /** As `db.user`, including the system users. */
+  readonly users: readonly string[];
+  readonly ttlCollections: readonly string[];
+}
+
+/** Works on a primary, a secondary and a standalone. */
+export async function readContents(client: MongoClient): Promise<Contents> {
+  const digests: Record<string, string> = {};
+  const users: string[] = [];
+  const ttlCollections: string[] = [];
+  const { databases } = await client.db('admin').command({ listDatabases: 1, nameOnly: true }, READ);
+  for (const db of (databases as readonly Document[]).map(({ name }) => name).filter(isApplicationDatabase))
+    for (const { name, type, options = {} } of await client
+      .db(db)
+      .listCollections({}, { nameOnly: false, timeoutMS: READ.timeoutMS })
+      .toArray()) {
+      if (!isDumped(name) || name !== publicName(name) || options['temp']) continue;
+      const indexes = type === 'view' ? [] : [...(await liveIndexes(client, db, name)).values()];
+      const set = Object.entries(options).filter(
+        ([option, value]) => DEFAULT_OPTIONS[option] !== value && !OBSOLETE_OPTIONS.includes(option),
+      );
+      const definition = [
+        type,
+        Object.fromEntries(set),
+        indexes.map((index) => indexDefinition(index)).sort(),
+      ];
+      digests[`${db}\t${name}`] = digest(normalised(definition));
+      if (
+        typeof options['expireAfterSeconds'] === 'number' ||
+        indexes.some((index) => index.has('expireAfterSeconds'))
+      )
+        ttlCollections.push(`${db}.${name}`);
+    }
+  for (const [namespace, ignored] of Object.entries(DOCUMENTS)) {
+    const [db, collection] = splitNamespace(namespace);
+    for await (const document of client.db(db).collection(collection).find({}, READ)) {
+      const fields = Object.entries(document).filter(([field]) => !ignored.includes(field));
+      const key = documentKey(namespace, document._id);
+      if (!MANAGED.test(key)) digests[key] = digest(normalised(Object.fromEntries(fields)));
+      if (collection === 'system.users') users.push(String(document._id));
+    }
+  }
+  return { digests, users, ttlCollections };
+}
+
+/** The keys of the items that an oplog entry changes. A scope alone stands for all its items. */
+export function changedBy(entry: RawDocument): readonly string[] {
+  const { op, command, db, collection } = operationOf(entry);
+  const namespace = `${db}.${collection}`;
+  if (op === 'n') return [];
+  if (command === 'applyOps') return entry.document('o').documents(command).flatMap(changedBy);
+  if (command === '') {
+    if (collection !== 'system.views' && !(namespace in DOCUMENTS)) return [];
+    const { _id } = BSON.deserialize(entry.document(op === 'u' ? 'o2' : 'o').bytes);
+    return [namespace in DOCUMENTS ? documentKey(namespace, _id) : String(_id).replace('.', '\t')];
+  }
+  if (command === 'dropDatabase') return [db];
+  const to = entry.document('o').text('to');
+  return [namespace, ...(to === '' ? [] : [to])].flatMap((each) => {
+    const [database, name] = splitNamespace(each);
+    if (each in DOCUMENTS || name === 'system.views')
+      return command === 'drop' || command === 'renameCollection'
+        ? each in DOCUMENTS
+          ? each
+          : database
+        : [];
+    return `${database}\t${publicName(name)}`;
+  });
+}
+
+/** What the server's own oplog has changed after `since`. Null if the oplog does not reach back that far. */
+export async function changedSince(
+  client: MongoClient,
+  since: Timestamp,
+): Promise<ReadonlySet<string> | null> {
+  const oplog = client.db('local').collection('oplog.rs');
+  const relevant = { $or: [{ op: 'c' }, { ns: { $in: [...Object.keys(DOCUMENTS), /\.system\.views$/] } }] };
+  const filter = {
+    ts: { $gt: since },
+    $and: [
+      relevant,
+      { $or: [{ 'o.applyOps': { $exists: false } }, { 'o.applyOps': { $elemMatch: relevant } }] },
+    ],
+  };
+  const changed = new Set<string>();
+  for await (const bytes of oplog.find(filter, { ...READ, raw: true, timeoutMS: 0 }))
+    for (const key of changedBy(new RawDocument(Buffer.from(bytes as unknown as Uint8Array))))
+      changed.add(key);
+  const first = await oplog.findOne({}, { ...READ, sort: { $natural: 1 }, projection: { ts: 1 } });
+  return first?.['ts'].lessThanOrEqual(since) ? changed : null;
+}
+
+function describe(key: string): string {
+  const [scope, name] = splitKey(key);
+  if (isCollectionKey(key)) return `collection ${scope}.${name}`;
+  // The id of a zone range has values of the shard key.
+  return scope === 'config.tags' ? 'a zone range' : `${name} in ${scope}`;
+}
+
+interface Comparison {
+  readonly changed: ReadonlySet<string>;
+  /** Whether the restore includes an item. */
+  readonly includes: (key: string) => boolean;
+  /** Another release series may list other default options, so only the presence of a collection is compared. */
+  readonly sameSeries: boolean;
+}
+
+export function contentDifferences(
+  expected: Digests,
+  actual: Digests,
+  { changed, includes, sameSeries }: Comparison,
+): readonly string[] {
+  return Object.keys({ ...expected, ...actual })
+    .filter((key) => expected[key] !== actual[key] && includes(key))
+    .filter((key) => !changed.has(key) && !changed.has(splitKey(key)[0]))
+    .flatMap((key) => {
+      if (actual[key] === undefined) return `${describe(key)} is missing`;
+      if (expected[key] === undefined) return `the source did not have ${describe(key)}`;
+      if (!isCollectionKey(key)) return `${describe(key)} differs from the source's`;
+      return sameSeries ? `the options or indexes of ${describe(key)} differ from the source's` : [];
+    });
+}

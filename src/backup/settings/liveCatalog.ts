@@ -1,0 +1,49 @@
+/** The application collections and indexes that a member has now. */
+import type { MongoClient } from 'mongodb';
+import { MINUTE } from '../../base/units.ts';
+import { codeOf } from '../../driver/command.ts';
+import { indexesByName } from '../oplog/catalog.ts';
+import { isApplicationDatabase, isDumped } from '../oplog/operation.ts';
+import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
+
+const BOUNDED = { timeoutMS: MINUTE };
+const NAMESPACE_NOT_FOUND = 26;
+
+export async function* liveCollections(
+  client: MongoClient,
+): AsyncGenerator<{ readonly db: string; readonly name: string; readonly uuid: string }> {
+  const { databases } = await client
+    .db('admin')
+    .admin()
+    .listDatabases({ nameOnly: true, ...BOUNDED });
+  for (const db of databases.map(({ name }) => name).filter(isApplicationDatabase))
+    for (const { name, info } of await client
+      .db(db)
+      .listCollections({}, { nameOnly: false, ...BOUNDED })
+      .toArray())
+      if (info?.uuid && isDumped(name))
+        yield { db, name, uuid: info.uuid.toString('hex').replaceAll('-', '') };
+}
+
+/** Omits unfinished builds. A collection's indexes fit in one batch. */
+export async function liveIndexes(
+  client: MongoClient,
+  db: string,
+  name: string,
+): Promise<Map<string, Fields>> {
+  try {
+    const reply = await client
+      .db(db)
+      .command(
+        { listIndexes: name, includeBuildUUIDs: true },
+        { fieldsAsRaw: { firstBatch: true }, ...BOUNDED },
+      );
+    const specs = (reply['cursor'].firstBatch as Uint8Array[]).map(
+      (bytes) => new RawDocument(Buffer.from(bytes)),
+    );
+    return indexesByName(specs.filter((spec) => !spec.has('buildUUID')));
+  } catch (error) {
+    if (codeOf(error) === NAMESPACE_NOT_FOUND) return new Map();
+    throw error;
+  }
+}

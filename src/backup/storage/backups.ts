@@ -1,0 +1,110 @@
+/** Lists and deletes the backups on a storage. */
+
+import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
+import { OPLOG_CHECK_FILE, readOplogCheck, splitRanges, withChangedChunks } from '../oplog/breaks.ts';
+import { type BackupMetadata, backupOf, rangesOf } from '../pbmMetadata.ts';
+import { Redactor } from '../redact.ts';
+import { REPOSITORY } from '../restic/cli.ts';
+import { SNAPSHOT_FILE } from '../restic/metadata.ts';
+import { describeSnapshot, type Verdict } from '../restic/stored.ts';
+import { DamagedFile } from './documents.ts';
+import type { StorageFiles } from './files.ts';
+import { parseOplogFiles, readMetadata, sizesOf } from './layout.ts';
+import { changedFiles, readManifest } from './manifest.ts';
+
+const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`;
+const METADATA = new RegExp(String.raw`^(?:(.*)/)?${NAME}\.pbm\.json$`);
+const CHUNK = /^(?:(.*)\/)?pbmPitr\/([^/]+)\/\d{8}\/(\d{14}-\d+)\.(\d{14}-\d+)\.oplog(?:\.(?!tmp)\w+)?$/;
+const OWNED_BY_PBM = new RegExp(
+  String.raw`^(?:${NAME}(?:/|\.pbm\.json$)|pbmPitr/|\.pbm\.restore/|\.pbm\.init$)`,
+);
+const OF_SNAPSHOTS =
+  /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
+const PARALLEL = 16;
+
+async function inBatches<T>(keys: readonly string[], action: (key: string) => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  for (let at = 0; at < keys.length; at += PARALLEL)
+    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
+  return results;
+}
+
+export const storedBackup = (meta: BackupMetadata): PbmBackup =>
+  backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
+
+/** `check` examines the snapshots directly at the prefix. */
+export async function listBackups(
+  files: StorageFiles,
+  check?: (sizes: ReadonlyMap<string, number>) => Promise<Verdict>,
+): Promise<readonly StoredBackups[]> {
+  const sizes = await sizesOf(files, '');
+  const match = (key: string): RegExpExecArray | null =>
+    METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key);
+  const found: StoredBackups[] = [];
+  for (const [prefix, keys] of Map.groupBy(
+    [...sizes.keys()].filter(match).sort(),
+    (key) => match(key)?.[1] ?? '',
+  )) {
+    const described = await inBatches(keys.filter((key) => METADATA.test(key)).reverse(), (key) =>
+      describeBackup(files, key, sizes),
+    );
+    const snapshots = await inBatches(
+      keys.filter((key) => SNAPSHOT_FILE.test(key)),
+      (key) => describeSnapshot(files, key, sizes),
+    );
+    const verdict = prefix === '' && snapshots.length > 0 ? await check?.(sizes) : undefined;
+    const backups = [...described, ...snapshots]
+      .filter((backup) => backup !== null)
+      .map((backup) => {
+        const problem = backup.snapshot && verdict?.(backup.snapshot.id);
+        return problem ? { ...backup, problem } : backup;
+      })
+      .sort((a, b) => b.startedAt - a.startedAt);
+    const ranges = rangesOf(
+      parseOplogFiles(keys),
+      backups.find(({ state }) => state === 'succeeded'),
+    );
+    const directory = prefix && `${prefix}/`;
+    const oplog = withChangedChunks(await readOplogCheck(files, directory), (key) =>
+      sizes.get(directory + key),
+    );
+    found.push({
+      prefix,
+      backups,
+      ranges: splitRanges(ranges, oplog),
+    });
+  }
+  return found;
+}
+
+async function describeBackup(
+  files: StorageFiles,
+  key: string,
+  sizes: ReadonlyMap<string, number>,
+): Promise<PbmBackup | null> {
+  const directory = key.replace(/\.pbm\.json$/, '');
+  const [meta, manifest] = await Promise.all([readMetadata(files, key), readManifest(files, directory)]);
+  const [changed] = changedFiles(manifest, directory, sizes);
+  const problem = changed === undefined ? manifest?.problem : new DamagedFile(changed).message;
+  return (
+    meta && {
+      ...storedBackup(meta),
+      ...(problem && { problem }),
+      ...(manifest?.settings && { settings: manifest.settings }),
+    }
+  );
+}
+
+/** Deletes one backup, or all backups, snapshots and oplog. Metadata goes first, so a partly deleted backup is never listed. */
+export async function deleteBackups(files: StorageFiles, name?: string): Promise<void> {
+  const keys = name === undefined ? [] : [`${name}.pbm.json`];
+  for await (const { key } of files.list(name === undefined ? '' : `${name}/`))
+    if (OWNED_BY_PBM.test(key) || OF_SNAPSHOTS.test(key) || key === OPLOG_CHECK_FILE) keys.push(key);
+  for (const metadata of [true, false])
+    await inBatches(
+      keys.filter((key) => (METADATA.test(key) || SNAPSHOT_FILE.test(key)) === metadata),
+      (key) => files.remove(key),
+    );
+  // restic creates its directories before it needs them.
+  if (name === undefined) await files.removeEmpty?.(`${REPOSITORY}/`);
+}

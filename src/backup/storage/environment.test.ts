@@ -1,0 +1,46 @@
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { secret } from '../../base/secret.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import type { PbmStorage } from '../../protocol/pbm.ts';
+import { runRestic } from '../restic/cli.ts';
+
+const BUCKET = { type: 's3', bucket: 'b', region: 'r', prefix: '', forcePathStyle: true } as const;
+const IDENTITY = {
+  AWS_ACCESS_KEY_ID: 'host-key',
+  AWS_SESSION_TOKEN: 'host-token',
+  AWS_WEB_IDENTITY_TOKEN_FILE: '/run/token',
+  SSL_CERT_FILE: '/etc/ca.pem',
+  HTTP_PROXY: 'http://proxy.invalid',
+};
+
+/** Runs a program that prints its environment in restic's place. */
+async function environmentOfRestic(storage: PbmStorage): Promise<unknown> {
+  for (const [name, value] of Object.entries({ ...IDENTITY, NO_PROXY: '.internal', BELAY_TOKEN: 'ours' }))
+    vi.stubEnv(name, value);
+  const workDirectory = mkdtempSync(join(tmpdir(), 'belay-environment-'));
+  onTestFinished(() => rmSync(workDirectory, { recursive: true }));
+  const executable = join(workDirectory, 'restic');
+  writeFileSync(executable, `#!/bin/sh\nexec '${process.execPath}' -p 'JSON.stringify(process.env)'\n`);
+  chmodSync(executable, 0o700);
+  const restic = { build: { executable } as ResticBuild, storage, password: secret('p'), workDirectory };
+  return (await runRestic(restic, ['version'], { signal: new AbortController().signal }))[0];
+}
+
+test("restic gets the host's cloud identity, CAs and proxy rules, and no other variable of the agent", async () => {
+  const environment = await environmentOfRestic(BUCKET);
+  expect(environment).toMatchObject({
+    ...IDENTITY,
+    NO_PROXY: expect.stringMatching(/^\.internal,169\.254\./),
+  });
+  expect(environment).not.toHaveProperty('BELAY_TOKEN');
+});
+
+test("a storage's own keys are not combined with the host's session token", async () => {
+  const credentials = { accessKeyId: secret('own-key'), secretAccessKey: secret('own-secret') };
+  const environment = await environmentOfRestic({ ...BUCKET, credentials });
+  expect(environment).toMatchObject({ AWS_ACCESS_KEY_ID: 'own-key', SSL_CERT_FILE: IDENTITY.SSL_CERT_FILE });
+  expect(environment).not.toHaveProperty('AWS_SESSION_TOKEN');
+});

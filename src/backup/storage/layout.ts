@@ -1,0 +1,77 @@
+/** PBM's layout on a storage: `NAME.pbm.json`, `NAME/SET/…` and `pbmPitr/SET/DAY/START.END.oplog`. */
+
+import { Timestamp } from 'mongodb';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { RawDocument } from '../oplog/rawDocument.ts';
+import { type BackupMetadata, backupMetadata, type Chunk } from '../pbmMetadata.ts';
+import { DamagedFile } from './documents.ts';
+import type { StorageFiles } from './files.ts';
+
+const OPLOG_FILE = /([^/]+)\/(?:\d{8}|oplog)\/(\d{14}-\d+)\.(\d{14}-\d+)(?:\.oplog)?(\.(?!tmp)\w+)?$/;
+
+/** A chunk, or a part of a backup's own oplog. */
+export interface OplogFile extends Chunk {
+  readonly key: string;
+  readonly suffix: string;
+}
+
+export const timeOf = (timestamp: bigint): Millis => Number(timestamp >> 32n) * SECOND;
+
+function timestampOf(text: string): Timestamp {
+  const iso = text.replace(/^(....)(..)(..)(..)(..)(..).*/, '$1-$2-$3T$4:$5:$6Z');
+  return new Timestamp({ t: Date.parse(iso) / SECOND, i: Number(text.slice(15)) });
+}
+
+/** Oldest first. Other keys are ignored. */
+export const parseOplogFiles = (keys: Iterable<string>): OplogFile[] =>
+  [...keys]
+    .flatMap((key) => {
+      const [, rs, start, end, suffix = ''] = OPLOG_FILE.exec(key) ?? [];
+      return rs && start && end
+        ? { key, suffix, rs, start_ts: timestampOf(start), end_ts: timestampOf(end) }
+        : [];
+    })
+    .sort((a, b) => a.start_ts.compare(b.start_ts) || a.end_ts.compare(b.end_ts));
+
+/** The sizes of the non-empty files, by key. */
+export async function sizesOf(files: StorageFiles, directory: string): Promise<ReadonlyMap<string, number>> {
+  const sizes = new Map<string, number>();
+  for await (const { key, size } of files.list(directory)) if (size > 0) sizes.set(key, size);
+  return sizes;
+}
+
+export const oplogFiles = async (files: StorageFiles, directory: string): Promise<OplogFile[]> =>
+  parseOplogFiles((await sizesOf(files, directory)).keys());
+
+/** Null if the file is missing or cannot be parsed. */
+export async function readParsed<T>(
+  files: StorageFiles,
+  key: string,
+  parse: (data: Buffer) => T,
+): Promise<T | null> {
+  const data = await bounded(systemClock, files.read(key), MINUTE);
+  try {
+    return data && parse(data);
+  } catch {
+    return null;
+  }
+}
+
+export const readMetadata = (files: StorageFiles, key: string): Promise<BackupMetadata | null> =>
+  readParsed(files, key, (data) => backupMetadata.parse(JSON.parse(String(data))));
+
+/** The collections and views of a logical backup; null if it has no such list. */
+export async function readSpecifications(
+  files: StorageFiles,
+  backup: string,
+  set: string,
+): Promise<readonly RawDocument[] | null> {
+  const key = `${backup}/${set}/meta.pbm`;
+  const data = await files.read(key);
+  try {
+    return data && new RawDocument(data).documents('specifications');
+  } catch {
+    throw new DamagedFile(key);
+  }
+}

@@ -1,0 +1,59 @@
+/** A storage's marker file. Without its mount, a host has an ordinary local directory at the storage's path, which lacks the file. */
+import { stat } from 'node:fs/promises';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { MarkerCommand, PbmStorage, StorageMarker, StorageResult } from '../../protocol/pbm.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import type { StorageFiles } from './files.ts';
+
+const READ_LIMIT: Millis = 5 * SECOND;
+const TEXT = 'Belay uses this file to recognise its backup storage. Do not delete it.\n';
+
+export class MarkerMissing extends Error {
+  constructor(file: string) {
+    super(`the storage's marker file ${file} is missing on this host; check that the storage is mounted`);
+  }
+}
+
+const exists = (file: string): Promise<boolean> =>
+  stat(file).then(
+    () => true,
+    (error: NodeJS.ErrnoException) =>
+      error.code === 'ENOENT' || error.code === 'ENOTDIR' ? false : Promise.reject(error),
+  );
+
+/** Throws `MarkerMissing` unless this host sees the marker that the storage names. */
+export async function requireMarker(storage: PbmStorage): Promise<void> {
+  if (storage.type !== 'filesystem' || storage.marker === undefined) return;
+  // A call to an unresponsive network mount cannot be aborted.
+  if (!(await bounded(systemClock, exists(storage.marker), MINUTE))) throw new MarkerMissing(storage.marker);
+}
+
+export async function runMarkerCommand(
+  files: StorageFiles,
+  { storage, name, action }: MarkerCommand,
+): Promise<StorageResult> {
+  if (action === 'write') await files.write(name, TEXT);
+  if (action === 'remove') await files.remove(name);
+  const present = (await files.read(name)) !== null;
+  const mounted =
+    present && storage.type === 'filesystem' && (await stat(storage.path)).dev !== (await stat('/')).dev;
+  return { ok: true, found: [], marker: { present, mounted } };
+}
+
+/** Follows the markers of a member's storages. A mount that fails or does not respond keeps its last result. */
+export class MarkerWatch {
+  readonly #seen = new Map<string, boolean>();
+  readonly #reading = new Set<string>();
+
+  /** Returns the markers that this host does not see. */
+  async missing(markers: readonly StorageMarker[]): Promise<readonly StorageMarker[]> {
+    const reads = markers.flatMap(({ file }) => (this.#reading.has(file) ? [] : this.#read(file)));
+    await bounded(systemClock, Promise.allSettled(reads), READ_LIMIT).catch(() => {});
+    return markers.filter(({ file }) => this.#seen.get(file) !== true);
+  }
+
+  async #read(file: string): Promise<void> {
+    this.#reading.add(file);
+    this.#seen.set(file, await exists(file).finally(() => this.#reading.delete(file)));
+  }
+}

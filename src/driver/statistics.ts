@@ -1,0 +1,78 @@
+/** Reads a member's statistics as the clusterMonitor user. */
+import type { MongoClient, Timestamp } from 'mongodb';
+import { MIB } from '../base/units.ts';
+import type { MemberStatistics, Sample } from '../channel/monitor.ts';
+import { OBSERVE_TIMEOUT } from '../system/clock.ts';
+
+/** Totals since the process started; NaN if the server does not report them. */
+interface Latency {
+  readonly micros: number;
+  readonly count: number;
+}
+
+export interface Activity
+  extends Pick<MemberStatistics, 'operations' | 'connections'>,
+    Pick<Sample, 'memoryBytes' | 'cacheBytes' | 'cacheLimitBytes'> {
+  readonly reads: Latency;
+  readonly writes: Latency;
+  readonly cpuMicros: number;
+  readonly pid: number;
+  readonly uptimeMillis: number;
+  /** `host:port` in the replica set; null for a router. */
+  readonly self: string | null;
+}
+
+export type Oplog = Pick<MemberStatistics, 'oplogSeconds' | 'oplogUsedRatio'>;
+
+const OPERATIONS = ['insert', 'query', 'update', 'delete', 'getmore', 'command'];
+/** Large sections that are not needed. Leaving out `metrics` would also leave out `mem`. */
+const EXCLUDED = { tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
+
+const finite = (value: number): number | null => (Number.isFinite(value) ? value : null);
+
+export async function readActivity(client: MongoClient): Promise<Activity> {
+  const status = await client.db('admin').command({ serverStatus: 1, ...EXCLUDED });
+  const latency = (kind: string): Latency => {
+    const { latency: micros, ops } = status['opLatencies']?.[kind] ?? {};
+    return { micros: Number(micros), count: Number(ops) };
+  };
+  const { user_time_us: user, system_time_us: system } = status['extra_info'] ?? {};
+  const cache = status['wiredTiger']?.cache;
+  return {
+    reads: latency('reads'),
+    writes: latency('writes'),
+    cpuMicros: Number(user) + Number(system),
+    memoryBytes: finite(Number(status['mem']?.resident) * MIB),
+    cacheBytes: finite(Number(cache?.['bytes currently in the cache'])),
+    cacheLimitBytes: finite(Number(cache?.['maximum bytes configured'])),
+    pid: Number(status['pid']),
+    uptimeMillis: Number(status['uptimeMillis']),
+    self: status['repl']?.me ?? null,
+    operations: finite(OPERATIONS.reduce((sum, name) => sum + Number(status['opcounters']?.[name]), 0)),
+    connections: finite(Number(status['connections']?.current)),
+  };
+}
+
+export async function readDatabaseNames(client: MongoClient): Promise<readonly string[]> {
+  const { databases } = await client
+    .db()
+    .admin()
+    .listDatabases({ nameOnly: true, maxTimeMS: OBSERVE_TIMEOUT });
+  return databases.map(({ name }) => name);
+}
+
+export async function readOplog(client: MongoClient): Promise<Oplog> {
+  const oplog = client.db('local').collection<{ ts: Timestamp }>('oplog.rs');
+  const limit = { maxTimeMS: OBSERVE_TIMEOUT };
+  const edge = async ($natural: 1 | -1): Promise<number> =>
+    Number((await oplog.findOne({}, { sort: { $natural }, projection: { ts: 1 }, ...limit }))?.ts.t);
+  const [first, last] = [await edge(1), await edge(-1)];
+  const $project = { size: '$storageStats.size', max: '$storageStats.maxSize' };
+  const [stats] = await oplog
+    .aggregate([{ $collStats: { storageStats: {} } }, { $project }], limit)
+    .toArray();
+  return {
+    oplogSeconds: finite(last - first),
+    oplogUsedRatio: finite(Math.round((1000 * stats?.['size']) / stats?.['max']) / 1000),
+  };
+}

@@ -1,0 +1,207 @@
+import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
+import { checksumLine, releaseArchive, type Site, startSite } from '../../test/support/agent/site.ts';
+import { DEFAULT_VERSION } from '../model/index.ts';
+import { Installer } from './installer.ts';
+import { type InstallFlags, MONGODB, mongodbInstaller } from './mongodb.ts';
+import { communitySource, perconaSource } from './vendor.ts';
+
+const NAME = 'mongodb-linux-x86_64-debian12-8.0.5.tgz';
+let folder: Scratch;
+let site: Site;
+let cache: string;
+let archive: Buffer;
+
+const release = (version: string): Promise<Buffer> => releaseArchive(() => `echo db version v${version}`);
+const installer = (flags: InstallFlags = {}, dataDir?: string): Installer =>
+  mongodbInstaller(
+    { installSources: 'mirror', installMirror: site.url, ...flags },
+    { BELAY_INSTALL_DIR: cache },
+    dataDir,
+  );
+const downloads = (): number => site.requests.filter(({ url }) => url === `/${NAME}`).length;
+const contents = (): readonly unknown[] => readdirSync(cache, { recursive: true });
+
+function publish(content: Buffer): void {
+  site.files.set(`/${NAME}`, content).set('/SHA256SUMS', checksumLine(NAME, content));
+}
+
+beforeEach(async () => {
+  folder = scratch();
+  cache = join(folder.path, 'cache');
+  site = await startSite();
+  archive = await release('8.0.5');
+  publish(archive);
+});
+afterEach(() => {
+  site.close();
+  folder.remove();
+});
+
+test('A1.7 concurrent installations download once, and the cache works with installation off', async () => {
+  const shared = installer();
+  const paths = await Promise.all([shared, shared, installer()].map((one) => one.install('8.0.5')));
+  const off = installer({ installSources: 'none' });
+  expect([...paths, await off.install('8.0.5')]).toEqual(Array(4).fill(join(cache, '8.0.5')));
+  expect(downloads()).toBe(1);
+  await expect(off.install('8.0.6')).rejects.toThrow('turned off');
+});
+
+test.each<[string, () => unknown]>([
+  ['checksum mismatch', () => site.files.set(`/${NAME}`, 'other')],
+  ['HTTP 404', () => site.files.delete(`/${NAME}`)],
+  ['contains no SHA-256', () => site.files.set('/SHA256SUMS', '<html>')],
+  ['cannot unpack', () => publish(archive.subarray(0, 60))],
+  ['has version 8.0.4', async () => publish(await release('8.0.4'))],
+])('a failure (%s) leaves nothing behind and can be retried', async (reason, damage) => {
+  await damage();
+  const one = installer();
+  await expect(one.install('8.0.5')).rejects.toThrow(reason);
+  expect(contents()).toEqual(['.builds']);
+  publish(archive);
+  expect(existsSync(await one.install('8.0.5'))).toBe(true);
+});
+
+test('an unfinished installation is invisible, and closing removes it', async () => {
+  site.files.set(`/${NAME}`, new Promise(() => {}));
+  const one = installer();
+  const outcome = one.install('8.0.5').catch(String);
+  await expect.poll(downloads).toBe(1);
+  expect(existsSync(join(cache, '8.0.5'))).toBe(false);
+  await one.close();
+  expect(await outcome).toContain('interrupted');
+  expect(contents()).toEqual(['.builds']);
+});
+
+test('abandoned builds and dangling links are removed, installed builds are kept', async () => {
+  const builds = join(cache, '.builds');
+  await installer().install('8.0.5');
+  rmSync(builds, { recursive: true });
+  await installer().install('8.0.5');
+  const kept = readdirSync(builds);
+  mkdirSync(join(builds, '8.0.5_killed'));
+  for (const name of readdirSync(builds)) utimesSync(join(builds, name), 0, 0);
+  await expect(installer().install('8.0.6')).rejects.toThrow('lists no archive');
+  expect(readdirSync(builds)).toEqual(kept);
+  expect(kept).toHaveLength(1);
+});
+
+test('the probe lists supported server releases and is cached', async () => {
+  const names = [
+    NAME,
+    'percona-server-mongodb-7.0.40-22-x86_64.noble-minimal.tar.gz',
+    'mongodb-5.0.1.tgz',
+    'other-8.0.1.tgz',
+  ];
+  site.files.set('/SHA256SUMS', names.map((name) => checksumLine(name, archive)).join(''));
+  const one = installer();
+  expect(one.installable).toBeNull();
+  await one.probe();
+  await one.probe();
+  expect(one.installable).toEqual(['7.0.40-22', '8.0.5']);
+  expect(site.requests).toHaveLength(1);
+});
+
+test('mirror credentials are sent and stay out of errors', async () => {
+  site.files.delete(`/${NAME}`);
+  const error = await installer({ installMirror: site.url.replace('//', '//me:hunter%402@') })
+    .install('8.0.5')
+    .catch(String);
+  expect(error).toContain('HTTP 404');
+  expect(error).not.toContain('hunter');
+  expect(site.requests.at(-1)?.headers.authorization).toBe(`Basic ${btoa('me:hunter@2')}`);
+});
+
+test('a directory mirror follows a failed source, and the data directory replaces an unwritable cache', async () => {
+  writeFileSync(join(folder.path, NAME), archive);
+  writeFileSync(join(folder.path, 'SHA256SUMS'), checksumLine(`./${NAME}`, archive));
+  cache = '/dev/null/cache';
+  const flags = { installSources: 'conda,mirror', installMirror: folder.path };
+  await expect(installer(flags).install('8.0.5')).rejects.toThrow('not writable');
+  expect(await installer(flags, folder.path).install('8.0.5')).toBe(join(folder.path, 'mongodb/8.0.5'));
+});
+
+test('an archive is checked against the checksum file next to it', async () => {
+  const file = join(folder.path, 'any name.tgz');
+  writeFileSync(file, archive);
+  writeFileSync(`${file}.sha256`, '0'.repeat(64));
+  await expect(installer({ archive: file }).install('8.0.5')).rejects.toThrow('checksum mismatch');
+  rmSync(`${file}.sha256`);
+  expect(existsSync(await installer({ archive: file }).install('8.0.5'))).toBe(true);
+});
+
+test('both vendors offer and install what their sites have', async () => {
+  const percona = `/percona-server-mongodb-8.0/percona-server-mongodb-${DEFAULT_VERSION}/binary/tarball/percona-server-mongodb-${DEFAULT_VERSION}-x86_64.noble-minimal.tar.gz`;
+  const pinned = await release(DEFAULT_VERSION);
+  const download = {
+    edition: 'targeted',
+    target: 'debian12',
+    arch: process.arch,
+    archive: { url: `${site.url}/${NAME}` },
+  };
+  site.files
+    .set(percona, pinned)
+    .set(`${percona}.sha256sum`, checksumLine(percona, pinned))
+    .set(`/${NAME}.sha256`, checksumLine(NAME, archive))
+    .set(
+      '/full.json',
+      JSON.stringify({
+        versions: ['8.0.5', '8.0.6', '8.0.7-rc0'].map((version) => ({ version, downloads: [download] })),
+      }),
+    );
+  const one = new Installer(
+    MONGODB,
+    [cache],
+    [
+      perconaSource(() => ['trixie', 'noble'], site.url, 'x64'),
+      communitySource(() => ['debian13', 'debian12'], {
+        cachePath: join(cache, '.list'),
+        versionListUrl: `${site.url}/full.json`,
+      }),
+    ],
+  );
+  await one.probe();
+  expect(one.installable).toEqual([DEFAULT_VERSION, '8.0.6']);
+  for (const version of [DEFAULT_VERSION, '8.0.5']) expect(existsSync(await one.install(version))).toBe(true);
+  site.files.set(`/${NAME}`, 'other');
+  await expect(one.install('8.0.6')).rejects.toThrow('checksum mismatch');
+}, 120_000);
+
+test('a vendor that cannot be queried offers nothing and gives the reason', async () => {
+  const one = new Installer(
+    MONGODB,
+    [cache],
+    [
+      perconaSource(() => ['trixie', 'noble'], site.url, 'x64'),
+      communitySource(() => ['debian13', 'debian12'], {
+        cachePath: join(cache, '.list'),
+        versionListUrl: `${site.url}/full.json`,
+      }),
+    ],
+  );
+  await one.probe();
+  expect(one.installable).toEqual([]);
+  expect(one.problems.join()).toMatch(/Percona.*HTTP 404.*Community.*Not Found/);
+});
+
+test('a build that does not run is withdrawn and downloaded once, until another process installs it', async () => {
+  publish(await releaseArchive(() => 'echo no libcurl >&2; exit 127'));
+  const one = installer();
+  await one.probe();
+  await expect(one.install('8.0.5')).rejects.toThrow('libcurl');
+  await expect(one.install('8.0.5')).rejects.toThrow('libcurl');
+  expect([one.installable, downloads(), contents()]).toEqual([[], 1, ['.builds']]);
+  publish(archive);
+  await installer().install('8.0.5');
+  expect(one.installable).toEqual(['8.0.5']);
+});
+
+test('invalid settings and versions are refused', async () => {
+  expect(() => installer({ installSources: 'conda,apt' })).toThrow('"apt" is not an install source');
+  expect(() => installer({ installMirror: 'ftp://127.0.0.1' })).toThrow('HTTP or HTTPS');
+  expect(() => installer({ installMirror: '' })).toThrow('none is configured');
+  for (const version of ['8.0', '../8.0.5', '5.0.1'])
+    await expect(installer().install(version)).rejects.toThrow('not a supported release');
+});

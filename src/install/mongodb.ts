@@ -1,0 +1,65 @@
+/** The installer for MongoDB, configured from flags and the environment. */
+import { execFile } from 'node:child_process';
+import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { MINUTE } from '../base/units.ts';
+import { resolveVersion } from '../model/index.ts';
+import { processEnvironment } from '../system/environment.ts';
+import { isWritable } from './cache.ts';
+import { condaSource } from './conda.ts';
+import { type ArchiveTargets, archiveTargets } from './distributions.ts';
+import { Installer } from './installer.ts';
+import { PRODUCTS, VERSION_LINE } from './products.ts';
+import { cacheDirectory, chooseSources, type InstallFlags } from './settings.ts';
+import { type Software, UnusableBuild } from './source.ts';
+import { communitySource, perconaSource } from './vendor.ts';
+
+export type { InstallFlags };
+
+export const MONGODB: Software = {
+  name: 'MongoDB',
+  supports: (version) => resolveVersion(version).kind === 'exact',
+  verify: async (directory, version) => {
+    for (const product of PRODUCTS) {
+      const options = { timeout: MINUTE, env: processEnvironment({}) };
+      const { stdout } = await promisify(execFile)(
+        join(directory, 'bin', product),
+        ['--version'],
+        options,
+      ).catch((error) => {
+        if (error.killed) throw new Error(`${product} --version timed out`);
+        if (error.code === 'ENOENT')
+          throw new UnusableBuild(`bin/${product} is missing or built for another system`);
+        const reason =
+          error.signal === 'SIGILL'
+            ? 'the processor lacks AVX or ARMv8.2-A'
+            : error.stderr?.trim().slice(-300) || error.signal || error.code;
+        throw new UnusableBuild(`${product} does not run on this host: ${reason}`);
+      });
+      const actual = VERSION_LINE.exec(stdout)?.[1] ?? 'unknown';
+      if (actual !== version) throw new Error(`${product} has version ${actual}, not ${version}`);
+    }
+  },
+};
+
+const versionOf = (file: string): string | undefined =>
+  /^(?:percona-server-mongodb|mongodb(?:-linux-[\w-]+)?)-(\d+\.\d+\.\d+(?:-\d+)?)(?:-(?:x86_64|aarch64).*)?\.(?:tgz|tar|tar\.gz)$/.exec(
+    file,
+  )?.[1];
+
+/** When the cache is not writable, builds go below `dataDir`. Throws `Usage` for invalid settings. */
+export function mongodbInstaller(flags: InstallFlags, env: NodeJS.ProcessEnv, dataDir?: string): Installer {
+  const cache = resolve(env['BELAY_INSTALL_DIR'] || join(cacheDirectory(env), 'mongodb'));
+  const directories = [...new Set([cache, ...(dataDir === undefined ? [] : [resolve(dataDir, 'mongodb')])])];
+  const directory = directories.find(isWritable) ?? cache;
+  const targets = (): ArchiveTargets => archiveTargets(env['BELAY_INSTALL_OS']);
+  const sources = chooseSources(flags, env, versionOf, {
+    conda: [condaSource('mongodb', env, join(directory, '.conda'))],
+    vendor: [
+      perconaSource(() => targets().percona),
+      communitySource(() => targets().community, { cachePath: join(directory, '.releases.json.gz') }),
+    ],
+    go: [],
+  });
+  return new Installer(MONGODB, directories, sources);
+}

@@ -1,0 +1,54 @@
+/** The flags and environment variables that all installers share. */
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
+import { BelayError } from '../base/error.ts';
+import { archiveSource, mirrorSource } from './mirror.ts';
+import type { Source } from './source.ts';
+
+export interface InstallFlags {
+  readonly installSources?: string;
+  readonly installMirror?: string;
+  /** Replaces all other sources. */
+  readonly archive?: string;
+}
+
+export const cacheDirectory = (env: NodeJS.ProcessEnv): string =>
+  join(env['XDG_CACHE_HOME'] || join(env['HOME'] || home(), '.cache'), 'belay');
+
+function home(): string {
+  try {
+    return userInfo().homedir;
+  } catch {
+    // A container may run as a user without a passwd entry.
+    return '/nonexistent';
+  }
+}
+
+/** The configured sources, in order. Throws `Usage` for invalid settings. */
+export function chooseSources(
+  flags: InstallFlags,
+  env: NodeJS.ProcessEnv,
+  versionOf: (file: string) => string | undefined,
+  named: Partial<Record<'conda' | 'vendor' | 'go' | 'npm', readonly Source[]>>,
+): readonly Source[] {
+  if (flags.archive !== undefined) return [archiveSource(flags.archive, versionOf)];
+  const list = (
+    flags.installSources ??
+    (env['BELAY_INSTALL_SOURCES'] || 'mirror,conda,vendor,go,npm')
+  ).trim();
+  if (list === 'none') return [];
+  const mirror = flags.installMirror ?? env['BELAY_INSTALL_MIRROR'];
+  if (list === 'mirror' && !mirror)
+    throw new BelayError('Usage', 'the only install source is a mirror, but none is configured', {
+      retry: 'never',
+      fix: 'set --install-mirror or BELAY_INSTALL_MIRROR',
+    });
+  return [...new Set(list.split(',').map((name) => name.trim()))].flatMap((name) => {
+    if (name === 'mirror') return mirror ? mirrorSource(mirror, versionOf) : [];
+    if (name === 'conda' || name === 'vendor' || name === 'go' || name === 'npm') return named[name] ?? [];
+    throw new BelayError('Usage', `"${name}" is not an install source`, {
+      retry: 'never',
+      fix: 'set --install-sources or BELAY_INSTALL_SOURCES to a comma-separated list of mirror, conda, vendor, go and npm, or to none',
+    });
+  });
+}

@@ -1,0 +1,23 @@
+/** Audit queries and retention of the in-memory store. */
+import { AUDIT_TYPES, type AuditQuery, type StoredAuditRecord } from '../../../src/engine/audit.ts';
+import { EQUALITY_FILTERS } from '../../../src/store/audit.ts';
+
+export const filterAudit = (
+  records: Iterable<StoredAuditRecord>,
+  query: AuditQuery,
+): readonly StoredAuditRecord[] =>
+  [...records]
+    .filter((record) =>
+      EQUALITY_FILTERS.every((key) => query[key] === undefined || query[key] === record[key]),
+    )
+    .filter(({ namespace }) => query.namespaces?.some((wanted) => wanted === namespace) ?? true)
+    .filter(({ at }) => at >= (query.since ?? -Infinity) && at < (query.until ?? Infinity))
+    .filter(({ seq }) => seq < (query.beforeSeq ?? Infinity))
+    .reverse()
+    .slice(0, query.limit);
+
+export function trimMemoryAudit(records: Map<string, StoredAuditRecord>, keep: number): void {
+  for (const type of AUDIT_TYPES)
+    for (const { seq } of filterAudit(records.values(), { type, limit: Infinity }).slice(keep))
+      records.delete(String(seq));
+}
