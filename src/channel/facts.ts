@@ -51,6 +51,8 @@ const process = union<ProcessFacts>('kind', {
     message: text,
     code: text.exactOptional(),
     diskFull: z.literal(true).exactOptional(),
+    outOfMemory: z.literal(true).exactOptional(),
+    dataDamaged: z.literal(true).exactOptional(),
   }),
 });
 

@@ -39,6 +39,10 @@ export type ProcessFacts =
       readonly code?: string;
       /** The process blamed its disk. Absent for older agents. */
       readonly diskFull?: true;
+      /** The kernel killed it for lack of memory. Absent for older agents. */
+      readonly outOfMemory?: true;
+      /** It found its data files damaged. Absent for older agents. */
+      readonly dataDamaged?: true;
     };
 
 export type MemberStateName =
