@@ -16,7 +16,7 @@ import { isRestoreOpen } from '../mongodb/effects/restore/objects.ts';
 import type { State } from '../mongodb/plan/index.ts';
 import { abandonRestore } from '../mongodb/plan/protection/restore/outcome.ts';
 import { withRestore } from '../mongodb/plan/protection/restore/state.ts';
-import { markRestored } from '../mongodb/plan/restoredState.ts';
+import { markRestored } from '../mongodb/plan/repair/restoredState.ts';
 import { syncFolder } from '../security/files.ts';
 import type { MasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';

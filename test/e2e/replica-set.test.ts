@@ -1,7 +1,7 @@
 /** The life of a three-member replica set on one host. Each test builds on the one before. */
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { migrateState } from '../../src/mongodb/plan/migrateState.ts';
+import { migrateState } from '../../src/mongodb/plan/core/migrateState.ts';
 import { systemClock } from '../../src/server/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { mongosh, noMongosh, noPymongo, python } from '../support/clients.ts';

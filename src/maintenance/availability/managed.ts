@@ -2,7 +2,7 @@
 
 import type { MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
 import type { MemberTraits, SetMember } from '../../mongodb/plan/core/availability/check.ts';
-import { replicaSetKey } from '../../mongodb/plan/nameClash.ts';
+import { replicaSetKey } from '../../mongodb/plan/spec/nameClash.ts';
 import { memberKey } from './admit.ts';
 import { withExternalMembers } from './adopted.ts';
 import type { FleetSpec, LimitSetSpec, NodeLimit, NodeSpec, NodeState, ReplicaSetSpec } from './fleetSpec.ts';

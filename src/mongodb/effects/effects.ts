@@ -6,6 +6,7 @@ import type { Fence } from '../../engine/store.ts';
 import { type Desired, isInfrastructure, type State, type Step } from '../plan/index.ts';
 import { ADOPTION_EFFECTS } from './adoption/steps.ts';
 import { BACKUP_EFFECTS } from './backup/steps.ts';
+import { BALANCER_EFFECTS } from './changes/balancer/steps.ts';
 import { COLLECTION_RESTORE_EFFECTS } from './collectionRestore.ts';
 import type { Effect } from './effect.ts';
 import type { Observation } from './observe.ts';
@@ -34,6 +35,7 @@ const EFFECTS: EffectTable<Step> = {
   ...TLS_EFFECTS,
   ...EXPOSURE_EFFECTS,
   ...SHARDING_EFFECTS,
+  ...BALANCER_EFFECTS,
   ...RESTORE_EFFECTS,
   ...COLLECTION_RESTORE_EFFECTS,
   ...REMOVAL_EFFECTS,

@@ -12,7 +12,7 @@ import { memberKey } from '../../maintenance/availability/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import { preflightsNeeded } from '../plan/changes/rollout/preflight.ts';
-import { isAdopting } from '../plan/external/adoption/state.ts';
+import { isAdopting } from '../plan/core/activity/adoption.ts';
 import {
   activeOverride,
   type Desired,

@@ -9,7 +9,7 @@ import { type Informer, keyOf, type ObjectChanged } from '../../engine/informer.
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../model/index.ts';
 import type { Secrets } from '../../security/types.ts';
-import { systemPrefix } from '../plan/external/adoption/state.ts';
+import { systemPrefix } from '../plan/core/activity/adoption.ts';
 import type { Desired, DesiredUser, State } from '../plan/index.ts';
 import { userConnectionString } from './connection.ts';
 import { newPassword } from './credentials.ts';

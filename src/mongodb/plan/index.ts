@@ -5,10 +5,11 @@ export type * from '../../protocol/goalConfig.ts';
 export type { ConfigInputs } from '../../protocol/goalConfig.ts';
 export { type CaRotationPhase, trustOf } from '../../protocol/trust.ts';
 export { type CertificateHolder, holdersOf, outdatedHolders } from './changes/tls/caRotation.ts';
-export { certificateNeed, supportsOnlineRotation } from './changes/tls/certificates.ts';
 export { enablesMechanism } from './changes/users/mechanisms.ts';
 export type { AppliedUser, DesiredUser } from './changes/users/types.ts';
 export { oldestVersion, systemUsersHash, userHash } from './changes/users/users.ts';
+export { agentCredentialPhase } from './core/activity/passwordRotation.ts';
+export { certificateNeed, supportsOnlineRotation } from './core/certificates/need.ts';
 export {
   assignedConfig,
   cacheGb,
@@ -18,24 +19,22 @@ export {
   nextTlsMode,
 } from './core/configInputs.ts';
 export type * from './core/decisions.ts';
+export type { EventDraft } from './core/events.ts';
 export { type FreshHealth, freshHealth } from './core/freshHealth.ts';
 export type { Refusal } from './core/guard.ts';
 export { stateOf, views } from './core/interpret.ts';
 export * from './core/limits.ts';
 export { taskText } from './core/maintenanceLocks.ts';
+export { migrateState } from './core/migrateState.ts';
+export type { ReplicaSetState } from './core/replicaSetState.ts';
 export { everyMember, initialState, isInfrastructure, memberOf } from './core/state.ts';
 export type { Disruption } from './core/stepDefinition.ts';
 export * from './core/topology.ts';
 export type * from './core/types.ts';
 export { activeOverride } from './core/windows.ts';
-export { type DesiredSource, desiredFrom } from './desired.ts';
-export type { ReplicaSetState } from './lifecycle/bootstrap/types.ts';
 export type { Placement } from './lifecycle/provisioning/types.ts';
-export { migrateState } from './migrateState.ts';
-export { clusterOfGroup, groupNames, type NamedSpec, nameClash } from './nameClash.ts';
-export { OPERATION_TYPES, operationIdle, operationRefusal, operationWait } from './operations/index.ts';
-export { agentCredentialPhase } from './operations/rotateUsers.ts';
-export { operationStatus } from './operations/status.ts';
+export { operationIdle } from './lifecycle/removal/suspension.ts';
+export { OPERATION_TYPES, operationRefusal, operationWait } from './operations.ts';
 export { plan } from './plan.ts';
 export {
   type DetailedPreview,
@@ -44,8 +43,11 @@ export {
   type PreviewStep,
   preview,
 } from './preview/preview.ts';
-export { fieldChangeWarnings, fieldWarnings } from './specWarnings.ts';
-export { type EventDraft, eventsFor } from './status/events.ts';
+export { type DesiredSource, desiredFrom } from './spec/desired.ts';
+export { clusterOfGroup, groupNames, type NamedSpec, nameClash } from './spec/nameClash.ts';
+export { fieldChangeWarnings, fieldWarnings } from './spec/warnings.ts';
+export { eventsFor } from './status/events.ts';
+export { operationStatus } from './status/operationStatus.ts';
 export { knownStatus, plannedDisruptions, type StatusInput, status } from './status/status.ts';
 export {
   applyOutcome,

@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../base/units.ts';
 import { editSpec } from '../../model/remedy.ts';
+import { planBalancer } from './changes/balancer/balancer.ts';
 import { planHorizons } from './changes/exposure/planHorizons.ts';
 import { planExposureObstacles, planRoutes } from './changes/exposure/routes.ts';
 import { planFcv } from './changes/rollout/fcv.ts';
@@ -9,6 +10,7 @@ import { planOplog } from './changes/rollout/oplog.ts';
 import { planRollout } from './changes/rollout/rollout.ts';
 import { planSettings } from './changes/rollout/settings.ts';
 import { planStepDown } from './changes/rollout/stepDown.ts';
+import { planSwitchover } from './changes/rollout/switchover.ts';
 import { planSuppliedCertificates } from './changes/tls/suppliedPlanner.ts';
 import { planPasswordRotation } from './changes/users/passwordRotation.ts';
 import { planSystemUsers, planUsers, userWork } from './changes/users/users.ts';
@@ -36,19 +38,20 @@ import { planOwnership } from './lifecycle/provisioning/ownership.ts';
 import { planResources } from './lifecycle/provisioning/runtimes.ts';
 import { planVolumes } from './lifecycle/provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './lifecycle/removal/removal.ts';
-import { planBalancer, planShards } from './lifecycle/sharding/sharding.ts';
-import { planSuspension } from './operations/suspension.ts';
-import { planSwitchover } from './operations/switchover.ts';
+import { planSuspension } from './lifecycle/removal/suspension.ts';
+import { planShards } from './lifecycle/sharding/sharding.ts';
 import { planBackupCleanup } from './protection/backup/cleanup.ts';
 import { planBackups } from './protection/backup/plan.ts';
 import { planCollectionRestores } from './protection/collectionRestore/steps.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
 import { planTtlExpiry } from './protection/restore/ttlExpiry.ts';
+import { autoReplaceNote } from './repair/autoReplace.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
 import { planHealth } from './repair/unhealthyMembers.ts';
 import { explain } from './status/advice/explain.ts';
+import { definitionOf } from './steps.ts';
 
 /** Runs last, whatever the barriers. It adds steps beside the others' action, or makes that action wait. */
 interface ConcurrentPlanner {
@@ -84,7 +87,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['publish', planFirstPublish],
   ['repairs during bootstrap', planRepairsDuringBootstrap],
   ['changes before bootstrap', planChangedBeforeBootstrap],
-  ['starting', planStarting],
+  ['starting', (input) => planStarting(input, autoReplaceNote)],
   ['takeover', planTakeover],
   ['initiate', planInitiate],
   ['first user', planFirstUser],
@@ -106,7 +109,7 @@ const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
   ['health', planHealth],
   ['damage', planDamageReports],
   ['exposure', planExposureObstacles],
-  ['backups', { concurrent: planBackups }],
+  ['backups', { concurrent: (input, others) => planBackups({ ...input, definitionOf }, others) }],
   ['kept data', { concurrent: planExpiry }],
   ['collection restores', { concurrent: planCollectionRestores }],
 ];

@@ -1,6 +1,7 @@
 /** The table of all step kinds, and the rules that apply to every step. */
 
 import type { Millis } from '../../base/units.ts';
+import { BALANCER_STEPS } from './changes/balancer/steps.ts';
 import { EXPOSURE_STEPS } from './changes/exposure/steps.ts';
 import { ROLLOUT_STEPS } from './changes/rollout/steps.ts';
 import { TLS_STEPS } from './changes/tls/steps.ts';
@@ -9,7 +10,7 @@ import type { Step, StepOutcome } from './core/decisions.ts';
 import { type Refusal, refuse } from './core/guard.ts';
 import type { Model } from './core/prediction/model.ts';
 import { isInfrastructure, pendingOf, withFailure, withoutPending, withoutRetry } from './core/state.ts';
-import type { Disruption, StepDefinition, StepTable } from './core/stepDefinition.ts';
+import type { DefinitionOf, Disruption, StepDefinition, StepTable } from './core/stepDefinition.ts';
 import type { Desired, Observed, State } from './core/types.ts';
 import { ADOPTION_STEPS } from './external/adoption/steps.ts';
 import { BOOTSTRAP_STEPS } from './lifecycle/bootstrap/steps.ts';
@@ -33,13 +34,14 @@ export const STEPS: StepTable<Step> = {
   ...TLS_STEPS,
   ...EXPOSURE_STEPS,
   ...SHARDING_STEPS,
+  ...BALANCER_STEPS,
   ...RESTORE_STEPS,
   ...COLLECTION_RESTORE_STEPS,
   ...REMOVAL_STEPS,
   ...REPAIR_STEPS,
 };
 
-export const definitionOf = (step: Step): StepDefinition<Step> => STEPS[step.kind] as StepDefinition<Step>;
+export const definitionOf: DefinitionOf = (step) => STEPS[step.kind] as StepDefinition<Step>;
 
 export const targetOf = (step: Step): string => definitionOf(step).target(step);
 

@@ -2,8 +2,9 @@
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { mapAt } from '../../model/paths.ts';
+import { adoptionObstacle } from '../../mongodb/plan/core/activity/adoption.ts';
 import { abortRefusal } from '../../mongodb/plan/external/adoption/operations.ts';
-import { adoptionObstacle, sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
+import { sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
 import type { ApiDeps } from '../deps.ts';
 import { sceneOf } from './operationDocuments.ts';
 

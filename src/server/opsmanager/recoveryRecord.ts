@@ -15,7 +15,7 @@ import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mong
 import { isRestoreOpen } from '../../mongodb/effects/restore/objects.ts';
 import type { State } from '../../mongodb/plan/index.ts';
 import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';
-import { markRestored } from '../../mongodb/plan/restoredState.ts';
+import { markRestored } from '../../mongodb/plan/repair/restoredState.ts';
 import { type MasterKey, seal, unseal } from '../../security/seal.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ApiError } from './errors.ts';

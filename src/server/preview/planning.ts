@@ -8,7 +8,7 @@ import {
   operationWait,
   type State,
 } from '../../mongodb/plan/index.ts';
-import { withBackupPreview } from '../../mongodb/plan/protection/backup/preview.ts';
+import { withBackupPreview } from '../../mongodb/plan/preview/backup.ts';
 import type { PlanAnswer, PlannedSteps } from '../../protocol/responses.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MINUTE } from '../../../src/base/units.ts';
 import type { State } from '../../../src/mongodb/plan/index.ts';
-import { markRestored } from '../../../src/mongodb/plan/restoredState.ts';
+import { markRestored } from '../../../src/mongodb/plan/repair/restoredState.ts';
 import { BAD_OPTION } from '../process.ts';
 import { objectsOf } from '../truth.ts';
 import { RestoreRun } from './run.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import type { TaskView } from '../../../maintenance/service/ports.ts';
-import { NEW_ADOPTION } from '../../plan/external/adoption/state.ts';
+import { NEW_ADOPTION } from '../../plan/core/activity/adoption.ts';
 import { initialState } from '../../plan/index.ts';
 import { externalLocks } from './locks.ts';
 

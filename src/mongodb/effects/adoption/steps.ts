@@ -3,7 +3,7 @@ import { BelayError } from '../../../base/error.ts';
 import { SECOND } from '../../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
 import type { ExternalCommand } from '../../../protocol/external.ts';
-import { ADOPTED_PREFIX } from '../../plan/external/adoption/state.ts';
+import { ADOPTED_PREFIX } from '../../plan/core/activity/adoption.ts';
 import { STEP_DOWN_PERIOD } from '../../plan/external/adoption/takeover.ts';
 import type { AdoptionStep } from '../../plan/external/adoption/types.ts';
 import type { Login } from '../../plan/index.ts';

@@ -9,8 +9,8 @@ import type { TaskView } from '../../../maintenance/service/ports.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { storageLocation } from '../../../protocol/pbm.ts';
 import type { Desired, State } from '../../plan/index.ts';
-import { replicaSetKey } from '../../plan/nameClash.ts';
 import type { BackupRequest, ObservedBackups, ObservedStorage } from '../../plan/protection/backup/types.ts';
+import { replicaSetKey } from '../../plan/spec/nameClash.ts';
 import { CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../names.ts';
 import {
   type BackupIndex,

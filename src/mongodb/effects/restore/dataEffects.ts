@@ -1,10 +1,10 @@
 /** Effects that start members on their data directories and make that data usable. */
 
 import { lacks } from '../../../protocol/features.ts';
+import { systemPrefix } from '../../plan/core/activity/adoption.ts';
 import { formatConfigHash, parseConfigHash } from '../../plan/core/configHash.ts';
 import { configServerList } from '../../plan/core/configInputs.ts';
 import { isRouter } from '../../plan/core/topology.ts';
-import { systemPrefix } from '../../plan/external/adoption/state.ts';
 import type { MemberCommand, MemberState, State } from '../../plan/index.ts';
 import type { DataStep } from '../../plan/protection/restore/types.ts';
 import type { Effect } from '../effect.ts';

@@ -3,12 +3,13 @@ import { keyOf } from '../../../engine/informer.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../model/index.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { type PbmJob, type PbmStorage, type StorageResult, storageLocation } from '../../../protocol/pbm.ts';
+import { systemPrefix } from '../../plan/core/activity/adoption.ts';
+import { recoverySecret } from '../../plan/core/activity/restore.ts';
 import { viewsOfSet } from '../../plan/core/cluster.ts';
 import type { StepOf } from '../../plan/core/decisions.ts';
 import { primaryOf } from '../../plan/core/interpret.ts';
 import type { PlannerInput } from '../../plan/core/planner.ts';
 import { memberHost } from '../../plan/core/topology.ts';
-import { systemPrefix } from '../../plan/external/adoption/state.ts';
 import { oldestVersion, views } from '../../plan/index.ts';
 import { workingRouter } from '../../plan/lifecycle/sharding/routers.ts';
 import { replicaSetMapping, selects } from '../../plan/protection/restore/checks.ts';
@@ -16,7 +17,7 @@ import { safetySource } from '../../plan/protection/restore/kept.ts';
 import { foundingConfig } from '../../plan/protection/restore/members.ts';
 import { stopsBalancer } from '../../plan/protection/restore/settings.ts';
 import { jobId } from '../../plan/protection/restore/stages.ts';
-import { recoverySecret, recoveryUserOf, safetyBackupOf } from '../../plan/protection/restore/state.ts';
+import { recoveryUserOf, safetyBackupOf } from '../../plan/protection/restore/state.ts';
 import type {
   ActiveRestore,
   BalancerSetting,
@@ -25,11 +26,11 @@ import type {
   StageStep,
 } from '../../plan/protection/restore/types.ts';
 import { storageHosts } from '../backup/storageHosts.ts';
+import { setBalancer } from '../changes/balancer/steps.ts';
 import type { Effect } from '../effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../names.ts';
 import { command, commandAs, runAs } from '../steps/commands.ts';
 import { publish } from '../steps/memberConfigs.ts';
-import { setBalancer } from '../steps/sharding.ts';
 import { invalidateRouterCaches } from '../steps/userCaches.ts';
 import { done, type EffectTable, member, ref, type StepEffect, type Work } from '../steps/work.ts';
 import { systemUser } from '../users.ts';

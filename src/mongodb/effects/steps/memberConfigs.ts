@@ -3,7 +3,7 @@
 import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
 import { lacks } from '../../../protocol/features.ts';
-import { certifiedNames } from '../../plan/changes/exposure/policy.ts';
+import { certifiedNames } from '../../plan/core/certificates/publicNames.ts';
 import { parseConfigHash } from '../../plan/core/configHash.ts';
 import { keysIn, keysOf } from '../../plan/core/keyIds.ts';
 import {

@@ -1,9 +1,9 @@
 import type { Millis } from '../../../base/units.ts';
 import { settingsResult } from '../../plan/changes/rollout/settings.ts';
+import { rivalsOf } from '../../plan/changes/rollout/switchover.ts';
 import type { RolloutStep } from '../../plan/changes/rollout/types.ts';
 import { configInputs } from '../../plan/core/configInputs.ts';
 import { isRouter, memberHost } from '../../plan/core/topology.ts';
-import { rivalsOf } from '../../plan/operations/switchover.ts';
 import { command, commandAs, outcomeOf, run, runAs } from './commands.ts';
 import { deploy } from './infrastructure.ts';
 import { publish } from './memberConfigs.ts';

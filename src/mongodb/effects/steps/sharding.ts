@@ -1,38 +1,8 @@
 import type { ShardingStep } from '../../plan/lifecycle/sharding/types.ts';
-import type { Effect } from '../effect.ts';
-import { commandAs, outcomeOf, runAs } from './commands.ts';
-import { done, type EffectTable, type Work } from './work.ts';
+import { commandAs } from './commands.ts';
+import type { EffectTable } from './work.ts';
 
 export const SHARDING_EFFECTS: EffectTable<ShardingStep> = {
   addShard: (work, { via, shard }) =>
     commandAs(work, via, 'clusterAdmin', (as) => ({ kind: 'addShard', as, shard })),
-  stopBalancer: (work, { via }) => setBalancer(work, via, false),
-  startBalancer: (work, { via, enable, autoMerge }) =>
-    enable || autoMerge !== undefined ? setBalancer(work, via, enable, autoMerge) : done({}),
-  switchBalancer: (work, { via, enabled }) => setBalancer(work, via, enabled),
 };
-
-/** How long one attempt waits for a chunk migration to finish. */
-const BALANCER_LIMIT = 10_000;
-
-export async function setBalancer(
-  work: Work,
-  via: string,
-  enabled: boolean,
-  autoMerge?: boolean,
-): Promise<Effect> {
-  const options = {
-    enabled,
-    maxTimeMillis: BALANCER_LIMIT,
-    ...(autoMerge === undefined ? {} : { autoMerge }),
-  };
-  const reply = await runAs(work, via, 'clusterAdmin', (as) => ({ kind: 'setBalancer', as, ...options }));
-  // Older agents do not report the previous settings.
-  const { wasEnabled, autoMergeWas } = reply.kind === 'done' ? reply.result : {};
-  return {
-    outcome: outcomeOf(reply, {
-      ...(typeof wasEnabled === 'boolean' ? { balancerWas: wasEnabled } : {}),
-      ...(typeof autoMergeWas === 'boolean' ? { autoMergeWas } : {}),
-    }),
-  };
-}

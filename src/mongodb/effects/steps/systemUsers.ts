@@ -1,7 +1,7 @@
 /** Effects on the system users in the database. */
 
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
-import { systemPrefix } from '../../plan/external/adoption/state.ts';
+import { systemPrefix } from '../../plan/core/activity/adoption.ts';
 import {
   type ManagedUser,
   type MemberCommand,

@@ -5,7 +5,7 @@ import type { Secret } from '../../../base/secret.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import { requiredNames } from '../../plan/changes/tls/names.ts';
-import { holdsSupplied } from '../../plan/changes/tls/supplied.ts';
+import { holdsSupplied } from '../../plan/core/certificates/supplied.ts';
 import { groupsOf, processOf } from '../../plan/core/topology.ts';
 import type { Desired, MemberState } from '../../plan/index.ts';
 import { covers, verifyChain } from './chain.ts';

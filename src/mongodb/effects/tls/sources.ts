@@ -3,8 +3,8 @@ import { err, type Result } from '../../../base/result.ts';
 import type { Secret } from '../../../base/secret.ts';
 import type { Millis } from '../../../base/units.ts';
 import { requiredNames } from '../../plan/changes/tls/names.ts';
-import { certificateSecret } from '../../plan/changes/tls/supplied.ts';
-import type { CertificateProblem, CertificateSource } from '../../plan/changes/tls/types.ts';
+import { certificateSecret } from '../../plan/core/certificates/supplied.ts';
+import type { CertificateProblem, CertificateSource } from '../../plan/core/certificates/types.ts';
 import type { Desired, MemberState } from '../../plan/index.ts';
 import { type Chain, covers, verifyChain } from './chain.ts';
 

@@ -11,12 +11,12 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { trustOf } from '../../../protocol/trust.ts';
 import type { Secrets } from '../../../security/types.ts';
 import { requiredNames } from '../../plan/changes/tls/names.ts';
-import { certificateTarget, holdsSupplied, usesTls } from '../../plan/changes/tls/supplied.ts';
+import { certificateTarget, holdsSupplied, usesTls } from '../../plan/core/certificates/supplied.ts';
 import type {
   CertificateOffer,
   CertificateProblem,
   ObservedCertificates,
-} from '../../plan/changes/tls/types.ts';
+} from '../../plan/core/certificates/types.ts';
 import { isBeingReplaced } from '../../plan/core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../plan/index.ts';
 import type { Credentials, MemberCertificate } from '../credentials.ts';

@@ -1,6 +1,6 @@
 /** State updates and predictions shared by the steps that send a member its config. */
 
-import { modelCertificate } from '../changes/tls/certificates.ts';
+import { modelCertificate } from './certificates/need.ts';
 import type { Cluster } from './cluster.ts';
 import { assignedConfig } from './configInputs.ts';
 import type { StepResult } from './decisions.ts';
@@ -8,7 +8,7 @@ import { type Model, updateFacts, withRecovered } from './prediction/model.ts';
 import { memberOf, withMember } from './state.ts';
 import type { Attempt } from './stepDefinition.ts';
 import { isReplacement } from './topology.ts';
-import type { State } from './types.ts';
+import type { MemberState, State } from './types.ts';
 
 interface Delivery {
   readonly member: string;
@@ -62,3 +62,7 @@ export function predictConfigApplied(model: Model, { member, configVersion }: De
   );
   return updateFacts(withRecovered(started, member), member, () => ({ configVersion, certificate: null }));
 }
+
+/** A config version that the member does not have yet. */
+export const nextVersion = (state: Pick<State, 'configVersion'>, member: MemberState): number =>
+  member.activated?.configVersion === state.configVersion ? state.configVersion + 1 : state.configVersion;

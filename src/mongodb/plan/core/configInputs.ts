@@ -3,8 +3,8 @@
 import { cacheGb } from '../../../model/cacheSize.ts';
 import { TLS_MODES, type TlsMode } from '../../../model/index.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
-import { agentCredentialPhase } from '../operations/rotateUsers.ts';
-import { expiryGoal } from '../protection/restore/state.ts';
+import { agentCredentialPhase } from './activity/passwordRotation.ts';
+import { expiryGoal } from './activity/restore.ts';
 import { formatConfigHash, stable } from './configHash.ts';
 import { fingerprintKeys, keysOf } from './keyIds.ts';
 import {

@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../../base/units.ts';
 import type { Remedy } from '../../../model/remedy.ts';
+import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
 import type { RolloutStep } from '../changes/rollout/types.ts';
 import type { TlsStep } from '../changes/tls/types.ts';
@@ -12,9 +13,9 @@ import type { MembershipStep } from '../lifecycle/membership/types.ts';
 import type { ProvisioningStep } from '../lifecycle/provisioning/types.ts';
 import type { RemovalStep } from '../lifecycle/removal/types.ts';
 import type { ShardingStep } from '../lifecycle/sharding/types.ts';
-import type { BackupPlan, BackupStep } from '../protection/backup/types.ts';
+import type { BackupStep } from '../protection/backup/types.ts';
 import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
-import type { ActiveRestore, RestoreStep } from '../protection/restore/types.ts';
+import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
 import type { AssignedConfig } from './types.ts';
 
@@ -30,6 +31,7 @@ export type Step =
   | TlsStep
   | ExposureStep
   | ShardingStep
+  | BalancerStep
   | RestoreStep
   | CollectionRestoreStep
   | RepairStep
@@ -228,4 +230,11 @@ export interface StepResult {
   readonly term?: number;
   /** setSuspend: the resulting generation. */
   readonly generation?: number;
+}
+
+/** The part of a plan that concerns only backups. It does not affect the database's phase. */
+export interface BackupPlan {
+  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep)[];
+  /** The other work that queued backups wait for. */
+  readonly busy: string | null;
 }

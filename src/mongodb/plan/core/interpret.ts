@@ -9,7 +9,6 @@ import type {
   PeerFacts,
   ReplSetConfig,
 } from '../../../protocol/facts.ts';
-import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
 import { checkAvailability, majority, type ReplicaSetModel } from './availability/check.ts';
 import {
   type MemberReport,
@@ -17,6 +16,7 @@ import {
   observedReplicaSet,
   observedWriteConcern,
 } from './availability/observed.ts';
+import type { ReplicaSetState } from './replicaSetState.ts';
 import { isBeforeInitiate, memberHost } from './topology.ts';
 import type { MemberState, Observed, ObservedMember, State } from './types.ts';
 

@@ -1,7 +1,8 @@
 /** Whether a database is addressed with `belay` or with `kubectl`. */
 import { belay } from '../../../base/commandLine.ts';
 import { kubectl, kubectlCreate } from '../../../model/kubectl.ts';
-import { type RemedyScope, remedyCommand } from '../../../model/remedy.ts';
+import { type RemedyScope, remedyCommand, remedyText } from '../../../model/remedy.ts';
+import type { Block } from './decisions.ts';
 import type { Desired } from './types.ts';
 
 export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): RemedyScope {
@@ -44,4 +45,10 @@ export function backUpText(desired: Desired, snapshot = false): string {
   return kubernetesNamespace === undefined
     ? belay(namespace, 'backup', 'create', name, ...(snapshot ? ['--type', 'snapshot'] : []))
     : kubectlCreate(kubernetesNamespace, name, 'Backup', snapshot ? { type: 'snapshot' } : {});
+}
+
+/** A block with its own remedies. Only the status adds those for recovering from damage, which need every feature. */
+export function blockText({ desired }: { readonly desired: Desired }, { detail, advice }: Block): string {
+  const remedies = advice.flatMap((one) => ('recover' in one ? [] : one));
+  return `${detail}; ${remedyText(remedies, scopeOf(desired))}`;
 }

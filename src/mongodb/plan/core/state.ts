@@ -7,10 +7,10 @@ import { backoff } from '../../../base/backoff.ts';
 import { check } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
-import { NEW_ADOPTION } from '../external/adoption/state.ts';
-import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
+import { NEW_ADOPTION } from './activity/adoption.ts';
 import { ADOPTION_KEYFILE } from './keyIds.ts';
 import { RETRY_CAP } from './limits.ts';
+import type { ReplicaSetState } from './replicaSetState.ts';
 import { type Group, groupsOf, memberName, processOf } from './topology.ts';
 import type {
   Desired,

@@ -75,6 +75,9 @@ export type StepTable<S extends Step> = {
     : StepDefinition<StepOf<K>>;
 };
 
+/** Finds the definition of any feature's step. */
+export type DefinitionOf = (step: Step) => StepDefinition<Step>;
+
 export interface Attempt {
   readonly stepId: string;
   readonly now: Millis;

@@ -3,7 +3,7 @@ import { hostPort } from '../../../base/address.ts';
 import { type PodProcess, statefulSetNames } from '../../../model/kinds/kubernetes.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
-import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
+import type { ReplicaSetState } from './replicaSetState.ts';
 import type { Desired, DesiredComponent, DesiredMember, DesiredShards, MemberState, State } from './types.ts';
 
 /** A replica set, or the routers of a sharded cluster. */

@@ -14,16 +14,16 @@ import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { CaInfo } from '../../../protocol/trust.ts';
 import type { DesiredExposure, ExposureState, MemberExposure } from '../changes/exposure/types.ts';
 import type { KillHalt } from '../changes/rollout/types.ts';
-import type { CertificateOffer, CertificateSource, ObservedCertificates } from '../changes/tls/types.ts';
 import type { AppliedUser, DesiredUser } from '../changes/users/types.ts';
 import type { AdoptionState, ObservedAdoption } from '../external/adoption/types.ts';
-import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
 import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from '../protection/backup/types.ts';
 import type { CollectionRequest, CollectionRestoreState } from '../protection/collectionRestore/types.ts';
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
 import type { MemberDamage } from '../repair/types.ts';
+import type { CertificateOffer, CertificateSource, ObservedCertificates } from './certificates/types.ts';
 import type { KeyfileState } from './keyIds.ts';
+import type { ReplicaSetState } from './replicaSetState.ts';
 
 // ── desired ────────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -2,6 +2,7 @@
 import { compareSeries, seriesOf, upgradeStep } from '../../../model/index.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
 import type { MemberView } from './interpret.ts';
+import { primaryOf } from './interpret.ts';
 import type { Desired, MemberState, State } from './types.ts';
 
 /**
@@ -50,3 +51,16 @@ const BEFORE: Readonly<Record<MemberRole, readonly MemberRole[]>> = {
   shardServer: ['configServer'],
   router: ['configServer', 'shardServer'],
 };
+
+/** The feature compatibility version that the primary reports. */
+export const fcvOf = (all: readonly MemberView[], set: string): string | null =>
+  primaryOf(all.filter((v) => v.member.replicaSet === set))?.database?.featureCompatibilityVersion ?? null;
+
+/** The config servers' current or last known FCV. */
+export function clusterFcv(
+  all: readonly MemberView[],
+  { replicaSets }: Pick<State, 'replicaSets'>,
+): string | null {
+  const config = replicaSets.find((r) => r.role === 'configServer');
+  return config === undefined ? null : (fcvOf(all, config.name) ?? config.fcv ?? null);
+}

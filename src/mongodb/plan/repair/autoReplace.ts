@@ -1,12 +1,13 @@
 /** `spec.maintenance.autoReplaceAfter`: replaces a member whose host has been unreachable for that long. */
 import { formatMoment } from '../../../base/units.ts';
+import { peerInContact, setMembers } from '../core/damage.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isBeingReplaced, isRouter, wantedMember } from '../core/topology.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
 import { ANY_HOST, substituteFor, withSubstitute } from '../lifecycle/membership/substitutes.ts';
-import { peerInContact, setMembers, withDamage } from './damage.ts';
+import { withDamage } from './damage.ts';
 
 /** If more than one host and more than this share of all hosts are unreachable, the cause is probably shared. */
 const MAX_ABSENT_SHARE = 0.25;

@@ -1,7 +1,7 @@
 /** Renews the certificates that the rollout has not renewed in time, whatever is holding the rollout up. */
 import { DAY, type Millis } from '../../../base/units.ts';
-import { certificateNeed, hasExpired } from '../changes/tls/certificates.ts';
-import { certificateTarget } from '../changes/tls/supplied.ts';
+import { certificateNeed, hasExpired } from '../core/certificates/need.ts';
+import { certificateTarget } from '../core/certificates/supplied.ts';
 import type { Step } from '../core/decisions.ts';
 import type { MemberView } from '../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../core/planner.ts';

@@ -1,10 +1,10 @@
 /** Recognizes damaged members from the reports of their agents and peers. */
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { hasExpired } from '../changes/tls/certificates.ts';
-import { isHealthy, isOutsideSet, isStopping, type MemberView, primaryOf } from '../core/interpret.ts';
+import { hasExpired } from '../core/certificates/need.ts';
+import { peerInContact } from '../core/damage.ts';
+import { isOutsideSet, isStopping, type MemberView, primaryOf } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
-import { retryOf } from '../core/state.ts';
-import { isRouter, memberHost } from '../core/topology.ts';
+import { isRouter } from '../core/topology.ts';
 import type { MemberState, State } from '../core/types.ts';
 import type { MemberDamage } from './types.ts';
 
@@ -14,11 +14,6 @@ export const UNRESPONSIVE_LIMIT: Millis = 20 * SECOND;
 const STARTUP_LIMIT: Millis = 15 * MINUTE;
 
 type Members = Pick<PlannerInput, 'state' | 'all'>;
-
-export const setMembers = (
-  { all }: Pick<Members, 'all'>,
-  { replicaSet }: MemberState,
-): readonly MemberView[] => all.filter(({ member }) => member.replicaSet === replicaSet);
 
 /** Sets or removes one field. Returns the same state if it has that value. */
 export function withDamage<K extends keyof MemberDamage>(
@@ -31,25 +26,6 @@ export function withDamage<K extends keyof MemberDamage>(
   const changed = ({ [key]: _, ...rest }: MemberState): MemberState =>
     (value === undefined ? rest : { ...rest, [key]: value }) as MemberState;
   return { ...state, members: state.members.map((m) => (m.name === member.name ? changed(m) : m)) };
-}
-
-/** A member whose heartbeats this member answers. */
-export const peerInContact = (input: Pick<Members, 'all'>, member: MemberState): MemberView | undefined =>
-  setMembers(input, member).find(({ database }) =>
-    database?.peers.some(({ host, healthy }) => healthy && host === memberHost(member)),
-  );
-
-/** The runtime cannot be recreated, because its volume is gone. */
-export const lacksVolume = (state: State, { name, stage }: MemberState): boolean =>
-  stage === 'planned' && retryOf(state, 'import', name)?.code === 'VolumeNotFound';
-
-/** The member has failed, as opposed to starting, restarting or syncing. */
-export function isDamaged(input: Members, view: MemberView): boolean {
-  const { member, facts, database } = view;
-  if (member.lost || member.excluded || member.unresponsiveSince !== undefined) return true;
-  if (facts === null) return member.activated !== null || lacksVolume(input.state, member);
-  if (facts.process.kind === 'exited' || database?.tooStale) return true;
-  return member.stage === 'active' && !isHealthy(view, input.all);
 }
 
 function isUnresponsive(input: Members, view: MemberView, now: Millis): boolean {

@@ -1,24 +1,21 @@
 /** Replaces the members of hosts that a user has declared lost, and lets deletion and suspension skip them. */
 import { manual } from '../../../model/remedy.ts';
+import { isOnLostHost, peerInContact, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { isOutsideSet, primaryOf } from '../core/interpret.ts';
 import { blocked, type PlannerInput, recover, soon, wait } from '../core/planner.ts';
-import { everyMember, forgetMembers, memberOf, retire, withMember, withoutPending } from '../core/state.ts';
+import { everyMember, forgetMembers, memberOf, withMember, withoutPending } from '../core/state.ts';
 import { isBeingReplaced, isReplacement, wantedMember } from '../core/topology.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
 import {
   ANY_HOST,
   abandonReplacement,
   substituteFor,
-  successorOf,
-  withNewMember,
+  withMembersRecreated,
   withSubstitute,
 } from '../lifecycle/membership/substitutes.ts';
-import { withoutRuntime } from '../lifecycle/removal/steps.ts';
-import { peerInContact, setMembers, withDamage } from './damage.ts';
-
-export const isOnLostHost = ({ hosts }: Observed, { host }: Pick<MemberState, 'host'>): boolean =>
-  hosts.some(({ name, lost }) => lost && name === host);
+import { withoutRuntime } from '../lifecycle/provisioning/runtimes.ts';
+import { withDamage } from './damage.ts';
 
 /** A member whose host returns before it was replaced keeps serving: its replica set may need it. */
 const isGone = ({ hosts }: Observed, host: string | null | undefined): boolean =>
@@ -50,13 +47,6 @@ function forgetReplaced(state: State, observed: Observed): State {
     .map((m) => m.name);
   return names.length === 0 ? state : forgetMembers(state, new Set(names));
 }
-
-/** Swaps members that are in no replica set configuration for planned ones in the same positions. */
-export const withMembersRecreated = (state: State, members: readonly MemberState[]): State =>
-  members.reduce((next, old) => {
-    const needed = old.stage !== 'removing' && !isReplacement(next, old) && !isBeingReplaced(next, old);
-    return retire(needed ? withNewMember(next, successorOf(next, old)) : next, old.name);
-  }, state);
 
 /** Starts one replacement. It needs no operation, so nothing can be ahead of it in a queue. */
 export function replaceLostMember(input: PlannerInput): State {

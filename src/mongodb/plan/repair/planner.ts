@@ -1,5 +1,6 @@
 /** Runs the repairs of single members, and reports the damage that needs a user's decision. */
 import { formatDuration } from '../../../base/units.ts';
+import { setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
 import { runningOperations } from '../core/operations/running.ts';
@@ -17,7 +18,7 @@ import { pendingOf } from '../core/state.ts';
 import { isBeingReplaced } from '../core/topology.ts';
 import type { MemberState } from '../core/types.ts';
 import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
-import { frozenProcess, setMembers, UNRESPONSIVE_LIMIT } from './damage.ts';
+import { frozenProcess, UNRESPONSIVE_LIMIT } from './damage.ts';
 import { lostMemberDecision } from './lostHosts.ts';
 import { mayResetData } from './resync.ts';
 import type { RepairStep } from './types.ts';

@@ -2,13 +2,15 @@
  * Resyncs a member in place. It leaves the replica set first, because a voter that has forgotten its writes could elect
  * a primary that lacks them. It then starts empty and joins like a new member. Its old data is kept until it is healthy.
  */
-import { configRowOf, isHealthy, isOutsideSet, type MemberView, majority } from '../core/interpret.ts';
+
+import { lacksVolume, setMembers } from '../core/damage.ts';
+import { configRowOf, isHealthy, isOutsideSet, majority } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { pendingOf, withMember, withoutRetry } from '../core/state.ts';
 import { memberHost } from '../core/topology.ts';
 import type { MemberState, State } from '../core/types.ts';
 import { emptyDirectory, nextEpoch } from '../protection/restore/memberData.ts';
-import { lacksVolume, setMembers, withDamage } from './damage.ts';
+import { withDamage } from './damage.ts';
 
 type Members = Pick<PlannerInput, 'state' | 'all'>;
 
@@ -61,10 +63,3 @@ export function recreateLostVolumes(input: PlannerInput): State {
   const members = state.members.map((m) => (m === member ? empty : m));
   return withDataReset(withoutRetry({ ...state, members }, 'import', member.name), empty);
 }
-
-/** The reported crash predates the switch to an empty directory, and is no reason for another repair. */
-export const failedOnOldData = ({ member, facts }: MemberView): boolean =>
-  member.resync?.phase === 'syncing' &&
-  facts?.process.kind === 'exited' &&
-  facts.process.code === undefined &&
-  (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0);

@@ -1,4 +1,4 @@
-import { modelCertificate } from '../changes/tls/certificates.ts';
+import { modelCertificate } from '../core/certificates/need.ts';
 import { findView } from '../core/cluster.ts';
 import { predictConfigResult, withConfigAccepted, withVersionUsed } from '../core/configDelivery.ts';
 import { type GuardInput, type Refusal, refuse } from '../core/guard.ts';

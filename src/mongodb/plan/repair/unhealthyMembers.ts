@@ -1,4 +1,5 @@
 import { formatDuration } from '../../../base/units.ts';
+import { snapshotMember } from '../core/activity/backup.ts';
 import type { Decision } from '../core/decisions.ts';
 import {
   isCutOff,
@@ -16,7 +17,6 @@ import { type Planner, type PlannerInput, soon, verdict, wait } from '../core/pl
 import { isRouter, stayingMembers, wantedMembers } from '../core/topology.ts';
 import { noPrimary } from '../lifecycle/bootstrap/bootstrap.ts';
 import { lostQuorum, quorumLost } from '../lifecycle/membership/quorum.ts';
-import { snapshotMember } from '../protection/backup/state.ts';
 
 /** A running cluster has converged only when every member is known to be healthy. Reports a wait for each that is not. */
 export const planHealth: Planner = (input) => {

@@ -1,9 +1,9 @@
 /** The state updates of repairs. */
 import type { Millis } from '../../../base/units.ts';
+import { exclusiveRestore } from '../core/activity/restore.ts';
 import { views } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
-import { exclusiveRestore } from '../protection/restore/state.ts';
 import { replaceAbsentMember } from './autoReplace.ts';
 import { forgetRenewalFailures } from './certificates.ts';
 import { trackDamage } from './damage.ts';

@@ -1,12 +1,7 @@
 /** Derives events from two consecutive statuses. Unplanned changes are warnings. */
 import { formatDuration, type Millis } from '../../../base/units.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-
-export interface EventDraft {
-  readonly type: 'Normal' | 'Warning';
-  readonly reason: string;
-  readonly message: string;
-}
+import type { EventDraft } from '../core/events.ts';
 
 /** `ours`: the members in a planned disruption (`plannedDisruptions`). */
 export function eventsFor(

@@ -1,6 +1,8 @@
 /** Reports the live settings that affect availability, and those that differ from the spec. */
 
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { isAdopting } from '../core/activity/adoption.ts';
+import { snapshotMember } from '../core/activity/backup.ts';
 import {
   checkAvailability,
   fullyHealthy,
@@ -10,8 +12,6 @@ import {
 import { latestConfigOf, type MemberView, replicaSetOf } from '../core/interpret.ts';
 import { memberHost } from '../core/topology.ts';
 import type { State } from '../core/types.ts';
-import { isAdopting } from '../external/adoption/state.ts';
-import { snapshotMember } from '../protection/backup/state.ts';
 
 /** The spec has no replica set settings, so it implies MongoDB's defaults. */
 const DEFAULT_SETTINGS: Readonly<Record<string, unknown>> = {

@@ -14,11 +14,11 @@ import {
 } from '../core/interpret.ts';
 import { holderOf, maintenanceText } from '../core/maintenanceLocks.ts';
 import { withoutElapsedTime } from '../core/planner.ts';
+import type { ReplicaSetState } from '../core/replicaSetState.ts';
 import { pendingOf } from '../core/state.ts';
 import { isRouter, memberHost } from '../core/topology.ts';
 import type { Desired, InMaintenance, MemberState, Observed, State } from '../core/types.ts';
 import { newestRunOf } from '../core/versions.ts';
-import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
 import { liveConfigStatus, restrictionStatus } from './liveConfig.ts';
 
 interface MemberStatusInput {

@@ -6,14 +6,14 @@ import { formatDuration, HOUR, MINUTE, type Millis } from '../../../base/units.t
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { DEFAULT_TIMING, timingOf } from '../../../model/kinds/timing.ts';
 import { editSpec, manual } from '../../../model/remedy.ts';
+import { runningBackup } from '../core/activity/backup.ts';
 import type { Advice, Plan, WaitReason } from '../core/decisions.ts';
 import { isHealthy } from '../core/interpret.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
 import { type PlannerInput, recover, withoutElapsedTime } from '../core/planner.ts';
 import { memberOf } from '../core/state.ts';
 import type { OperationRequest } from '../core/types.ts';
-import { operationWait } from '../operations/index.ts';
-import { runningBackup } from '../protection/backup/state.ts';
+import { operationWait } from '../operations.ts';
 import { hostRecovery } from './advice/recovery.ts';
 
 interface Bound {

@@ -6,6 +6,8 @@ import type { Condition, Phase } from '../../../model/meta.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
 import { certificateCondition } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus, dataAccessWarnings } from '../changes/users/dataAccess.ts';
+import { snapshotMember } from '../core/activity/backup.ts';
+import { awaitsClone } from '../core/activity/restore.ts';
 import type { Decision, Plan } from '../core/decisions.ts';
 import {
   configRowOf,
@@ -21,27 +23,25 @@ import {
 import { ELECTION_GRACE, HEARTBEAT_GRACE } from '../core/limits.ts';
 import { holderOf, maintenanceText } from '../core/maintenanceLocks.ts';
 import { withoutElapsedTime } from '../core/planner.ts';
+import type { ReplicaSetState } from '../core/replicaSetState.ts';
 import { isPlannedOutage } from '../core/resume.ts';
 import { stepName } from '../core/stepNames.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { activeOverride } from '../core/windows.ts';
 import { adoptionStatus, adoptionWarnings } from '../external/adoption/status.ts';
-import type { ReplicaSetState } from '../lifecycle/bootstrap/types.ts';
 import { workingRouter } from '../lifecycle/sharding/routers.ts';
-import { operationSummaries } from '../operations/summary.ts';
 import { pbmVersionWarnings } from '../protection/backup/pbmVersions.ts';
-import { snapshotMember } from '../protection/backup/state.ts';
 import { backupCondition, backupSummary } from '../protection/backup/status.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
 import { holdOf } from '../protection/restore/planner.ts';
-import { awaitsClone } from '../protection/restore/state.ts';
 import { restorePhase } from '../protection/restore/status.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
 import { blockedCondition, remediesStatus } from './blocked.ts';
 import { driftWarnings, stalledDefaultWrites } from './liveConfig.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { memoryStatusWarnings } from './memory.ts';
+import { operationSummaries } from './operationSummary.ts';
 import { overcommitWarnings, spaceOf } from './space.ts';
 import { waitsStatus } from './stalls.ts';
 import { cleanupWarnings, placementWarnings } from './statusWarnings.ts';

@@ -2,11 +2,11 @@
 
 import { belay } from '../../../base/commandLine.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
+import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { foreignVolume, REMOVE_BY_HAND } from '../lifecycle/provisioning/ownership.ts';
-import { isOnLostHost } from '../repair/lostHosts.ts';
 
 interface WarningInput {
   readonly observed: Observed;

@@ -15,12 +15,12 @@ import { configOf, views } from '../../core/interpret.ts';
 import { updateFacts } from '../../core/prediction/model.ts';
 import { initialState } from '../../core/state.ts';
 import type { Desired, Observed } from '../../core/types.ts';
+import { withHorizons } from '../../lifecycle/membership/horizons.ts';
 import { plan } from '../../plan.ts';
 import { detailedPreview } from '../../preview/preview.ts';
 import { status } from '../../status/status.ts';
 import { startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
-import { withHorizons } from './horizons.ts';
 
 const allowlist = ['203.0.113.0/24'];
 const windows = [{ cron: '0 12 * * *', timeZone: 'UTC', durationMillis: HOUR, text: 'noon' }];

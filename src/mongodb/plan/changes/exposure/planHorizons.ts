@@ -1,11 +1,11 @@
 import { editSpec } from '../../../../model/remedy.ts';
+import { isAdopting } from '../../core/activity/adoption.ts';
 import { stable } from '../../core/configInputs.ts';
 import type { Step } from '../../core/decisions.ts';
 import { configOf, isConfigStale, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, blocked, type Planner, soon, verdict, wait } from '../../core/planner.ts';
-import { isAdopting } from '../../external/adoption/state.ts';
+import { horizonConflict, withHorizons } from '../../lifecycle/membership/horizons.ts';
 import { healthyMajorities } from '../../lifecycle/membership/membership.ts';
-import { horizonConflict, withHorizons } from './horizons.ts';
 
 /** Sets the horizons of all members in one reconfiguration, which changes no vote and no `host`. */
 export const planHorizons: Planner = (input) => {

@@ -1,16 +1,15 @@
 /** Admits the spec's allowlist, and records the names under which external clients reach each member. */
 import type { Millis } from '../../../../base/units.ts';
 import { horizonHost, PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
-import type { Horizons } from '../../../../protocol/exposure.ts';
+import { certifiedNames, lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { withMember } from '../../core/state.ts';
-import { isReplacement, stayingMembers } from '../../core/topology.ts';
+import { isReplacement } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { closedWindow } from '../../core/windows.ts';
+import { isExposed, specHorizons } from '../../lifecycle/membership/horizons.ts';
 
 export const sameList = (a: readonly string[] = [], b: readonly string[] = []): boolean =>
   a.length === b.length && a.every((item, i) => item === b[i]);
-
-export const isExposed = (state: State): boolean => (state.allowlist?.length ?? 0) > 0;
 
 /** Shard members and config servers never get a route. */
 export const isPublic = (state: State, { role }: MemberState): boolean =>
@@ -25,10 +24,6 @@ export function deferringWindow(
   if (sameList(state.allowlist, desired.allowlist)) return null;
   return state.replicaSets.some((set) => set.stage === 'ready') ? closedWindow(desired, state, now) : null;
 }
-
-/** The member's entry in the spec; empty for a member that is leaving or has yet to replace another. */
-export const specHorizons = (state: State, desired: Desired, member: string | undefined): Horizons =>
-  desired.horizons?.[stayingMembers(state).findIndex(({ name }) => name === member)] ?? {};
 
 export function updateExposure(state: State, desired: Desired, observed: Observed, now: Millis): State {
   const used = desired.allowlist ?? desired.horizons ?? state.horizonNames;
@@ -58,23 +53,6 @@ function withPublicNames(state: State, desired: Desired, observed: Observed, mem
     sameList(publicIps, member.publicIps);
   return unchanged ? state : withMember(state, member.name, { publicAddress, publicNames, publicIps });
 }
-
-const externalNames = ({ publicNames = [], publicIps = [] }: MemberState): readonly string[] => [
-  ...publicNames,
-  ...publicIps,
-];
-
-/** Recorded with the certificate that the member gets next. */
-export function certifiedNames(member: MemberState): { readonly publicNames?: readonly string[] } {
-  const publicNames = externalNames(member);
-  return publicNames.length === 0 ? {} : { publicNames };
-}
-
-export const isCertifiedFor = ({ activated }: MemberState, name: string): boolean =>
-  activated?.tlsMode !== 'disabled' && activated?.certificate?.publicNames?.includes(name) === true;
-
-export const lacksPublicName = (member: MemberState): boolean =>
-  externalNames(member).some((name) => !isCertifiedFor(member, name));
 
 /** The member has the supplied certificate that is on offer. */
 export function holdsOffer({ certificates }: Observed, { name, activated }: MemberState): boolean {

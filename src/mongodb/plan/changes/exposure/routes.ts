@@ -4,6 +4,7 @@ import { belay } from '../../../../base/commandLine.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
 import type { ExposureFacts } from '../../../../protocol/exposure.ts';
+import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
@@ -18,7 +19,8 @@ import {
 } from '../../core/planner.ts';
 import { everyMember, pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
-import { deferringWindow, holdsOffer, isExposed, isPublic, lacksPublicName, sameList } from './policy.ts';
+import { isExposed } from '../../lifecycle/membership/horizons.ts';
+import { deferringWindow, holdsOffer, isPublic, sameList } from './policy.ts';
 import type { ExposureStep } from './types.ts';
 
 /** The time for a route request to finish and appear in the agent's report. */

@@ -4,13 +4,20 @@ import { belay } from '../../../../base/commandLine.ts';
 import { PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import type { Condition } from '../../../../model/meta.ts';
+import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { configOf, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { blockText } from '../../core/remedyScope.ts';
 import { clientsUseTls, memberHost, replicaSetName, stayingMembers } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { blockText } from '../../status/advice/explain.ts';
-import { hasPublicDnsName, publicEndpoint, wantedHorizons, wantsPublicHorizon } from './horizons.ts';
-import { isExposed, isPublic, lacksPublicName } from './policy.ts';
+import {
+  hasPublicDnsName,
+  isExposed,
+  publicEndpoint,
+  wantedHorizons,
+  wantsPublicHorizon,
+} from '../../lifecycle/membership/horizons.ts';
+import { isPublic } from './policy.ts';
 import { deferral, exposureFacts, isRouteCurrent, mayBeOpen, routeBlocks } from './routes.ts';
 
 interface Input extends PlannerInput {

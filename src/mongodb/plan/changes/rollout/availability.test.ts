@@ -2,13 +2,14 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
+import { unhealthyPeers } from '../../core/availability/peers.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
 import { initialState, withMember } from '../../core/state.ts';
 import type { Desired, DesiredMember, OperationRequest } from '../../core/types.ts';
-import { operationRefusal } from '../../operations/index.ts';
+import { operationRefusal } from '../../operations.ts';
 import { detailedPreview, preview } from '../../preview/preview.ts';
 import { guard } from '../../steps.ts';
-import { availabilityObstacle, unhealthyPeers } from './availability.ts';
+import { availabilityObstacle } from './availability.ts';
 
 const slow = (ms: number, generation = 2): Partial<Desired> => ({
   generation,

@@ -1,6 +1,7 @@
 import { editSpec, manual } from '../../../../model/remedy.ts';
 import type { MemberRole } from '../../../../protocol/goalConfig.ts';
 import { checkAvailability, fullyHealthy, isVoter, restrictionOf } from '../../core/availability/check.ts';
+import { unhealthyPeers } from '../../core/availability/peers.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
   configOf,
@@ -45,12 +46,6 @@ export function votesWithout(
     ? quorum.healthyVoters - Number(isHealthy(view, members))
     : checkAvailability(replicaSetOf(view, members), [view.member.name]).availableVoters;
   return { ...quorum, left };
-}
-
-/** Other unhealthy members. Those outside the configuration are ignored: they may be waiting for this rollout. */
-export function unhealthyPeers(view: MemberView, members: readonly MemberView[]): readonly MemberView[] {
-  const configured = new Set(replicaSetOf(view, members).members.map((m) => m.name));
-  return members.filter((v) => v !== view && configured.has(v.member.name) && !isHealthy(v, members));
 }
 
 /** Why writes would stall without the member even if all others were healthy, although a majority remains. */

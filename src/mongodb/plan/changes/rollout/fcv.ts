@@ -3,22 +3,10 @@ import { seriesOf } from '../../../../model/index.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
-import type { RunningOperation, State } from '../../core/types.ts';
-import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
+import type { RunningOperation } from '../../core/types.ts';
+import { fcvOf } from '../../core/versions.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-
-/** The feature compatibility version that the primary reports. */
-export const fcvOf = (all: readonly MemberView[], set: string): string | null =>
-  primaryOf(all.filter((v) => v.member.replicaSet === set))?.database?.featureCompatibilityVersion ?? null;
-
-/** The config servers' current or last known FCV. */
-export function clusterFcv(
-  all: readonly MemberView[],
-  { replicaSets }: Pick<State, 'replicaSets'>,
-): string | null {
-  const config = replicaSets.find((r) => r.role === 'configServer');
-  return config === undefined ? null : (fcvOf(all, config.name) ?? config.fcv ?? null);
-}
 
 /** Describes the first member that is not known to run this series. */
 export function notOfSeries(all: readonly MemberView[], series: string): string | null {

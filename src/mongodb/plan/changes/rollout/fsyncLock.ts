@@ -1,16 +1,16 @@
 /** Run-time changes wait while a member is under `fsyncLock`, where a command that writes would block. */
 
+import { snapshotMember } from '../../core/activity/backup.ts';
 import { findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { type PlannerInput, soon, wait } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { backupState, snapshotMember } from '../../protection/backup/state.ts';
 
 /** Includes a snapshot that is about to get its lock, which may be in the same plan. */
 function isLockedForSnapshot(state: State, { member, facts }: MemberView): boolean {
-  const { job } = backupState(state);
+  const job = state.backup?.job ?? null;
   if (job === null || snapshotMember(state) !== member.name) return false;
   const report = facts?.pbm?.requests.find(({ id }) => id === job.requestId);
   return job.locked === true || report?.progress?.stage === 'awaitingLock';

@@ -3,6 +3,7 @@ import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import { DAY, HOUR } from '../../../../base/units.ts';
 import { timingFrom } from '../../../../model/kinds/timing.ts';
+import { certificateNeed } from '../../core/certificates/need.ts';
 import { isHealthy, views } from '../../core/interpret.ts';
 import { isDue } from '../../core/planner.ts';
 import { withFailure } from '../../core/state.ts';
@@ -11,7 +12,6 @@ import { plan } from '../../plan.ts';
 import { preview } from '../../preview/preview.ts';
 import { guard } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
-import { certificateNeed } from '../tls/certificates.ts';
 
 function changing(): Play {
   const play = new Play(desired());

@@ -22,13 +22,14 @@ import {
   type MemberView,
   views,
 } from '../../core/interpret.ts';
+import { isUnderWay, needsConfig } from '../../core/pendingChange.ts';
 import { memberOf, withMember } from '../../core/state.ts';
 import { initialConfig } from '../../core/topology.ts';
 import type { AssignedConfig, MemberState, Observed, PendingOperation, State } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { guard } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
-import { isUnderWay, needOf, needsConfig } from './rollout.ts';
+import { needOf } from './rollout.ts';
 
 const d = desired();
 const HEALTHY = ['PRIMARY', 'SECONDARY', 'SECONDARY'] as const;

@@ -1,8 +1,16 @@
 import { formatDuration } from '../../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../../model/index.ts';
 import { editSpec } from '../../../../model/remedy.ts';
-import { checkAvailability } from '../../core/availability/check.ts';
-import { goalHash, restartToken } from '../../core/configInputs.ts';
+import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
+import { missingCertificate } from '../../core/certificates/missing.ts';
+import {
+  certificateNeed,
+  hasExpired,
+  presentsItsCertificate,
+  supportsOnlineRotation,
+} from '../../core/certificates/need.ts';
+import { nextVersion } from '../../core/configDelivery.ts';
+import { goalHash } from '../../core/configInputs.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import { awaitsStoppedPeers } from '../../core/guard.ts';
 import {
@@ -10,20 +18,17 @@ import {
   hasUnacknowledgedConfig,
   isConfigStale,
   isHealthy,
-  isJoining,
-  isOutsideSet,
   isStopping,
-  isVoterApplyingConfig,
   lagOf,
   type MemberView,
   mayBePrimary,
   peerReportingDown,
   primaryOf,
-  replicaSetOf,
   runsAssignedConfig,
   stateOf,
 } from '../../core/interpret.ts';
 import { keysIn, keysOf } from '../../core/keyIds.ts';
+import { hasPendingChange, isStale, isUnderWay, needsBinary, needsConfig } from '../../core/pendingChange.ts';
 import {
   act,
   backingOff,
@@ -37,29 +42,19 @@ import {
   wait,
 } from '../../core/planner.ts';
 import { commandText } from '../../core/remedyScope.ts';
-import { isRuntimeBeingDeleted, pendingOf, retryOf } from '../../core/state.ts';
+import { pendingOf, retryOf } from '../../core/state.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { newestRunOf, reportsNewestRun } from '../../core/versions.ts';
+import { clusterFcv, newestRunOf, reportsNewestRun } from '../../core/versions.ts';
 import { closedWindow } from '../../core/windows.ts';
-import {
-  certificateNeed,
-  hasExpired,
-  nextVersion,
-  presentsItsCertificate,
-  supportsOnlineRotation,
-} from '../tls/certificates.ts';
-import { missingCertificate } from '../tls/suppliedPlanner.ts';
 import {
   availabilityObstacle,
   hasNoElectablePeer,
   isIndispensable,
   noElectableSecondary,
-  unhealthyPeers,
   unhealthyText,
 } from './availability.ts';
 import { awaitDriverDiscovery } from './clients.ts';
-import { clusterFcv } from './fcv.ts';
 import { indexBuildsBefore } from './indexBuilds.ts';
 import { haltedByKill } from './kills.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
@@ -138,33 +133,17 @@ const isSetUp = (input: PlannerInput, group: Group): boolean =>
 
 /** The member's next change. The binary comes before the config, unless it rejects the current options. */
 export function needOf(input: PlannerInput, member: MemberState): Need {
-  if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return null;
+  if (!hasPendingChange(input, member)) return null;
+  const config = needsConfig(input.state, member);
+  if (needsBinary(input, member))
+    return config && needsConfigFirst(input.observed, member.name) ? 'reload' : 'upgrade';
+  if (!config) return 'certificate';
   const view = input.all.find((v) => v.member.name === member.name);
-  if (view !== undefined && isJoining(view, input.all)) return null;
-  // A member that is about to leave is not restarted.
-  if (isBeingReplaced(input.state, member)) return null;
-  if (member.stage === 'removing' && isOutsideSet(input, member)) return null;
-  if (member.deployedVersion !== null && member.deployedVersion !== input.desired.version)
-    return needsConfigFirst(input.observed, member.name) && needsConfig(input.state, member)
-      ? 'reload'
-      : 'upgrade';
-  if (needsConfig(input.state, member)) return view && needsSettings(input, view) ? 'settings' : 'reload';
-  return certificateNeed(input.state, input.observed, member, input.now) === null ? null : 'certificate';
+  return view && needsSettings(input, view) ? 'settings' : 'reload';
 }
 
 const isOutdated = (input: PlannerInput, { member }: MemberView): boolean =>
   (needOf(input, member) ?? 'settings') !== 'settings';
-
-/** The member's config is outdated or unknown, or a restart was requested. */
-export const needsConfig = (state: State, member: MemberState): boolean =>
-  member.activated !== null && (hasUnacknowledgedConfig(member) || isStale(state, member));
-
-function isStale(state: State, member: MemberState): boolean {
-  const { activated } = member;
-  if (activated === null) return false;
-  const stale = state.goal !== null && activated.configHash !== goalHash(state.goal, member);
-  return stale || activated.restartToken !== restartToken(state, member);
-}
 
 function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
   const members = input.all.filter((v) => v.member.replicaSet === set.name);
@@ -186,14 +165,6 @@ function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
     wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name),
   );
 }
-
-/** Belay is stopping or restarting the member. */
-export const isUnderWay = ({ all, state }: PlannerInput, member: MemberState): boolean =>
-  member.stage === 'reloading' ||
-  member.stage === 'upgrading' ||
-  pendingOf(state, member.name)?.action === 'upgrade' ||
-  isRuntimeBeingDeleted(state, member) ||
-  all.some((v) => v.member === member && isVoterApplyingConfig(v, all));
 
 /** The agent reports the member as down. */
 export const isDown = (view: MemberView): boolean =>
@@ -407,13 +378,6 @@ function outsideWindow(input: PlannerInput, { member }: MemberView): Decision | 
   const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
   const detail = `${member.name} is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
   return wait('MaintenanceWindow', closed.opensAt, detail, member.name);
-}
-
-/** A healthy, caught-up secondary that can become primary. */
-export function electableSecondary(primary: MemberView, members: readonly MemberView[]): MemberView | null {
-  if (primary.database?.config == null) return null;
-  const { electable } = checkAvailability(replicaSetOf(primary, members), [primary.member.name]);
-  return members.find((v) => electable.includes(v.member.name)) ?? null;
 }
 
 function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, view.member)): Decision {

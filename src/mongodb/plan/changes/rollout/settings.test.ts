@@ -3,7 +3,7 @@ import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import type { Step, StepOutcome } from '../../core/decisions.ts';
 import type { Desired, Observed, OperationRequest } from '../../core/types.ts';
-import { operationRefusal } from '../../operations/index.ts';
+import { operationRefusal } from '../../operations.ts';
 import { preview } from '../../preview/preview.ts';
 import { applyOutcome, startStep } from '../../steps.ts';
 

@@ -4,6 +4,7 @@ import { editSpec } from '../../../../model/remedy.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import { findView } from '../../core/cluster.ts';
 import {
+  nextVersion,
   withConfigAccepted,
   withConfigSent,
   withoutConfigSent,
@@ -35,7 +36,6 @@ import {
 } from '../../core/stepDefinition.ts';
 import { groupsOf, isBeingReplaced } from '../../core/topology.ts';
 import type { RetryState, State } from '../../core/types.ts';
-import { nextVersion } from '../tls/certificates.ts';
 import { awaitUnlock, guardUnlocked } from './fsyncLock.ts';
 import { preflightHold } from './preflight.ts';
 import { needsSettings, optionsChange, settingsRetry } from './settingsNeed.ts';

@@ -1,8 +1,9 @@
+import { electableSecondary } from '../../core/availability/peers.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
+import { isUnderWay } from '../../core/pendingChange.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
 import type { StepDownRequest } from '../../core/types.ts';
-import { electableSecondary, isUnderWay } from './rollout.ts';
 
 /** Steps down primaries for maintenance tasks with `--step-down`, regardless of maintenance windows. */
 export const planStepDown: Planner = (input) => {

@@ -1,3 +1,4 @@
+import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
 import {
   predictConfigApplied,
@@ -25,6 +26,7 @@ import {
   stateOf,
   views,
 } from '../../core/interpret.ts';
+import { needsConfig } from '../../core/pendingChange.ts';
 import { predictElection } from '../../core/prediction/election.ts';
 import {
   type Model,
@@ -56,20 +58,14 @@ import {
 } from '../../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { isShrinkingToOneVoter } from '../../lifecycle/membership/steps.ts';
-import { SWITCHOVER_STEP } from '../../operations/switchover.ts';
 import { predictRebound } from '../exposure/steps.ts';
-import {
-  hasNoElectablePeer,
-  isIndispensable,
-  unhealthyPeers,
-  votesWithout,
-  writeProblem,
-} from './availability.ts';
+import { hasNoElectablePeer, isIndispensable, votesWithout, writeProblem } from './availability.ts';
 import { notOfSeries } from './fcv.ts';
 import { guardUnlocked } from './fsyncLock.ts';
 import { indexBuildsBefore } from './indexBuilds.ts';
-import { electableSecondary, isDown, isVoluntary, needsConfig } from './rollout.ts';
+import { isDown, isVoluntary } from './rollout.ts';
 import { APPLY_SETTINGS } from './settings.ts';
+import { SWITCHOVER_STEP } from './switchover.ts';
 import type { RolloutStep } from './types.ts';
 
 type Restart = StepOf<'reload' | 'upgrade'>;

@@ -4,11 +4,11 @@ import { belay } from '../../../../base/commandLine.ts';
 import { DAY, formatCount, type Millis } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import type { Condition } from '../../../../model/meta.ts';
+import { certificateNeed } from '../../core/certificates/need.ts';
+import { usesTls } from '../../core/certificates/supplied.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { certificateNeed } from './certificates.ts';
-import { usesTls } from './supplied.ts';
 
 interface CertificateStatusInput {
   readonly observed: Observed;

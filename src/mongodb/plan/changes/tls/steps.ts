@@ -1,3 +1,6 @@
+import { unhealthyPeers } from '../../core/availability/peers.ts';
+import { hasExpired } from '../../core/certificates/need.ts';
+import { certificateTarget } from '../../core/certificates/supplied.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
 import {
   predictConfigApplied,
@@ -24,9 +27,6 @@ import {
   type StepTable,
   unchanged,
 } from '../../core/stepDefinition.ts';
-import { unhealthyPeers } from '../rollout/availability.ts';
-import { hasExpired } from './certificates.ts';
-import { certificateTarget } from './supplied.ts';
 import type { TlsStep } from './types.ts';
 
 export const TLS_STEPS: StepTable<TlsStep> = {

@@ -1,34 +1,13 @@
-import { manual } from '../../../../model/remedy.ts';
+import { certificateRejection } from '../../core/certificates/missing.ts';
+import { hasExpired } from '../../core/certificates/need.ts';
+import { certificateTarget, usesTls } from '../../core/certificates/supplied.ts';
+import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { guardNoRestart } from '../../core/guard.ts';
 import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
-import {
-  act,
-  backingOff,
-  blocked,
-  type Planner,
-  type PlannerInput,
-  soon,
-  verdict,
-  wait,
-} from '../../core/planner.ts';
+import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
-import { hasExpired, nextVersion } from './certificates.ts';
-import { certificateTarget, usesTls } from './supplied.ts';
-
-function rejection(input: PlannerInput, { name, process }: MemberState): Decision | null {
-  const problem = input.observed.certificates?.problems[name];
-  // The kubelet updates a mounted Secret with a delay.
-  if (process !== undefined && problem?.reason === 'SecretMissing')
-    return wait('ObservationStale', soon(input), problem.message, name);
-  const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
-  return problem === undefined ? null : blocked('InvalidCertificate', 'person', problem.message, manual(fix));
-}
-
-/** Withholds the config of a member that has no certificate to start with. */
-export const missingCertificate = (input: PlannerInput, member: MemberState): Decision | null =>
-  usesTls(member) || input.state.goal?.tlsMode === 'disabled' ? null : rejection(input, member);
 
 /**
  * Adds CAs and replaces expired certificates. Unlike the rollout it does not wait for healthy peers, because a new
@@ -51,7 +30,7 @@ export const planSuppliedCertificates: Planner = (input) => {
     (m) => usesTls(m) && (m.process !== undefined || m.activated?.certificate?.suppliedChain === undefined),
   );
   return verdict(
-    [next === undefined ? null : update(input, next), ...waiting.map((m) => rejection(input, m))],
+    [next === undefined ? null : update(input, next), ...waiting.map((m) => certificateRejection(input, m))],
     false,
   );
 };

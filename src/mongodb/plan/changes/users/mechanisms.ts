@@ -1,7 +1,7 @@
 /** Which authentication mechanisms the servers offer to MongoDBUsers. */
 import { enforcedMechanisms } from '../../../../model/mechanisms.ts';
+import { needsConfig } from '../../core/pendingChange.ts';
 import type { Desired, State } from '../../core/types.ts';
-import { needsConfig } from '../rollout/rollout.ts';
 
 /** Null if the servers run with their default, which is every mechanism. */
 export const enablesMechanism = (desired: Desired, mechanism: string): boolean | null =>

@@ -1,4 +1,6 @@
 import { manual } from '../../../../model/remedy.ts';
+import { agentCredentialPhase, rotationUnderWay } from '../../core/activity/passwordRotation.ts';
+import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
 import {
@@ -13,13 +15,11 @@ import {
   verdict,
   wait,
 } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf, retryOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
 import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
-import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
-import { agentCredentialPhase, rotationUnderWay } from '../../operations/rotateUsers.ts';
 import { needOf } from '../rollout/rollout.ts';
-import { nextVersion } from '../tls/certificates.ts';
 
 /**
  * Rotates system passwords so that every agent always has a valid one: stage them, send agents both, change each

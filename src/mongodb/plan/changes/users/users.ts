@@ -1,5 +1,7 @@
 import { formatCount } from '../../../../base/units.ts';
 import { editSpec, manual } from '../../../../model/remedy.ts';
+import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
+import { withholdsUsers } from '../../core/activity/restore.ts';
 import { stable } from '../../core/configInputs.ts';
 import type { Decision, Plan, Step } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
@@ -15,14 +17,12 @@ import {
   verdict,
   wait,
 } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { isUserAction, retryOf } from '../../core/state.ts';
 import { connectionString } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
-import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { rotationUnderWay } from '../../operations/rotateUsers.ts';
-import { withholdsUsers } from '../../protection/restore/state.ts';
 import { dataAccessUsers } from './dataAccess.ts';
 import type { DesiredUser } from './types.ts';
 

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { availabilityObstacle } from '../../changes/rollout/availability.ts';
-import { electableSecondary } from '../../changes/rollout/rollout.ts';
 import { failedPeer } from '../../lifecycle/pods/disruptions.ts';
 import { driftWarnings, stalledDefaultWrites } from '../../status/liveConfig.ts';
 import { freshHealth } from '../freshHealth.ts';
@@ -9,6 +8,7 @@ import { isHealthy, type MemberView, quorumOf, replicaSetOf, views } from '../in
 import { memberHost } from '../topology.ts';
 import { checkAvailability } from './check.ts';
 import { observedReplicaSet } from './observed.ts';
+import { electableSecondary } from './peers.ts';
 
 type Database = NonNullable<MemberView['database']>;
 

@@ -1,3 +1,4 @@
+import type { PlannerInput } from '../planner.ts';
 import type { MemberStage, MemberState } from '../types.ts';
 
 /** Stage names alone can mislead: a `healthy` member does not vote yet. */
@@ -15,3 +16,14 @@ const ABOUT: Readonly<Record<MemberStage, string>> = {
 
 export const busyText = ({ name, stage }: Pick<MemberState, 'name' | 'stage'>): string =>
   `${name} ${ABOUT[stage]}`;
+
+/** What an operation that needs a settled cluster waits for, or null. Those that change membership have their own checks. */
+export function unsettled({ state }: PlannerInput): string | null {
+  if (state.replicaSets.some((r) => r.stage !== 'ready')) return 'the cluster is not initialized yet';
+  const busy = state.members.filter((m) => m.stage !== 'active' && !m.excluded);
+  // Ignore the cleanup of retired members.
+  const pending = state.pending.filter((p) => state.members.some((m) => m.name === p.member && !m.excluded));
+  if (busy.length === 0 && pending.length === 0) return null;
+  const who = busy.map(busyText).join(', ');
+  return who === '' ? 'an infrastructure operation is in progress' : who;
+}

@@ -1,10 +1,10 @@
 /** Predicts recovery, so that a preview can continue while a member is down. */
 import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
-import { clusterFcv } from '../../changes/rollout/fcv.ts';
 import { configOf, primaryOf, views } from '../interpret.ts';
 import { memberOf } from '../state.ts';
 import { isRouter, memberHost } from '../topology.ts';
 import type { MemberState, Observed, ObservedMember, State } from '../types.ts';
+import { clusterFcv } from '../versions.ts';
 import { startedRouter } from './routers.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;

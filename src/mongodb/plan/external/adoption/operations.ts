@@ -1,13 +1,13 @@
 /** FinishAdoption, AbortAdoption and ResumeAdoption. They set the stage, and the planners do the work. */
 
 import { hasKeys, usesImportedKey } from '../../changes/keyfile/keyfile.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { keysOf } from '../../core/keyIds.ts';
+import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
-import type { OperationRule, Progress } from '../../operations/rule.ts';
 import { sharedSetOf } from './sharedSet.ts';
-import { isAdoptionAt } from './state.ts';
 import { abortObstacle, START_ORIGINALS } from './takeover.ts';
 import { withStage } from './update.ts';
 
@@ -21,7 +21,7 @@ const begin =
   (update: (state: State) => State): OperationRule['begin'] =>
   ({ state }) => ({ begun: { members: [], work: { kind: 'Adoption' } }, state: update(state) });
 
-const COMMON = { waitFor: () => null, isRepair: () => true, movesMembers: true } as const;
+const COMMON = { waitFor: () => null, isRepair: () => true } as const;
 
 function notAdopting({ state }: PlannerInput): string | null {
   if (state.adoption === undefined) return 'the database was not adopted';

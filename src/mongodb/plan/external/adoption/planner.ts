@@ -1,10 +1,11 @@
 /** The planners of an adoption. Until the votes have moved, they hide the planners that assume a managed primary. */
 import { editSpec } from '../../../../model/remedy.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { blocked, type Planner, verdict } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import { mismatches, outdatedAgents, unreachableMember, withoutPrimary } from './checks.ts';
 import { sharedSetOf } from './sharedSet.ts';
-import { isAdoptionAt, sharesReplicaSet } from './state.ts';
+import { sharesReplicaSet } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 
 /** Runs before anything is created, stopped or deleted. */

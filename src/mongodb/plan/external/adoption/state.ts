@@ -1,22 +1,6 @@
-/** Questions about the stage of an adoption. */
-import { belay } from '../../../../base/commandLine.ts';
-import type { AdoptionStage } from '../../../../model/kinds/adoption.ts';
-import type { Desired, State } from '../../core/types.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import type { State } from '../../core/types.ts';
 import type { AdoptionState } from './types.ts';
-
-export const NEW_ADOPTION: AdoptionState = { stage: 'Checking', original: [], users: 'absent', sent: [] };
-
-/** Keeps Belay's users and roles apart from existing ones of the same name. */
-export const ADOPTED_PREFIX = 'belay-';
-
-export const systemPrefix = ({ adoption }: Pick<State, 'adoption'>): string =>
-  adoption === undefined ? '' : ADOPTED_PREFIX;
-
-export const isAdoptionAt = ({ adoption }: Pick<State, 'adoption'>, ...stages: AdoptionStage[]): boolean =>
-  adoption !== undefined && stages.includes(adoption.stage);
-
-export const isAdopting = (state: Pick<State, 'adoption'>): boolean =>
-  state.adoption !== undefined && !isAdoptionAt(state, 'Finished');
 
 /** The external members may depend on the managed ones for their majority. */
 export const sharesReplicaSet = (state: Pick<State, 'adoption'>): boolean =>
@@ -24,12 +8,3 @@ export const sharesReplicaSet = (state: Pick<State, 'adoption'>): boolean =>
 
 export const withAdoption = (state: State, change: Partial<AdoptionState>): State =>
   state.adoption === undefined ? state : { ...state, adoption: { ...state.adoption, ...change } };
-
-export const adoptCommand = ({ namespace, name }: Desired, verb: 'finish' | 'abort' | 'resume'): string =>
-  belay(namespace, 'adopt', verb, name);
-
-/** Why work that would shut out the external members cannot run; null if there are none. */
-export const adoptionObstacle = (state: State, desired: Desired): string | null =>
-  isAdopting(state)
-    ? `the adoption has not ended; end it with ${adoptCommand(desired, 'finish')} or ${adoptCommand(desired, 'abort')}`
-    : null;

@@ -2,13 +2,13 @@
 
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
+import { adoptCommand, isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { configOf, views } from '../../core/interpret.ts';
 import { everyMember } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { sharedSetOf } from './sharedSet.ts';
-import { adoptCommand, isAdoptionAt } from './state.ts';
 
 /** The external members in `config`, or the original ones if it is unknown. */
 export function externalHosts(state: State, config: ReplSetConfig | null): readonly string[] {

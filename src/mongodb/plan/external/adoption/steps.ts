@@ -1,5 +1,6 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
 import { latestConfigOf, views } from '../../core/interpret.ts';
@@ -30,7 +31,7 @@ import {
   sharedSetOf,
   votersOf,
 } from './sharedSet.ts';
-import { isAdoptionAt, withAdoption } from './state.ts';
+import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState, AdoptionStep } from './types.ts';
 

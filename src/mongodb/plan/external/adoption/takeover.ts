@@ -2,6 +2,7 @@
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedy.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
+import { adoptCommand, isAdoptionAt } from '../../core/activity/adoption.ts';
 import { findView } from '../../core/cluster.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { runsAssignedConfig } from '../../core/interpret.ts';
@@ -42,7 +43,6 @@ import {
   sharedSetOf,
   votersOf,
 } from './sharedSet.ts';
-import { adoptCommand, isAdoptionAt } from './state.ts';
 import type { AdoptionStep } from './types.ts';
 
 /** How long the former primary does not stand for election. It is short, because an abort may need that member. */

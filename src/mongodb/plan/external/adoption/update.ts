@@ -3,11 +3,12 @@ import { equalValues } from '../../../../base/equal.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { releaseImportedKey } from '../../changes/keyfile/keyfile.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { views } from '../../core/interpret.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { withMembersRecreated } from '../../repair/lostHosts.ts';
+import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
 import {
   externalRows,
   fingerprintOf,
@@ -17,7 +18,7 @@ import {
   sharedSetOf,
   withoutVote,
 } from './sharedSet.ts';
-import { isAdoptionAt, withAdoption } from './state.ts';
+import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
 import type { AdoptionState } from './types.ts';
 

@@ -5,7 +5,7 @@ import { type Loose, listAt, textAt } from '../../../../model/paths.ts';
 import { seriesOf } from '../../../../model/series.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
-import { certificateSecret } from '../../changes/tls/supplied.ts';
+import { certificateSecret } from '../../core/certificates/supplied.ts';
 import { carriedOptions } from './options.ts';
 import { type MemberDetails, type Survey, warning } from './types.ts';
 

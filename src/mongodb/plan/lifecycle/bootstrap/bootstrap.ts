@@ -20,9 +20,9 @@ import {
   verdict,
   wait,
 } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf } from '../../core/state.ts';
 import { initialConfig, memberHost } from '../../core/topology.ts';
-import type { ReplicaSetState } from './types.ts';
 
 /** Blocks if a member reports a different replicaSetId, or if all members have lost their data. */
 export const planIdentity: Planner = (input) => {

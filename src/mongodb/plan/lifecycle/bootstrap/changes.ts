@@ -1,14 +1,14 @@
-import { missingCertificate } from '../../changes/tls/suppliedPlanner.ts';
+import { missingCertificate } from '../../core/certificates/missing.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import type { Step } from '../../core/decisions.ts';
 import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
 import { act, backingOff, blockForRetry, type Planner, type PlannerInput } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf } from '../../core/state.ts';
 import { isBeforeInitiate } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
 import { firstVersion } from '../../core/versions.ts';
 import { olderThanData } from '../provisioning/infrastructure.ts';
-import type { ReplicaSetState } from './types.ts';
 
 const isUninitiated = (input: PlannerInput, set: ReplicaSetState): boolean =>
   isBeforeInitiate(set) &&

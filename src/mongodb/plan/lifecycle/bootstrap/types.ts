@@ -1,6 +1,4 @@
-import type { Millis } from '../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
-import type { MemberRole } from '../../../../protocol/goalConfig.ts';
 
 export type BootstrapStep =
   | {
@@ -10,28 +8,3 @@ export type BootstrapStep =
       readonly config: ReplSetConfig;
     }
   | { readonly kind: 'createFirstUser'; readonly replicaSet: string; readonly via: string };
-
-export type ReplicaSetStage = 'bootstrap' | 'users' | 'ready';
-
-export interface ReplicaSetState {
-  readonly name: string;
-  readonly role: Exclude<MemberRole, 'router'>;
-  readonly shardIndex: number | null;
-  /** A router has listed the replica set as a shard. */
-  readonly registered: boolean;
-  readonly stage: ReplicaSetStage;
-  /** replSetInitiate was sent and not rejected, so the replica set may exist before any member reports it. */
-  readonly initiating: boolean;
-  /** The member that first received replSetInitiate. Retries go there too, because the first attempt may still succeed. */
-  readonly initiatedVia?: string | null;
-  /** The first observed `settings.replicaSetId`. Never overwritten. */
-  readonly replicaSetId: string | null;
-  /** Fingerprint of system users and roles last applied. */
-  readonly usersHash: string | null;
-  /** When the primary was last asked to step down. */
-  readonly handedOverAt?: Millis;
-  /** The last accepted reconfiguration, used to detect stale observations. */
-  readonly reconfigured?: { readonly version: number; readonly term: number | null };
-  /** The feature compatibility version last reported by a primary, for use while there is none. */
-  readonly fcv?: string;
-}

@@ -1,7 +1,7 @@
 import type { Bytes } from '../../../../base/units.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
-import { withJoined } from '../../changes/exposure/horizons.ts';
-import { electableSecondary, isUnderWay } from '../../changes/rollout/rollout.ts';
+import { electableSecondary } from '../../core/availability/peers.ts';
+import { isDamaged } from '../../core/damage.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import {
   configOf,
@@ -17,6 +17,8 @@ import {
 } from '../../core/interpret.ts';
 import { CATCH_UP_RECHECK, MAX_VOTERS } from '../../core/limits.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
+import { holdsMembership } from '../../core/operations/membership.ts';
+import { isUnderWay } from '../../core/pendingChange.ts';
 import {
   act,
   backingOff,
@@ -27,6 +29,7 @@ import {
   verdict,
   wait,
 } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { pendingOf } from '../../core/state.ts';
 import {
   configRow,
@@ -37,9 +40,7 @@ import {
   wantedMember,
 } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { holdsMembership } from '../../operations/index.ts';
-import { isDamaged } from '../../repair/damage.ts';
-import type { ReplicaSetState } from '../bootstrap/types.ts';
+import { withJoined } from './horizons.ts';
 
 /**
  * Makes one reconfiguration at a time, based on the primary's configuration and changing at most one vote:

@@ -1,6 +1,7 @@
-import { needOf } from '../../changes/rollout/rollout.ts';
+import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision, Reason } from '../../core/decisions.ts';
 import { isHealthy, isOutsideSet } from '../../core/interpret.ts';
+import { hasPendingChange } from '../../core/pendingChange.ts';
 import {
   act,
   backingOff,
@@ -15,7 +16,6 @@ import {
 import { pendingOf } from '../../core/state.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { isOnLostHost } from '../../repair/lostHosts.ts';
 import { foreignVolume, REMOVE_BY_HAND } from '../provisioning/ownership.ts';
 import { waitingToBeRemoved } from '../removal/removal.ts';
 
@@ -62,7 +62,7 @@ function awaitLastRouter(input: PlannerInput, member: MemberState): readonly Dec
   if (!isRouter(member) || !serves || last === undefined || others.length > 0) return null;
   // A change of config servers will change the routers' config.
   const moving = members.some((m) => m.role === 'configServer' && m.stage !== 'active');
-  if (!moving && needOf(input, last) === null) return null;
+  if (!moving && !hasPendingChange(input, last)) return null;
   const detail = `${member.name} will be removed after ${last.name} is updated, because the last router cannot restart without downtime`;
   return [wait('WaitingForRouter', soon(input), detail, member.name)];
 }

@@ -1,5 +1,6 @@
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import { type Cluster, viewsOfSet } from '../../core/cluster.ts';
+import { peerInContact } from '../../core/damage.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../../core/guard.ts';
 import { configOf, hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
@@ -26,7 +27,6 @@ import {
 } from '../../core/stepDefinition.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { peerInContact } from '../../repair/damage.ts';
 import { healthyMajorities } from './membership.ts';
 import { lostQuorum } from './quorum.ts';
 import type { MembershipStep } from './types.ts';

@@ -1,8 +1,14 @@
 /** Creates and abandons the new member of a replacement. */
 import { configRowOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { plannedMember, withMember } from '../../core/state.ts';
-import { isReplacement, memberPrefixOf, positionOf, wantedMember } from '../../core/topology.ts';
+import { plannedMember, retire, withMember } from '../../core/state.ts';
+import {
+  isBeingReplaced,
+  isReplacement,
+  memberPrefixOf,
+  positionOf,
+  wantedMember,
+} from '../../core/topology.ts';
 import type { DesiredMember, MemberState, Replacement, State } from '../../core/types.ts';
 
 type Constraints = Pick<Replacement, 'host' | 'avoidHosts' | 'because'>;
@@ -62,3 +68,10 @@ export function withSubstitute(state: State, old: MemberState, substitute: Membe
 /** Marks the new member for removal. Valid only before it has taken over. */
 export const abandonReplacement = (state: State, { name }: MemberState): State =>
   withMember(state, name, { stage: 'removing' });
+
+/** Swaps members that are in no replica set configuration for planned ones in the same positions. */
+export const withMembersRecreated = (state: State, members: readonly MemberState[]): State =>
+  members.reduce((next, old) => {
+    const needed = old.stage !== 'removing' && !isReplacement(next, old) && !isBeingReplaced(next, old);
+    return retire(needed ? withNewMember(next, successorOf(next, old)) : next, old.name);
+  }, state);

@@ -1,11 +1,11 @@
 /** Which pod to delete next, and the obstacles that the maintenance service cannot see. */
 import { formatMoment, type Millis } from '../../../../base/units.ts';
+import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { checkAvailability, fullyHealthy, isVoter } from '../../core/availability/check.ts';
 import { hasEnded, isHealthy, type MemberView, replicaSetOf, stateOf } from '../../core/interpret.ts';
 import { isBeforeInitiate } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { closedWindow } from '../../core/windows.ts';
-import { exclusiveRestore } from '../../protection/restore/state.ts';
 
 export interface Obstacle {
   readonly reason: string;

@@ -11,7 +11,7 @@ import {
 } from '../../core/state.ts';
 import { type Group, isBeforeInitiate, isRouter, processOf } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
-import { withoutRuntime } from '../removal/steps.ts';
+import { withoutRuntime } from '../provisioning/runtimes.ts';
 
 /**
  * Adds members for new processes and removes those of processes that left the list. A member that lost its volume has

@@ -12,12 +12,12 @@ import { validate } from '../../../../model/index.ts';
 import { views } from '../../core/interpret.ts';
 import { initialState, withFailure } from '../../core/state.ts';
 import type { Desired, State } from '../../core/types.ts';
-import { nameClash, replicaSetKey } from '../../nameClash.ts';
-import { operationRefusal } from '../../operations/index.ts';
+import { operationRefusal } from '../../operations.ts';
 import { STAGES } from '../../protection/restore/stages.ts';
 import type { ActiveRestore } from '../../protection/restore/types.ts';
+import { nameClash, replicaSetKey } from '../../spec/nameClash.ts';
 import { advance } from '../../updateState.ts';
-import { withoutRuntime } from '../removal/steps.ts';
+import { withoutRuntime } from '../provisioning/runtimes.ts';
 import { rejoiningPeer } from './disruptions.ts';
 
 const group = (replicaSet: string | null, ...hostnames: string[]) => ({

@@ -1,9 +1,9 @@
 import { backoff } from '../../../../base/backoff.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
+import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isInfrastructure } from '../../core/state.ts';
 import { stepText } from '../../core/stepNames.ts';
-import type { EventDraft } from '../../status/events.ts';
 
 /** Warns about the platform operations whose failure this observation has recorded. */
 export function failureEvents({ state, observed }: PlannerInput): readonly EventDraft[] {

@@ -2,9 +2,10 @@ import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
 import { editSpec, manual } from '../../../../model/remedy.ts';
 import type { ProcessFacts } from '../../../../protocol/facts.ts';
-import { hasExpired } from '../../changes/tls/certificates.ts';
-import { missingCertificate } from '../../changes/tls/suppliedPlanner.ts';
+import { missingCertificate } from '../../core/certificates/missing.ts';
+import { hasExpired } from '../../core/certificates/need.ts';
 import { goalHash } from '../../core/configInputs.ts';
+import { failedOnOldData } from '../../core/damage.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import {
   hasUnacknowledgedConfig,
@@ -14,6 +15,7 @@ import {
   type MemberView,
   primaryOf,
 } from '../../core/interpret.ts';
+import type { Verdict } from '../../core/planner.ts';
 import {
   act,
   backingOff,
@@ -33,8 +35,6 @@ import { stepText } from '../../core/stepNames.ts';
 import { isBeforeInitiate, isRouter } from '../../core/topology.ts';
 import type { Desired, MemberState, State } from '../../core/types.ts';
 import { firstVersion } from '../../core/versions.ts';
-import { autoReplaceNote } from '../../repair/autoReplace.ts';
-import { failedOnOldData } from '../../repair/resync.ts';
 import { EXIT_PORT, isDiskFull, keepsFailing } from './exits.ts';
 
 /** Creates the CA, keyfile, system passwords and owner key before any external change. */
@@ -272,20 +272,23 @@ const free = (input: PlannerInput, stage: MemberState['stage']): readonly Member
 export const names = (members: readonly { readonly name: string }[]): string =>
   members.map((m) => m.name).join(', ');
 
+/** What will be done about a member that no agent reports, as a suffix for its wait. */
+type AbsenceNote = (input: PlannerInput, view: MemberView) => string;
+
 /** Reports why deployed members are not running yet: the process, its config or its agent. */
-export const planStarting: Planner = (input) =>
+export const planStarting = (input: PlannerInput, absenceNote: AbsenceNote): Verdict | null =>
   verdict(
-    input.all.map((view) => starting(input, view)),
+    input.all.map((view) => starting(input, view, absenceNote)),
     false,
   );
 
-function starting(input: PlannerInput, view: MemberView): Decision | null {
+function starting(input: PlannerInput, view: MemberView, absenceNote: AbsenceNote): Decision | null {
   const { member, facts } = view;
   const { name, host, serviceId, activated } = member;
   if (serviceId === null || activated === null || member.lost) return null;
   if (facts === null) {
     const where = host === null ? '' : ` on host ${host}`;
-    const detail = `the state of ${name} is unknown: no agent${where} reports it${autoReplaceNote(input, view)}`;
+    const detail = `the state of ${name} is unknown: no agent${where} reports it${absenceNote(input, view)}`;
     return wait('AgentNotConnected', soon(input), detail, name);
   }
   const { configError, process, database } = facts;

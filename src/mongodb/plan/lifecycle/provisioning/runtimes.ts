@@ -13,8 +13,9 @@ import {
   verdict,
   wait,
 } from '../../core/planner.ts';
-import { pendingOf, withMember } from '../../core/state.ts';
-import { componentOf } from '../../core/topology.ts';
+import { memberOf, pendingOf, withMember } from '../../core/state.ts';
+import { nextStage } from '../../core/stepDefinition.ts';
+import { componentOf, isBeforeInitiate } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { isOwned } from './ownership.ts';
 
@@ -98,4 +99,40 @@ export function recordStrayVolumes(
       );
       return volume?.host ? withMember(next, member.name, { volumeId: volume.id, host: volume.host }) : next;
     }, state);
+}
+
+/** The member keeps its port once the replica set configuration may contain it. */
+export function withoutRuntime(state: State, member: string): State {
+  const set = state.replicaSets.find((r) => r.name === memberOf(state, member)?.replicaSet);
+  return withMember(state, member, {
+    stage: nextStage(state, member, 'planned'),
+    serviceId: null,
+    deployedVersion: null,
+    activated: null,
+    unanswered: [],
+    ...(set !== undefined && isBeforeInitiate(set) ? { port: null } : {}),
+  });
+}
+
+/** A runtime that its connected host neither reports nor lists is recreated on its volume. */
+export function clearLostRuntimes(state: State, observed: Observed): State {
+  const { services } = observed;
+  if (services === null) return state;
+  let next = state;
+  for (const member of state.members) {
+    const { name, host, serviceId, route } = member;
+    const seen = observed.members.find((m) => m.name === name);
+    const listed = observed.hosts.some((h) => h.name === host && h.connected);
+    if (serviceId === null || pendingOf(state, name) !== null || seen === undefined || !listed) continue;
+    const lost = observed.capabilities.dedicatedRuntimes
+      ? (seen.facts === null || !seen.connected) && isRuntimeLost(member, services)
+      : seen.facts === null &&
+        seen.connected &&
+        !services.some((s) => s.kind === 'runtime' && s.id === serviceId);
+    if (!lost) continue;
+    // The runtime may be adopted again under the same id, without its route.
+    if (route) next = withMember(next, name, { route: { ...route, serviceId: null } });
+    next = withoutRuntime(next, name);
+  }
+  return next;
 }

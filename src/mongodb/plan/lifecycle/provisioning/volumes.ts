@@ -10,9 +10,9 @@ import {
   type PlannerInput,
   verdict,
 } from '../../core/planner.ts';
-import { pendingOf } from '../../core/state.ts';
+import { pendingOf, withMember } from '../../core/state.ts';
 import { componentOf } from '../../core/topology.ts';
-import type { MemberState } from '../../core/types.ts';
+import type { Desired, MemberState, State } from '../../core/types.ts';
 
 /**
  * Expands volumes without touching runtimes or membership. Runs before the planners that need a running process,
@@ -102,4 +102,16 @@ function capacityCaveat(input: PlannerInput, members: readonly MemberState[]): s
   return free.length === 0
     ? ''
     : `, if their hosts have enough space (free on the disk of ${free.join(', ')})`;
+}
+
+/** A volume without a recorded size is assumed to have the spec's. */
+export function fillVolumeSizes(state: State, desired: Desired): State {
+  let next = state;
+  for (const member of state.members) {
+    const wanted = componentOf(desired, member)?.volumeBytes ?? null;
+    const known = member.volumeBytes ?? null;
+    if (member.volumeId === null || known !== null || wanted === null) continue;
+    next = withMember(next, member.name, { volumeBytes: wanted });
+  }
+  return next;
 }

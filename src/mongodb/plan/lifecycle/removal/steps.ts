@@ -10,7 +10,6 @@ import {
   memberTarget,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
-  nextStage,
   noImpact,
   notDisruptive,
   PENDING_OPERATION,
@@ -19,9 +18,10 @@ import {
   unchanged,
   withWork,
 } from '../../core/stepDefinition.ts';
-import { isBeforeInitiate, isRouter, memberHost } from '../../core/topology.ts';
+import { isRouter, memberHost } from '../../core/topology.ts';
 import type { Desired, MemberState, State } from '../../core/types.ts';
 import { hasPortConflict } from '../provisioning/infrastructure.ts';
+import { withoutRuntime } from '../provisioning/runtimes.ts';
 import type { RemovalStep } from './types.ts';
 
 type DeleteRuntime = StepOf<'deleteRuntime'>;
@@ -158,19 +158,6 @@ function withLostPort(state: State, { member, lostPort }: DeleteRuntime): State 
   const lost = memberOf(state, member)?.lostPorts ?? [];
   if (lostPort === undefined || lost.includes(lostPort)) return state;
   return withMember(state, member, { lostPorts: [...lost, lostPort] });
-}
-
-/** The member keeps its port once the replica set configuration may contain it. */
-export function withoutRuntime(state: State, member: string): State {
-  const set = state.replicaSets.find((r) => r.name === memberOf(state, member)?.replicaSet);
-  return withMember(state, member, {
-    stage: nextStage(state, member, 'planned'),
-    serviceId: null,
-    deployedVersion: null,
-    activated: null,
-    unanswered: [],
-    ...(set !== undefined && isBeforeInitiate(set) ? { port: null } : {}),
-  });
 }
 
 /** Clients do not discover routers; they know only those in their connection string. */

@@ -6,7 +6,7 @@ import { goalHash, goalOf } from '../../core/configInputs.ts';
 import { initialState } from '../../core/state.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, Goal } from '../../core/types.ts';
-import { desiredFrom } from '../../desired.ts';
+import { desiredFrom } from '../../spec/desired.ts';
 
 const BASE = {
   type: 'ShardedCluster',

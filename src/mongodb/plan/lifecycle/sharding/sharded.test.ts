@@ -5,7 +5,7 @@ import { initialState, memberOf, withMember } from '../../core/state.ts';
 import { connectionString, initialConfig } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, OperationRequest, State } from '../../core/types.ts';
 import { firstVersion } from '../../core/versions.ts';
-import { operationRefusal } from '../../operations/index.ts';
+import { operationRefusal } from '../../operations.ts';
 import { plan } from '../../plan.ts';
 import { type DetailedPreview, detailedPreview } from '../../preview/preview.ts';
 import { applyOutcome, startStep } from '../../steps.ts';

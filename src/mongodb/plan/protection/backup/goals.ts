@@ -2,11 +2,16 @@
 import { hash } from '../../../../base/rng.ts';
 import { supports } from '../../../../protocol/features.ts';
 import type { PbmInventory } from '../../../../protocol/pbm.ts';
+import {
+  leavesMongodToPbm,
+  recoveryLogin,
+  restoreOwnsPbm,
+  stopsPbmAgents,
+} from '../../core/activity/restore.ts';
 import { stable } from '../../core/configInputs.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
-import { leavesMongodToPbm, recoveryLogin, restoreOwnsPbm, stopsPbmAgents } from '../restore/state.ts';
 import { mountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
 import { backupState } from './state.ts';

@@ -2,6 +2,7 @@
 
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import { snapshotMember } from '../../core/activity/backup.ts';
 import { silence } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withFailure, withoutRetry } from '../../core/state.ts';
@@ -9,7 +10,7 @@ import type { State } from '../../core/types.ts';
 import { foundInStorage, succeededStatus, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { lockObstacle } from './snapshots.ts';
-import { backupState, FAILED_JOB, snapshotMember, taskTarget, withBackup, withUsedStorage } from './state.ts';
+import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
 
 /** A job that no agent reports for this long has failed. */

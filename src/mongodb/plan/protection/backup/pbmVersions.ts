@@ -3,7 +3,6 @@ import { backupKinds, listsUnordered, pbmRefusal, pbmWarnings } from '../../../.
 import { lacks } from '../../../../protocol/features.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { Desired } from '../../core/types.ts';
-import type { RestoreRequest } from '../restore/types.ts';
 
 interface Input {
   readonly desired: Desired;
@@ -43,11 +42,3 @@ export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): 
   ];
   return pbmRefusal(runningPbm(all), version, kinds);
 }
-
-export const pbmRestoreRefusal = (
-  { desired, all }: Input,
-  { source, time }: Pick<RestoreRequest, 'source' | 'time'>,
-): string | null =>
-  source === null || 'unavailable' in source
-    ? null
-    : pbmRefusal(runningPbm(all), desired.version, backupKinds(source.physical, time !== null));

@@ -2,19 +2,19 @@
 
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import { storageOfProfile } from '../../../../model/pbmSupport.ts';
+import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import { backingOff, type PlannerInput, soon } from '../../core/planner.ts';
 import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { targetOf } from '../../steps.ts';
-import { fileLayoutOf } from '../restore/fileLayout.ts';
-import { restoreOwnsPbm } from '../restore/state.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
+import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
 import { policyOf } from './policy.ts';
+import type { QueueInput } from './queue.ts';
 import {
   conflictsWithJobs,
   databaseObstacle,
@@ -30,12 +30,12 @@ import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 import { unknownBackups } from './uncatalogued.ts';
 
-export function planBackups(input: PlannerInput, others: Plan): Plan {
+export function planBackups(input: QueueInput, others: Plan): Plan {
   const { observed, desired, state, now } = input;
   if (observed.backup === undefined || desired.paused || desired.deleting !== null) return others;
   const busy = otherWork(input, others);
   const steps = backupSteps(input, busy).filter(
-    (step) => !(step.kind === 'pbmJob' && !step.resend && conflictsWithJobs(others)),
+    (step) => !(step.kind === 'pbmJob' && !step.resend && conflictsWithJobs(input, others)),
   );
   const running = activeBackup(input, steps);
   const plan = running === null ? holdForJob(input, others) : holdForBackup(input, others, running);
@@ -72,9 +72,9 @@ export function activeBackup({ state }: PlannerInput, steps: readonly Step[]): s
   return task?.kind === 'backup' ? task.name : null;
 }
 
-function backupSteps(input: PlannerInput, busy: string | null): readonly BackupStep[] {
+function backupSteps(input: QueueInput, busy: string | null): readonly BackupStep[] {
   const due = (steps: readonly BackupStep[]): readonly BackupStep[] =>
-    steps.filter((step) => backingOff(input, step.kind, targetOf(step)) === null);
+    steps.filter((step) => backingOff(input, step.kind, input.definitionOf(step).target(step)) === null);
   const { job } = backupState(input.state);
   const following = job === null ? [] : jobSteps(input, job);
   if (restoreOwnsPbm(input.state) || input.desired.suspend) return due(following);

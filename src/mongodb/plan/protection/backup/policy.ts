@@ -1,6 +1,6 @@
 import { MINUTE } from '../../../../base/units.ts';
+import { awaitsSafetyBackup } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { awaitsSafetyBackup } from '../restore/state.ts';
 import type { DesiredBackup } from './types.ts';
 
 /** How PBM is set up: by `spec.backup`, or without it for the safety backup of a restore whose source has been checked. */

@@ -3,12 +3,12 @@
  * waits for other work, but only for a limited time, so that a stuck rollout cannot stop backups.
  */
 import { HOUR, type Millis } from '../../../../base/units.ts';
+import { awaitsSafetyBackup, restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import { busyText } from '../../core/operations/busy.ts';
 import { type PlannerInput, soon } from '../../core/planner.ts';
-import { definitionOf, disruptionsOf } from '../../steps.ts';
-import { awaitsSafetyBackup, restoreOwnsPbm } from '../restore/state.ts';
+import type { DefinitionOf } from '../../core/stepDefinition.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
 import { agentObstacle } from './goals.ts';
@@ -20,19 +20,25 @@ import type { BackupRequest, Obstacle } from './types.ts';
 
 const YIELD_LIMIT: Millis = HOUR;
 
-function conflicts({ state, observed, desired, all }: PlannerInput, step: Step): boolean {
-  const { pbm, interruptsBackup } = definitionOf(step).conflicts;
+/** Backups are ordered against the steps of every feature. */
+export interface QueueInput extends PlannerInput {
+  readonly definitionOf: DefinitionOf;
+}
+
+function conflicts({ state, observed, desired, all, definitionOf }: QueueInput, step: Step): boolean {
+  const definition = definitionOf(step);
+  const { pbm, interruptsBackup } = definition.conflicts;
   if (interruptsBackup(step)) return false;
   return (
     pbm !== 'none' ||
-    disruptionsOf(step, state, observed, desired).some(({ member }) =>
-      all.some((view) => view.member.name === member && !hasEnded(view)),
-    )
+    definition
+      .disruptions(step, { state, observed, desired })
+      .some(({ member }) => all.some((view) => view.member.name === member && !hasEnded(view)))
   );
 }
 
 /** Replaces an act that would break the named backup with a wait. */
-export function holdForBackup(input: PlannerInput, plan: Plan, backup: string): Plan {
+export function holdForBackup(input: QueueInput, plan: Plan, backup: string): Plan {
   if (plan.act === null || !plan.act.steps.some((step) => conflicts(input, step))) return plan;
   const detail = `waiting for backup ${backup} to finish or be cancelled; next: ${plan.act.detail}`;
   return {
@@ -42,15 +48,15 @@ export function holdForBackup(input: PlannerInput, plan: Plan, backup: string): 
   };
 }
 
-export const conflictsWithJobs = ({ act }: Plan): boolean =>
+export const conflictsWithJobs = ({ definitionOf }: QueueInput, { act }: Plan): boolean =>
   act?.steps.some((step) => definitionOf(step).conflicts.pbm === 'allJobs') === true;
 
 /** Jobs other than backups are retried, so a step waits no longer than this for one. */
 const JOB_GRACE: Millis = 120_000;
 
-export function holdForJob(input: PlannerInput, plan: Plan): Plan {
+export function holdForJob(input: QueueInput, plan: Plan): Plan {
   const { job } = backupState(input.state);
-  if (job === null || !conflictsWithJobs(plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
+  if (job === null || !conflictsWithJobs(input, plan) || Math.abs(input.now - job.startedAt) > JOB_GRACE)
     return plan;
   const detail = `waiting for a PBM job to finish; next: ${plan.act?.detail}`;
   return {
@@ -61,7 +67,7 @@ export function holdForJob(input: PlannerInput, plan: Plan): Plan {
 }
 
 /** The rollout, operation or maintenance task that goes before a queued backup. */
-export function otherWork(input: PlannerInput, plan: Plan): string | null {
+export function otherWork(input: QueueInput, plan: Plan): string | null {
   const { state, observed } = input;
   if (awaitsSafetyBackup(state)) return null;
   const task =

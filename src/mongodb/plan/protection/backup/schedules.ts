@@ -2,6 +2,7 @@
 
 import { hash } from '../../../../base/rng.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { snapshotMember } from '../../core/activity/backup.ts';
 import { stable } from '../../core/configInputs.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -20,7 +21,7 @@ import { configObstacle } from './config.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { isSnapshot, prefersSnapshots, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots.ts';
-import { backupState, snapshotMember, withBackup } from './state.ts';
+import { backupState, withBackup } from './state.ts';
 import type { BackupStep, ScheduleState } from './types.ts';
 
 /** The first base backup and three replacements. */

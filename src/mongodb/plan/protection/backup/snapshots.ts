@@ -5,8 +5,8 @@ import { checkAvailability, fullyHealthy } from '../../core/availability/check.t
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { componentOf } from '../../core/topology.ts';
-import { fileLayoutOf } from '../restore/fileLayout.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
+import { fileLayoutOf } from './fileLayout.ts';
 import { mountObstacle } from './mounts.ts';
 import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
 

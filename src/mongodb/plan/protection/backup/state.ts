@@ -34,19 +34,6 @@ export function withBackup(state: State, change: Partial<BackupState>): State {
 export const withUsedStorage = (state: State, storage: string): State =>
   withBackup(state, { used: [...new Set([...backupState(state).used, storage])] });
 
-/** The name of the running Backup, or of another PBM job that must end before a restore begins. */
-export function runningBackup({ backup }: State): string | null {
-  const task = backup?.job?.task;
-  if (task === undefined) return null;
-  return task.kind === 'backup' ? task.name : `job ${task.kind}`;
-}
-
-/** The member whose files the running snapshot copies. */
-export function snapshotMember({ backup }: State): string | null {
-  const task = backup?.job?.task;
-  return task?.kind === 'backup' ? (task.snapshot?.member ?? null) : null;
-}
-
 /** The retry action of a job that the agent accepted and that then failed. */
 export const FAILED_JOB = 'pbmTask';
 

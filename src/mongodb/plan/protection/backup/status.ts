@@ -2,10 +2,11 @@
 
 import { formatMoment } from '../../../../base/units.ts';
 import type { Condition, MongoDBStatus, Phase } from '../../../../model/index.ts';
+import { snapshotMember } from '../../core/activity/backup.ts';
 import type { Plan } from '../../core/decisions.ts';
+import type { EventDraft } from '../../core/events.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { backUpText } from '../../core/remedyScope.ts';
-import type { EventDraft } from '../../status/events.ts';
 import {
   backupsOf,
   goodBackups,
@@ -35,7 +36,7 @@ import {
   snapshotRefusal,
   snapshotWait,
 } from './snapshots.ts';
-import { backupState, isBackupAction, snapshotMember } from './state.ts';
+import { backupState, isBackupAction } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
 
 const PHASES: Readonly<Record<NonNullable<BackupStatus['state']>, Phase>> = {

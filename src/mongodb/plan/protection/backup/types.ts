@@ -2,8 +2,6 @@ import type { Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
 import type { PbmBackup, PbmJob, StorageMarker } from '../../../../protocol/pbm.ts';
 import type { SnapshotSource } from '../../../../protocol/snapshot.ts';
-import type { CollectionRestoreStep } from '../collectionRestore/types.ts';
-import type { DataStep } from '../restore/types.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
 
@@ -223,10 +221,3 @@ export type BackupStep =
   | { readonly kind: 'expireBackup'; readonly uid: string; readonly name: string }
   /** Deletes the database's own folder on a storage, and the Backup objects in it. */
   | { readonly kind: 'purgeBackups'; readonly storage: string };
-
-/** The part of a plan that concerns only backups. It does not affect the database's phase. */
-export interface BackupPlan {
-  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep)[];
-  /** The other work that queued backups wait for. */
-  readonly busy: string | null;
-}

@@ -2,11 +2,11 @@
 
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
 import { physicalBackupProblem } from '../../../../model/kinds/backupRules.ts';
+import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
+import { leavesMongodToPbm, restoreOwnsPbm } from '../../core/activity/restore.ts';
 import { views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
-import { rotationUnderWay } from '../../operations/rotateUsers.ts';
-import { leavesMongodToPbm, restoreOwnsPbm } from '../restore/state.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { bypassesPbm } from './config.ts';
 import { followJob, withResult } from './jobs.ts';

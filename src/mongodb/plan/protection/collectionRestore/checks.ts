@@ -4,13 +4,13 @@ import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
 import { supports } from '../../../../protocol/features.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type RestoreProblem, restoreProblems } from '../restore/checks.ts';
 import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';
-import { awaitsClone } from '../restore/state.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import type { CollectionRequest } from './types.ts';
 

@@ -5,7 +5,7 @@ import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { compareSeries, upgradeStep } from '../../../../model/series.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
-import { fileLayoutOf, layoutChanges } from './fileLayout.ts';
+import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;

@@ -3,8 +3,8 @@ import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
 import type { Backup } from '../../../../model/kinds/backup.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/paths.ts';
 import { seriesOf } from '../../../../model/series.ts';
+import { withFileLayout, withOptions } from '../backup/fileLayout.ts';
 import { cloneShape } from '../backup/selection.ts';
-import { withFileLayout, withOptions } from './fileLayout.ts';
 
 interface Source {
   readonly type: string | undefined;

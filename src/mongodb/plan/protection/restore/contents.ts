@@ -1,9 +1,9 @@
 /** What a backup brings back that can surprise: documents that expire at once, and users that were deleted. */
 import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
+import { systemPrefix } from '../../core/activity/adoption.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import type { State } from '../../core/types.ts';
-import { systemPrefix } from '../../external/adoption/state.ts';
 import { selects } from './checks.ts';
-import { awaitsClone } from './state.ts';
 import type { AcceptedRestore } from './types.ts';
 
 type Request = Pick<AcceptedRestore, 'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'undo'>;

@@ -1,15 +1,16 @@
 /** The data from before each restore, and when it is deleted. A later restore never deletes it. */
 
+import { damageOf } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
+import { lacksVolume } from '../../core/damage.ts';
 import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { lacksVolume } from '../../repair/damage.ts';
 import { backupsOf } from '../backup/catalog.ts';
 import { hasPrimaries, keptMember } from './members.ts';
 import { preparedDirectory } from './preparation.ts';
 import { sourceOf } from './source.ts';
-import { damageOf, keptBy, withKept, withRestore } from './state.ts';
+import { keptBy, withKept, withRestore } from './state.ts';
 import type { ActiveRestore, KeptData, KeptDirectories } from './types.ts';
 
 export const safetySource = (input: PlannerInput, name: string): ReturnType<typeof sourceOf> =>

@@ -2,19 +2,21 @@
 
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
+import { backupKinds, pbmRefusal } from '../../../../model/pbmSupport.ts';
 import { lacks } from '../../../../protocol/features.ts';
+import { adoptionObstacle } from '../../core/activity/adoption.ts';
+import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
-import { adoptionObstacle } from '../../external/adoption/state.ts';
 import { storageOf } from '../backup/catalog.ts';
-import { pbmRestoreRefusal } from '../backup/pbmVersions.ts';
+import { runningPbm } from '../backup/pbmVersions.ts';
 import { type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, setWithoutCopy } from './kept.ts';
 import { hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
-import { awaitsClone, damageOf, keptFor } from './state.ts';
+import { keptFor } from './state.ts';
 import { expiryProblem } from './ttlExpiry.ts';
 import type { AcceptedRestore, RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
@@ -167,3 +169,11 @@ function whyNoBackup(input: PlannerInput, switches: boolean): string | null {
   if (damageOf(input.state) !== undefined) return 'no safety backup is taken after a failed restore';
   return switches && !hasPrimaries(input) ? 'a safety backup needs a primary' : null;
 }
+
+export const pbmRestoreRefusal = (
+  { desired, all }: Pick<PlannerInput, 'desired' | 'all'>,
+  { source, time }: Pick<RestoreRequest, 'source' | 'time'>,
+): string | null =>
+  source === null || 'unavailable' in source
+    ? null
+    : pbmRefusal(runningPbm(all), desired.version, backupKinds(source.physical, time !== null));

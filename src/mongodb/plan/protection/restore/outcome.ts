@@ -1,10 +1,11 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
 import { DAY, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
 import { contentNotes } from './contents.ts';
-import { awaitsClone, keptBy, keptFor, withActive, withExpiry, withKept, withRestore } from './state.ts';
+import { keptBy, keptFor, withActive, withExpiry, withKept, withRestore } from './state.ts';
 import type {
   ActiveRestore,
   EndedRestore,

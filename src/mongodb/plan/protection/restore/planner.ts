@@ -1,5 +1,6 @@
 /** Plans the steps of the active restore, and decides when a queued one begins. */
 
+import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import {
   act,
@@ -22,7 +23,6 @@ import { preparationOf, preparationProgress } from './preparation.ts';
 import { isPast } from './procedures.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
-import { restoreOwnsPbm } from './state.ts';
 import type { ActiveRestore, RestoreHold, StageStep, StageStepKind } from './types.ts';
 
 /** Runs before all planners that change a running database. */

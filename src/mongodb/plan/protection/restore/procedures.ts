@@ -1,11 +1,11 @@
 /** The order of the stages for each method of restoring. `stages.ts` defines what a stage does. */
 import { lacks, supports } from '../../../../protocol/features.ts';
+import { damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
 import { hasPrimaries } from './members.ts';
-import { damageOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
 /** Evaluated when the stage before has ended. */

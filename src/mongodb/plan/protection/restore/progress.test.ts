@@ -4,9 +4,9 @@ import { seen } from '../../../../../test/support/plan/fixtures.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { withMember } from '../../core/state.ts';
 import { preview } from '../../preview/preview.ts';
+import { describeLoss } from '../../preview/restore.ts';
 import { status } from '../../status/status.ts';
 import { backupCondition } from '../backup/status.ts';
-import { describeLoss } from './preview.ts';
 import { withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
 

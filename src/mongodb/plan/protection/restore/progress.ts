@@ -2,6 +2,7 @@
 
 import { formatDuration, type Millis } from '../../../../base/units.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
@@ -46,7 +47,7 @@ import {
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
 import { settingsNotes } from './settings.ts';
 import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
-import { awaitsClone, keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
+import { keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
 import { trackExpiry } from './ttlExpiry.ts';
 import type { ActiveRestore, RestoreOutcome, RestoreStage } from './types.ts';

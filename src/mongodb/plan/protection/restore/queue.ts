@@ -3,6 +3,10 @@
 import { belay } from '../../../../base/commandLine.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { planRollout } from '../../changes/rollout/rollout.ts';
+import { runningBackup } from '../../core/activity/backup.ts';
+import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
+import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -11,10 +15,8 @@ import { stepText } from '../../core/stepNames.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { rotationUnderWay } from '../../operations/rotateUsers.ts';
-import { isOnLostHost } from '../../repair/lostHosts.ts';
 import { startedStatus, withResult } from '../backup/jobs.ts';
-import { runningBackup, withBackup } from '../backup/state.ts';
+import { withBackup } from '../backup/state.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
 import { acceptRestore } from './method.ts';
 import { withEnded, withHold } from './outcome.ts';
@@ -28,7 +30,6 @@ import {
   startPreparation,
 } from './preparation.ts';
 import { membersWithRoom } from './snapshotMethod.ts';
-import { awaitsClone } from './state.ts';
 import type { AcceptedRestore, RestoreRequest } from './types.ts';
 
 export const DELETED = 'the database is being deleted';

@@ -14,13 +14,13 @@ import {
   withSatisfiableModes,
   writeConcernWarning,
 } from '../../../../protocol/databaseSettings.ts';
+import { ADOPTED_PREFIX, systemPrefix } from '../../core/activity/adoption.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
 import type { DesiredMember } from '../../core/types.ts';
-import { ADOPTED_PREFIX, systemPrefix } from '../../external/adoption/state.ts';
 import { replicaSetMapping } from './checks.ts';
-import { awaitsClone } from './state.ts';
 import type { ActiveRestore, RestoreSource } from './types.ts';
 
 export type SettingsInput = Pick<PlannerInput, 'state' | 'desired' | 'all'>;

@@ -4,6 +4,7 @@ import { err, ok, type Result } from '../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
+import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { RestoreProblem } from './checks.ts';
@@ -16,7 +17,6 @@ import {
   neighbours,
 } from './jobMemory.ts';
 import { canPrepare, preparationOf, turnLimit } from './preparation.ts';
-import { awaitsClone, damageOf } from './state.ts';
 import type { RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
 /** The journal and the replayed oplog, and what the running member needs in the meantime. */

@@ -2,6 +2,8 @@
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
 import { planUsers } from '../../changes/users/users.ts';
+import { runningBackup } from '../../core/activity/backup.ts';
+import { leavesMongodToPbm } from '../../core/activity/restore.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
 import {
   configRowOf,
@@ -17,7 +19,6 @@ import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupsOf } from '../backup/catalog.ts';
 import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
-import { runningBackup } from '../backup/state.ts';
 import {
   founderOf,
   hasPrimaries,
@@ -27,7 +28,7 @@ import {
   switchPending,
 } from './members.ts';
 import { preparationOf, preparationPending } from './preparation.ts';
-import { leavesMongodToPbm, safetyBackupOf } from './state.ts';
+import { safetyBackupOf } from './state.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
 /** A step to run. `via` is null while no member can take it. */

@@ -1,6 +1,7 @@
 /** The status of a Restore, and how restores show in the status of their database. */
 import type { Restore } from '../../../../model/kinds/backup.ts';
 import type { Phase } from '../../../../model/meta.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { formatTime } from './checks.ts';
@@ -8,7 +9,7 @@ import { CLEANUP_LIMIT, describeUndo } from './outcome.ts';
 import { describeProgress, holdOf } from './planner.ts';
 import { describePreparation, PREPARING, preparationOf, preparationProgress } from './preparation.ts';
 import { queuedRestores, waitReason } from './queue.ts';
-import { awaitsClone, keptBy } from './state.ts';
+import { keptBy } from './state.ts';
 import type { ActiveRestore, EndedRestore, KeptData } from './types.ts';
 
 type Status = NonNullable<Restore['status']>;

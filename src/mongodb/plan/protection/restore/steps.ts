@@ -1,4 +1,5 @@
 import { DAY, type Millis } from '../../../../base/units.ts';
+import { exclusiveRestore } from '../../core/activity/restore.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
 import { views } from '../../core/interpret.ts';
@@ -18,7 +19,7 @@ import type { State } from '../../core/types.ts';
 import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
 import { restoreObstacle } from './queue.ts';
 import { openTasks } from './stages.ts';
-import { exclusiveRestore, withActive, withRestore } from './state.ts';
+import { withActive, withRestore } from './state.ts';
 import type { ActiveRestore, RestoreStep, StageStep } from './types.ts';
 
 /** The locks are released when the restore ends, and must not expire before. */

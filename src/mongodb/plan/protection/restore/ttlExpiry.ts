@@ -1,12 +1,13 @@
 /** Keeps the TTL monitor off from a restore with `pauseExpiry` until a ResumeExpiry operation. */
 import { lacks, supports } from '../../../../protocol/features.ts';
+import { expiryGoal } from '../../core/activity/restore.ts';
 import { type MemberView, stateOf } from '../../core/interpret.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { resumeExpiryText } from '../../core/remedyScope.ts';
 import type { State } from '../../core/types.ts';
-import type { OperationRule } from '../../operations/rule.ts';
 import type { RestoreProblem } from './checks.ts';
-import { expiryGoal, withExpiry, withRestore } from './state.ts';
+import { withExpiry, withRestore } from './state.ts';
 import type { RestoreRequest } from './types.ts';
 
 type Input = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
@@ -98,5 +99,4 @@ export const RESUME_EXPIRY: OperationRule = {
     return { completed: [], ended: pending ? null : { state: 'Succeeded', message: 'expiry is resumed' } };
   },
   cancel: ({ state }) => state,
-  movesMembers: true,
 };

@@ -6,7 +6,7 @@ import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { AppliedUser } from '../../changes/users/types.ts';
 import type { JobRecord } from '../../core/jobRecord.ts';
-import type { ReplicaSetState } from '../../lifecycle/bootstrap/types.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 
 /** The provenance of a finished Backup. It does not depend on the source database, which may be gone. */
 export interface RestoreSource {

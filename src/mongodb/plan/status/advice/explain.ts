@@ -16,6 +16,3 @@ export function explain(input: PlannerInput, block: Block): ExplainedBlock {
   const remedies = remediesFor(input, block.advice);
   return { ...block, remedies, fix: remedyText(remedies, scopeOf(input.desired)) };
 }
-
-export const blockText = (input: PlannerInput, block: Block): string =>
-  `${block.detail}; ${explain(input, block).fix}`;

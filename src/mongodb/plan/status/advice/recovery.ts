@@ -3,8 +3,10 @@
 import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/platforms.ts';
 import { manual, type Remedy } from '../../../../model/remedy.ts';
-import { hasExpired } from '../../changes/tls/certificates.ts';
+import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { hasExpired } from '../../core/certificates/need.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
+import { isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
 import { isHealthy, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -16,9 +18,6 @@ import { backupsOf, goodBackups, storedBackups, timeOf } from '../../protection/
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { rangeEndOf } from '../../protection/backup/ranges.ts';
 import { backupState } from '../../protection/backup/state.ts';
-import { exclusiveRestore } from '../../protection/restore/state.ts';
-import { lacksVolume, peerInContact } from '../../repair/damage.ts';
-import { isOnLostHost } from '../../repair/lostHosts.ts';
 
 /**
  * The state of a member's copy of the data. `returning`: it needs time, a restart or disk space. `unknown`: its agent

@@ -5,7 +5,7 @@ import { GIB } from '../../../../base/units.ts';
 import { type MongoDBSpec, validate } from '../../../../model/index.ts';
 import { unsupportedFeatures } from '../../../../model/platforms.ts';
 import { cacheGb, configInputs } from '../../core/configInputs.ts';
-import { desiredFrom } from '../../desired.ts';
+import { desiredFrom } from '../../spec/desired.ts';
 
 const document = (spec: Readonly<Record<string, unknown>>) => ({
   apiVersion: 'belay.dev/v1',

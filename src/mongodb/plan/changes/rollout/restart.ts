@@ -1,0 +1,65 @@
+import { restartToken } from '../../core/configInputs.ts';
+import { unsettled } from '../../core/operations/busy.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { blockText } from '../../core/remedyScope.ts';
+import type { OperationRequest, RunningOperation, State } from '../../core/types.ts';
+import { restartBlock } from './availability.ts';
+
+/**
+ * Restart: a new token in each member's config makes the rollout restart it, with the usual order and checks. A stopped
+ * member that starts with the token counts as restarted.
+ */
+export const RESTART: OperationRule = {
+  // An impossible restart would block later operations, and the scaling that would make it possible.
+  refuse: (input, request) => {
+    const unknown = wanted(request).filter((name) => !input.state.members.some((m) => m.name === name));
+    if (unknown.length > 0) return `member ${unknown.join(', ')} does not exist`;
+    return restartRefusal(input, wanted(request));
+  },
+  waitFor: unsettled,
+  begin: ({ state }, request) => {
+    const names = wanted(request);
+    const members = state.members.map((m) => m.name).filter((n) => names.length === 0 || names.includes(n));
+    // The token changes the config, so it needs a new version.
+    return {
+      begun: { members, work: { kind: 'Restart' } },
+      state: { ...state, configVersion: state.configVersion + 1 },
+    };
+  },
+  progress: ({ state }, operation) => {
+    const completed = operation.members.filter((name) => isRestarted(state, operation, name));
+    const over = completed.length === operation.members.length;
+    const text =
+      completed.length === 1 ? '1 member was restarted' : `${completed.length} members were restarted`;
+    return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
+  },
+  // The rollout finishes the current member. The remaining ones keep their tokens.
+  cancel: ({ state }) => state,
+};
+
+/**
+ * Why the spec never allows one of these members to restart, or one of all if none is named. Current health is ignored,
+ * because a member may recover.
+ */
+export function restartRefusal(input: PlannerInput, names: readonly string[]): string | null {
+  for (const view of input.all) {
+    const { name, replicaSet } = view.member;
+    const members = input.all.filter((v) => v.member.replicaSet === replicaSet);
+    const asked = names.length === 0 || names.includes(name);
+    if (!asked) continue;
+    const never = restartBlock(input, view, members);
+    if (never !== null) return `${never.by}: ${blockText(input, never)}`;
+  }
+  return null;
+}
+
+const wanted = ({ spec }: OperationRequest): readonly string[] =>
+  spec.type === 'Restart' ? spec.members : [];
+
+/** A removed or excluded member needs no restart. */
+function isRestarted(state: State, operation: RunningOperation, name: string): boolean {
+  const member = state.members.find((m) => m.name === name);
+  if (member === undefined || member.stage === 'removing' || member.excluded) return true;
+  return member.stage === 'active' && member.activated?.restartToken === restartToken({ operation }, member);
+}

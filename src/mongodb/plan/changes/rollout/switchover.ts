@@ -1,0 +1,190 @@
+/** Switchover: makes a chosen member the primary of its replica set. */
+
+import { formatDuration, type Millis, SECOND } from '../../../../base/units.ts';
+import { supports } from '../../../../protocol/features.ts';
+import { type Cluster, findView, viewsOfSet } from '../../core/cluster.ts';
+import type { Decision, StepOf } from '../../core/decisions.ts';
+import { refuse } from '../../core/guard.ts';
+import {
+  configRowOf,
+  isAboutToRestart,
+  isHealthy,
+  lagOf,
+  type MemberView,
+  primaryOf,
+  quorumOf,
+  stateOf,
+} from '../../core/interpret.ts';
+import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import { runningWork } from '../../core/operations/running.ts';
+import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { predictElection } from '../../core/prediction/election.ts';
+import { retryOf, withoutRetry, withReplicaSet } from '../../core/state.ts';
+import {
+  memberTarget,
+  NO_CONFLICTS,
+  NO_STATE_UPDATES,
+  type StepDefinition,
+  withWork,
+} from '../../core/stepDefinition.ts';
+import { isRouter, memberHost } from '../../core/topology.ts';
+import type { OperationRequest, RunningOperation } from '../../core/types.ts';
+
+/** Each attempt may pause writes. */
+const MAX_ATTEMPTS = 2;
+/** How long the reports may take to show the result of an election. */
+const REPORT_DELAY: Millis = 20 * SECOND;
+
+const targetOf = ({ spec }: OperationRequest): string => (spec.type === 'Switchover' ? spec.member : '');
+
+/** Why the member cannot become primary and stay it; null if it can, or is the primary. */
+function obstacle(cluster: Cluster, name: string): string | null {
+  const view = findView(cluster, name);
+  if (view === undefined) return `member ${name} does not exist`;
+  if (isRouter(view.member)) return `${name} is a router; choose a member of a replica set`;
+  const members = viewsOfSet(cluster, view.member.replicaSet);
+  const primary = primaryOf(members);
+  if (primary === view) return null;
+  if (primary === null) return `${view.member.replicaSet} has no primary to step down`;
+  const reason = configObstacle(view, members) ?? healthObstacle(cluster, view, members);
+  if (reason !== null) return `${name} cannot become primary: ${reason}`;
+  return supports(view.facts, 'switchover')
+    ? null
+    : `the agent of ${name} is too old for a switchover; upgrade it`;
+}
+
+function configObstacle(view: MemberView, members: readonly MemberView[]): string | null {
+  const row = configRowOf(view, members);
+  if (row === null || view.member.stage === 'syncing') return 'it has not finished joining the replica set';
+  if (view.member.stage === 'removing') return 'it is being removed';
+  if (row.votes === 0 || row.priority === 0)
+    return `it has ${row.votes === 0 ? 'no vote' : 'priority 0'}; change spec.memberConfig first`;
+  const preferred = members.find(
+    (other) => isHealthy(other, members) && (configRowOf(other, members)?.priority ?? 0) > row.priority,
+  );
+  return preferred === undefined
+    ? null
+    : `${preferred.member.name} has a higher priority and would take over again; change spec.memberConfig instead`;
+}
+
+function healthObstacle(
+  { observed }: Cluster,
+  view: MemberView,
+  members: readonly MemberView[],
+): string | null {
+  const task = observed.maintenance?.find(({ member }) => member === view.member.name)?.task;
+  if (task !== undefined) return `it is locked by maintenance task ${task}`;
+  if (view.facts === null) return 'its agent is not connected';
+  if (stateOf(view) !== 'SECONDARY') return `it is ${stateOf(view) ?? 'down'}`;
+  if (view.database?.replication?.fsyncLocked) return 'it is locked by fsyncLock';
+  const lag = lagOf(view, members) ?? 0;
+  if (lag > view.lagLimit) return `it is ${formatDuration(lag)} behind the primary`;
+  if (!isHealthy(view, members)) return 'it does not reach all other members';
+  const { healthyVoters, voters, needed } = quorumOf(members);
+  return healthyVoters < needed ? `only ${healthyVoters} of ${voters} voting members are healthy` : null;
+}
+
+export const SWITCHOVER: OperationRule = {
+  refuse: (input, request) => obstacle(input, targetOf(request)),
+  waitFor: () => null,
+  begin: ({ state }, request) => ({
+    begun: { members: [targetOf(request)], work: { kind: 'Switchover', sentAt: null, attempts: 0 } },
+    state,
+  }),
+  progress: (input, operation) => {
+    const [name = ''] = operation.members;
+    const ended = resultOf(input, name, operation);
+    const left = withoutRetry(input.state, 'switchover', name);
+    return { completed: ended?.state === 'Succeeded' ? [name] : [], ended, left };
+  },
+  cancel: ({ state }, { members: [name = ''] }) => withoutRetry(state, 'switchover', name),
+  // It must not wait for another member that is down or still joining.
+};
+
+const isSettling = ({ work }: RunningOperation, now: Millis): boolean =>
+  work.kind === 'Switchover' && work.sentAt !== null && Math.abs(now - work.sentAt) < REPORT_DELAY;
+
+function resultOf(input: PlannerInput, name: string, operation: RunningOperation): Progress['ended'] {
+  const members = viewsOfSet(input, findView(input, name)?.member.replicaSet);
+  if (primaryOf(members)?.member.name === name) return { state: 'Succeeded', message: `${name} is primary` };
+  if (isSettling(operation, input.now)) return null;
+  const { work } = operation;
+  const failure = retryOf(input.state, 'switchover', name)?.message ?? 'another member was elected';
+  const spent = work.kind === 'Switchover' && work.attempts >= MAX_ATTEMPTS;
+  const message = spent ? `${name} did not become primary: ${failure}` : obstacle(input, name);
+  return message === null ? null : { state: 'Failed', message };
+}
+
+/** A user asked for this election now, so it ignores maintenance windows. */
+export const planSwitchover: Planner = (input) => {
+  const operation = runningWork(input.state, 'Switchover');
+  const view = findView(input, operation?.members[0] ?? '');
+  if (operation === undefined || view === undefined || input.desired.suspend) return null;
+  return verdict([decide(input, view, operation)], false);
+};
+
+function decide(input: PlannerInput, { member }: MemberView, operation: RunningOperation): Decision {
+  const { name, replicaSet } = member;
+  const members = viewsOfSet(input, replicaSet);
+  const primary = primaryOf(members);
+  if (primary === null || isSettling(operation, input.now))
+    return wait('WaitingForPrimary', soon(input), `waiting for the election of ${name}`, name);
+  const busy = restarting(input, replicaSet);
+  if (busy !== null) return wait('DisruptionInProgress', soon(input), busy, name);
+  const from = primary.member.name;
+  return (
+    backingOff(input, 'switchover', name) ??
+    act(
+      'SwitchoverRequested',
+      [{ kind: 'switchover', replicaSet, member: name, from }],
+      `${name}: take over as primary from ${from}`,
+    )
+  );
+}
+
+function restarting(cluster: Cluster, replicaSet: string): string | null {
+  const view = viewsOfSet(cluster, replicaSet).find((v) => isAboutToRestart(v, cluster.state));
+  return view === undefined ? null : `the switchover is waiting for ${view.member.name} to restart`;
+}
+
+/** The hosts of the other members that could win the election. One that a user has frozen is left alone. */
+export function rivalsOf(
+  cluster: Cluster,
+  { replicaSet, member, from }: StepOf<'switchover'>,
+): readonly string[] {
+  const members = viewsOfSet(cluster, replicaSet);
+  return members
+    .filter((v) => ![member, from].includes(v.member.name) && (configRowOf(v, members)?.priority ?? 0) > 0)
+    .filter((v) => (v.facts === null || v.database !== null) && !v.database?.replication?.frozen)
+    .flatMap((v) => memberHost(v.member) ?? []);
+}
+
+export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
+  target: memberTarget,
+  guard: ({ member, from, replicaSet }, input) => {
+    if (runningWork(input.state, 'Switchover') === undefined)
+      return refuse('Stale', 'no operation requires this step any longer');
+    if (primaryOf(viewsOfSet(input, replicaSet))?.member.name !== from)
+      return refuse('NotPrimary', `${from} is no longer primary`);
+    const reason = obstacle(input, member) ?? restarting(input, replicaSet);
+    return reason === null ? null : refuse('NoHeir', reason);
+  },
+  conflicts: NO_CONFLICTS,
+  // A lock counts its member as down, but the former primary keeps voting. So with another voter down, only `force` fits.
+  disruptions: ({ member, from, replicaSet }, cluster) => {
+    const { healthyVoters, voters } = quorumOf(viewsOfSet(cluster, replicaSet));
+    const mode = healthyVoters === voters ? 'strong' : 'force';
+    return [{ member: from, why: `switchover to ${member} (writes pause for an election)`, mode }];
+  },
+  ...NO_STATE_UPDATES,
+  onIntent: (state, step, { now }) =>
+    withWork(withReplicaSet(state, step.replicaSet, { handedOverAt: now }), 'Switchover', ({ attempts }) => ({
+      sentAt: now,
+      attempts: attempts + 1,
+    })),
+  onCancel: (state) =>
+    withWork(state, 'Switchover', ({ attempts }) => ({ sentAt: null, attempts: attempts - 1 })),
+  predict: (model, { replicaSet, from, member }) => predictElection(model, replicaSet, from, member),
+  describe: () => ({ impact: 'writes pause for an election' }),
+  neverResumed: true,
+};

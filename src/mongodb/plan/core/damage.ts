@@ -1,0 +1,45 @@
+/** Whether a member is damaged or lost. `repair/` records the evidence and acts on it. */
+
+import type { MemberView } from './interpret.ts';
+import { isHealthy } from './interpret.ts';
+import type { PlannerInput } from './planner.ts';
+import { retryOf } from './state.ts';
+import { memberHost } from './topology.ts';
+import type { MemberState, Observed, State } from './types.ts';
+
+export const setMembers = (
+  { all }: Pick<PlannerInput, 'all'>,
+  { replicaSet }: MemberState,
+): readonly MemberView[] => all.filter(({ member }) => member.replicaSet === replicaSet);
+
+/** A member whose heartbeats this member answers. */
+export const peerInContact = (
+  input: Pick<PlannerInput, 'all'>,
+  member: MemberState,
+): MemberView | undefined =>
+  setMembers(input, member).find(({ database }) =>
+    database?.peers.some(({ host, healthy }) => healthy && host === memberHost(member)),
+  );
+
+/** The runtime cannot be recreated, because its volume is gone. */
+export const lacksVolume = (state: State, { name, stage }: MemberState): boolean =>
+  stage === 'planned' && retryOf(state, 'import', name)?.code === 'VolumeNotFound';
+
+/** The member has failed, as opposed to starting, restarting or syncing. */
+export function isDamaged(input: Pick<PlannerInput, 'state' | 'all'>, view: MemberView): boolean {
+  const { member, facts, database } = view;
+  if (member.lost || member.excluded || member.unresponsiveSince !== undefined) return true;
+  if (facts === null) return member.activated !== null || lacksVolume(input.state, member);
+  if (facts.process.kind === 'exited' || database?.tooStale) return true;
+  return member.stage === 'active' && !isHealthy(view, input.all);
+}
+
+export const isOnLostHost = ({ hosts }: Observed, { host }: Pick<MemberState, 'host'>): boolean =>
+  hosts.some(({ name, lost }) => lost && name === host);
+
+/** The reported crash predates the switch to an empty directory, and is no reason for another repair. */
+export const failedOnOldData = ({ member, facts }: MemberView): boolean =>
+  member.resync?.phase === 'syncing' &&
+  facts?.process.kind === 'exited' &&
+  facts.process.code === undefined &&
+  (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0);

@@ -1,0 +1,229 @@
+/** Starts, tracks and finishes operations. Each cluster runs one at a time, in creation order; repairs start at once. */
+
+import type { Millis } from '../../../../base/units.ts';
+import { adoptionObstacle } from '../activity/adoption.ts';
+import { exclusiveRestore } from '../activity/restore.ts';
+import { views } from '../interpret.ts';
+import type { PlannerInput } from '../planner.ts';
+import { resumeText } from '../remedyScope.ts';
+import type {
+  Desired,
+  EndedOperation,
+  Observed,
+  OperationRequest,
+  RunningOperation,
+  State,
+} from '../types.ts';
+import { activeOverride } from '../windows.ts';
+import { unsettled } from './busy.ts';
+import { end, endedBeforeStart, isEnded, pruneEnded } from './ended.ts';
+import { overrideWindows } from './overrideWindows.ts';
+import type { OperationRules } from './rule.ts';
+import { runningOperations, withOperations, withUpdatedOperation } from './running.ts';
+
+const isRepair = (rules: OperationRules, input: PlannerInput, request: OperationRequest): boolean =>
+  rules.forRequest(input, request)?.isRepair?.(input, request) === true;
+
+const isRunning = (state: State, uid: string): boolean => runningOperations(state).some((o) => o.uid === uid);
+
+/** Why the operation is impossible as requested, or null. */
+export function refusalOf(
+  rules: OperationRules,
+  input: PlannerInput,
+  request: OperationRequest,
+): string | null {
+  const { spec } = request;
+  if (spec.type === 'OverrideWindows') {
+    if (input.desired.windows.length === 0) return 'the cluster has no maintenance windows';
+    const none = spec.end === true && activeOverride(input.desired, input.state, input.now) === null;
+    return none ? 'no maintenance window override is active' : null;
+  }
+  const rule = rules.forRequest(input, request);
+  if (rule === undefined) return 'is not supported in this version of Belay';
+  const shared = rule.afterAdoption ? adoptionObstacle(input.state, input.desired) : null;
+  return shared ?? rule.refuse(input, request);
+}
+
+export function advanceQueue(
+  rules: OperationRules,
+  state: State,
+  desired: Desired,
+  observed: Observed,
+  now: Millis,
+): State {
+  const input = (current: State): PlannerInput => ({
+    observed,
+    desired,
+    state: current,
+    now,
+    all: views(current, observed),
+  });
+  let next = pruneEnded(state, observed);
+  if (desired.deleting !== null) return cancelAll(next, observed, now);
+  next = cancelWaiting(next, observed, now);
+  next = overrideWindows(next, desired, observed, now);
+  for (const operation of runningOperations(next)) next = advanceRunning(rules, input(next), operation);
+  return beginNext(rules, input(next));
+}
+
+/** Cancels all operations of a cluster that is being deleted. */
+function cancelAll(state: State, observed: Observed, now: Millis): State {
+  let next = state;
+  for (const operation of runningOperations(state))
+    next = stop(next, operation, { state: 'Cancelled', message: 'the cluster is being deleted' }, now);
+  for (const { uid } of observed.requests)
+    if (!isEnded(next, uid))
+      next = end(
+        next,
+        endedBeforeStart(uid, { state: 'Cancelled', message: 'the cluster is being deleted' }, now),
+      );
+  return next;
+}
+
+function cancelWaiting(state: State, observed: Observed, now: Millis): State {
+  let next = state;
+  for (const { uid, cancelRequested } of observed.requests) {
+    if (!cancelRequested || isRunning(state, uid) || isEnded(next, uid)) continue;
+    next = end(
+      next,
+      endedBeforeStart(uid, { state: 'Cancelled', message: 'cancelled before it started' }, now),
+    );
+  }
+  return next;
+}
+
+function stop(
+  state: State,
+  { uid, startedAt, completed }: RunningOperation,
+  how: Pick<EndedOperation, 'state' | 'message'>,
+  now: Millis,
+): State {
+  const others = runningOperations(state).filter((other) => other.uid !== uid);
+  return end(withOperations(state, others), { uid, ...how, startedAt, finishedAt: now, completed });
+}
+
+function advanceRunning(rules: OperationRules, input: PlannerInput, before: RunningOperation): State {
+  const { state, now, observed } = input;
+  const rule = rules.forRunning(before);
+  if (rule === undefined) return state;
+  const { completed, ended, left: rest } = rule.progress(input, before);
+  const operation = { ...before, completed };
+  if (ended !== null) return stop(rest ?? state, operation, ended, now);
+  const back = supersededBy(input, operation);
+  if (back !== undefined)
+    return stop(state, operation, { state: 'Cancelled', message: `superseded by ${back.name}` }, now);
+  const moved = completed.join() === before.completed.join() ? state : withUpdatedOperation(state, operation);
+  // A deleted document counts as a cancellation.
+  if (observed.requests.some((r) => r.uid === operation.uid && !r.cancelRequested)) return moved;
+  const left = rule.cancel({ ...input, state: moved }, operation);
+  if (typeof left === 'string') return moved;
+  return stop(left, operation, { state: 'Cancelled', message: 'cancelled on request' }, now);
+}
+
+/** A later Resume supersedes a running Suspend, which may itself be waiting, and vice versa. */
+function supersededBy(
+  { state, observed }: PlannerInput,
+  operation: RunningOperation,
+): OperationRequest | undefined {
+  if (operation.work.kind !== 'Suspension') return undefined;
+  const opposite = operation.work.suspend ? 'Resume' : 'Suspend';
+  const own = observed.requests.find((r) => r.uid === operation.uid);
+  return observed.requests.find(
+    (r) =>
+      r.spec.type === opposite &&
+      !r.cancelRequested &&
+      !isEnded(state, r.uid) &&
+      r.createdAt >= (own?.createdAt ?? operation.startedAt),
+  );
+}
+
+function beginNext(rules: OperationRules, input: PlannerInput): State {
+  const { state, observed, now } = input;
+  const open = observed.requests.filter((r) => !isEnded(state, r.uid) && !isRunning(state, r.uid));
+  // Operations that wait for the cluster to resume must not block the Resume.
+  const request = input.desired.suspend ? open.find(isSuspension) : nextOf(rules, input, open);
+  if (request === undefined || (state.operation !== null && !isRepair(rules, input, request))) return state;
+  const rule = rules.forRequest(input, request);
+  const never = refusalOf(rules, input, request);
+  if (rule === undefined || never !== null)
+    return end(state, endedBeforeStart(request.uid, { state: 'Failed', message: never ?? '' }, now));
+  if (waitOf(rules, input, request) !== null) return state;
+  const { begun, state: next } = rule.begin(input, request);
+  const operation = {
+    uid: request.uid,
+    name: request.name,
+    type: request.spec.type,
+    startedAt: now,
+    completed: [],
+    ...begun,
+  };
+  return withOperations(next, [...runningOperations(next), operation]);
+}
+
+/**
+ * Creation order, except that a repair overtakes an operation that cannot start: a restart that waits for a lost member
+ * must not block its replacement.
+ */
+function nextOf(
+  rules: OperationRules,
+  input: PlannerInput,
+  open: readonly OperationRequest[],
+): OperationRequest | undefined {
+  const [first, ...others] = open;
+  if (first === undefined || obstacleOf(rules, input, first) === null) return first;
+  return (
+    others.find(
+      (r) => (r.spec.type === 'Replace' || isRepair(rules, input, r)) && obstacleOf(rules, input, r) === null,
+    ) ?? first
+  );
+}
+
+export interface OperationProgress {
+  readonly current?: string;
+  readonly percent?: number;
+  /** Why the operation cannot be cancelled now, or null. */
+  readonly keeps: string | null;
+}
+
+export function progressOf(
+  rules: OperationRules,
+  input: PlannerInput,
+  operation: RunningOperation,
+): OperationProgress {
+  const rule = rules.forRunning(operation);
+  if (rule === undefined) return { keeps: null };
+  const { current, percent } = rule.progress(input, operation);
+  const left = rule.cancel(input, operation);
+  return {
+    ...(current === undefined ? {} : { current }),
+    ...(percent === undefined ? {} : { percent }),
+    keeps: typeof left === 'string' ? left : null,
+  };
+}
+
+const isSuspension = ({ spec }: OperationRequest): boolean =>
+  spec.type === 'Suspend' || spec.type === 'Resume';
+
+/** Why the operation cannot start now; null if it can or is running. */
+export function waitOf(rules: OperationRules, input: PlannerInput, request: OperationRequest): string | null {
+  const own = obstacleOf(rules, input, request);
+  if (own !== null || input.state.operation !== null || input.desired.suspend) return own;
+  const open = input.observed.requests.filter((r) => !isEnded(input.state, r.uid));
+  const next = nextOf(rules, input, open);
+  return next === undefined || next.uid === request.uid ? null : `queued behind ${next.name}`;
+}
+
+/** Why the operation could not start even if it were first in the queue. */
+function obstacleOf(rules: OperationRules, input: PlannerInput, request: OperationRequest): string | null {
+  const { state, desired } = input;
+  const { operation } = state;
+  if (isRunning(state, request.uid)) return null;
+  if (operation !== null && !isRepair(rules, input, request))
+    return `waiting for operation ${operation.name} to finish`;
+  const restore = exclusiveRestore(state);
+  if (restore !== null) return `restore ${restore} is running`;
+  if (desired.paused) return 'the cluster is paused';
+  if (desired.suspend && !isSuspension(request))
+    return `the cluster is suspended; the operation starts after ${resumeText(desired)}`;
+  return (rules.forRequest(input, request)?.waitFor ?? unsettled)(input, request);
+}

@@ -1,0 +1,46 @@
+/** Whether a member has a change pending or in progress. */
+
+import { certificateNeed } from './certificates/need.ts';
+import { goalHash, restartToken } from './configInputs.ts';
+import { hasUnacknowledgedConfig, isJoining, isOutsideSet, isVoterApplyingConfig } from './interpret.ts';
+import type { PlannerInput } from './planner.ts';
+import { isRuntimeBeingDeleted, pendingOf } from './state.ts';
+import { isBeingReplaced } from './topology.ts';
+import type { MemberState, State } from './types.ts';
+
+/** The member is due for another binary, config or certificate. */
+export function hasPendingChange(input: PlannerInput, member: MemberState): boolean {
+  if (member.activated === null || member.stage === 'planned' || member.stage === 'imported') return false;
+  const view = input.all.find((v) => v.member.name === member.name);
+  if (view !== undefined && isJoining(view, input.all)) return false;
+  // A member that is about to leave is not restarted.
+  if (isBeingReplaced(input.state, member)) return false;
+  if (member.stage === 'removing' && isOutsideSet(input, member)) return false;
+  return (
+    needsBinary(input, member) ||
+    needsConfig(input.state, member) ||
+    certificateNeed(input.state, input.observed, member, input.now) !== null
+  );
+}
+
+export const needsBinary = ({ desired }: PlannerInput, { deployedVersion }: MemberState): boolean =>
+  deployedVersion !== null && deployedVersion !== desired.version;
+
+/** The member's config is outdated or unknown, or a restart was requested. */
+export const needsConfig = (state: State, member: MemberState): boolean =>
+  member.activated !== null && (hasUnacknowledgedConfig(member) || isStale(state, member));
+
+export function isStale(state: State, member: MemberState): boolean {
+  const { activated } = member;
+  if (activated === null) return false;
+  const stale = state.goal !== null && activated.configHash !== goalHash(state.goal, member);
+  return stale || activated.restartToken !== restartToken(state, member);
+}
+
+/** Belay is stopping or restarting the member. */
+export const isUnderWay = ({ all, state }: PlannerInput, member: MemberState): boolean =>
+  member.stage === 'reloading' ||
+  member.stage === 'upgrading' ||
+  pendingOf(state, member.name)?.action === 'upgrade' ||
+  isRuntimeBeingDeleted(state, member) ||
+  all.some((v) => v.member === member && isVoterApplyingConfig(v, all));

@@ -1,0 +1,157 @@
+/** Adds members to the state and marks surplus ones, so that each group has the size that the spec asks for. */
+
+import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { isAboutToRestart, isHealthy, isOutsideSet, views } from '../../core/interpret.ts';
+import { holdsMembership } from '../../core/operations/membership.ts';
+import { runningWork } from '../../core/operations/running.ts';
+import {
+  everyMember,
+  forgetMembers,
+  pendingOf,
+  plannedMember,
+  withAddedMembers,
+  withMember,
+} from '../../core/state.ts';
+import type { Group } from '../../core/topology.ts';
+import { groupsOf, isBeforeInitiate, isBeingReplaced, positionOf } from '../../core/topology.ts';
+import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
+import { scaleListedGroup } from '../pods/members.ts';
+
+/** Adds members and shards with new indexes, and marks surplus members: excluded ones, then from the last position down. */
+export function updateScale(state: State, desired: Desired, observed: Observed): State {
+  if (exclusiveRestore(state) !== null) return state;
+  if (desired.suspend && desired.deleting === null) return deferRemovals(state, observed);
+  if (desired.deleting !== null) return state;
+  // Scaling waits for a replacement to finish.
+  const replacing =
+    runningWork(state, 'Replace') !== undefined ||
+    state.members.some((m) => m.replacement !== undefined && m.stage !== 'removing');
+  if (replacing) return withMoreRouters(state, desired);
+  return groupsOf(desired)
+    .filter(({ name }) => !holdsMembership(state, desired, name))
+    .reduce((next, group) => scaleGroup(next, group, observed), dropRevertedShards(state, desired));
+}
+
+/** Routers are added even during a replacement: a sole router cannot restart with the new config server list. */
+function withMoreRouters(state: State, desired: Desired): State {
+  const routers = groupsOf(desired).find(({ role }) => role === 'router');
+  const own = state.members.filter((m) => m.replicaSet === routers?.name);
+  if (routers === undefined || own.some((m) => isBeingReplaced(state, m) || m.replacement !== undefined))
+    return state;
+  const missing = routers.component.members.length - own.filter((m) => m.stage !== 'removing').length;
+  return missing > 0 ? withNewMembers(state, routers, missing) : state;
+}
+
+/** Drops a shard that was removed from the spec before any of its members was provisioned. */
+function dropRevertedShards(state: State, desired: Desired): State {
+  const wanted = new Set(groupsOf(desired).map(({ name }) => name));
+  const isGoing = (m: MemberState): boolean => m.stage === 'removing' || isUnprovisioned(m);
+  const backed = state.replicaSets
+    .filter((set) => !wanted.has(set.name) && isBeforeInitiate(set) && !set.registered)
+    .map(({ name }) => ({ name, members: everyMember(state).filter((m) => m.replicaSet === name) }))
+    .filter(({ name, members }) => !holdsMembership(state, desired, name) && members.every(isGoing));
+  const going = backed.flatMap(({ members }) => members.filter((m) => m.stage !== 'removing'));
+  const gone = new Set(backed.filter(({ members }) => members.length === 0).map(({ name }) => name));
+  const next = going.reduce((s, { name }) => withMember(s, name, { stage: 'removing' }), state);
+  if (gone.size === 0) return next;
+  return { ...next, replicaSets: next.replicaSets.filter(({ name }) => !gone.has(name)) };
+}
+
+const isUnprovisioned = ({ stage, host, serviceId, volumeId }: MemberState): boolean =>
+  stage === 'planned' && host === null && serviceId === null && volumeId === null;
+
+/** A member that has not left yet is suspended with the others, because resuming may need its vote. */
+function deferRemovals(state: State, observed: Observed): State {
+  const all = views(state, observed);
+  const stays = (m: MemberState): boolean =>
+    m.stage === 'removing' && m.serviceId !== null && !isOutsideSet({ all, state }, m);
+  if (!state.members.some(stays)) return state;
+  // A member whose position is taken is the first to be removed after resuming.
+  const isTaken = (m: MemberState): boolean =>
+    state.members.some(
+      (o) => o.stage !== 'removing' && o.replicaSet === m.replicaSet && positionOf(o) === positionOf(m),
+    );
+  const staying = ({ replacement: _, ...member }: MemberState): MemberState => ({
+    ...member,
+    ...(isTaken(member) ? { place: Number.MAX_SAFE_INTEGER } : {}),
+    // The next observation of the replica set determines the later stages.
+    stage: member.activated !== null ? 'healthy' : member.deployedVersion !== null ? 'deployed' : 'imported',
+  });
+  return { ...state, members: state.members.map((m) => (stays(m) ? staying(m) : m)) };
+}
+
+function scaleGroup(state: State, group: Group, observed: Observed): State {
+  if (group.pods !== undefined) return scaleListedGroup(state, group, observed);
+  const staying = state.members.filter((m) => m.stage !== 'removing' && m.replicaSet === group.name);
+  const missing = group.component.members.length - staying.length;
+  if (missing > 0) return withNewMembers(state, group, missing);
+  const set = state.replicaSets.find((r) => r.name === group.name);
+  // Only a running replica set can remove a member. A cancelled suspension leaves the phase `running`.
+  const isThere = (m: MemberState): boolean =>
+    m.activated !== null && pendingOf(state, m.name)?.action !== 'deleteRuntime';
+  const isOut = (m: MemberState): boolean => m.excluded === true || m.lost === true;
+  const runs = state.phase === 'running' && staying.every((m) => isThere(m) || isOut(m));
+  if (!runs && set !== undefined && !isBeforeInitiate(set))
+    return withoutUnprovisioned(state, staying, -missing);
+  // Let a restart finish first, or a second member could be stopped during it.
+  const all = views(state, observed);
+  const busy = new Set(
+    all.filter((v) => isHealthy(v, all) && isAboutToRestart(v, state)).map((v) => v.member.name),
+  );
+  const surplus = new Set(
+    [...staying]
+      .sort((a, b) => Number(isOut(b)) - Number(isOut(a)) || positionOf(b) - positionOf(a))
+      .slice(0, -missing || 0)
+      .map((m) => m.name)
+      .filter((name) => !busy.has(name)),
+  );
+  if (surplus.size === 0) return state;
+  return {
+    ...state,
+    members: state.members.map((m) => (surplus.has(m.name) ? { ...m, stage: 'removing' as const } : m)),
+  };
+}
+
+/** Cancels surplus members whose provisioning has not started. */
+function withoutUnprovisioned(state: State, staying: readonly MemberState[], surplus: number): State {
+  const unmade = staying
+    .filter((m) => isUnprovisioned(m) && pendingOf(state, m.name) === null)
+    .sort((a, b) => positionOf(b) - positionOf(a))
+    .slice(0, surplus);
+  return unmade.reduce((next, { name }) => withMember(next, name, { stage: 'removing' }), state);
+}
+
+function withNewMembers(state: State, group: Group, missing: number): State {
+  const first = state.nextMemberIndex[group.name] ?? 0;
+  const added = Array.from({ length: missing }, (_, i) => plannedMember(group, first + i));
+  return withAddedMembers(state, group, added);
+}
+
+/** Drops removed members that have no runtime or volume. Services left by a lost reply are recorded for deletion. */
+export function pruneRemoved(state: State, observed: Observed): State {
+  const { services } = observed;
+  const gone = everyMember(state).filter(
+    (m) =>
+      m.stage === 'removing' &&
+      m.serviceId === null &&
+      m.volumeId === null &&
+      pendingOf(state, m.name) === null &&
+      (m.host !== null || services !== null),
+  );
+  if (gone.length === 0) return state;
+  const found = gone.flatMap((m) => {
+    const ours = (services ?? []).filter(
+      ({ owner }) => owner?.clusterUid === state.uid && owner.member === m.name,
+    );
+    return m.host !== null || ours.length === 0 ? [] : [{ name: m.name, ours }];
+  });
+  const left = new Set(found.map(({ name }) => name));
+  const kept = found.reduce((next, { name, ours }) => {
+    const runtime = ours.find(({ kind }) => kind === 'runtime');
+    const volume = ours.find(({ kind }) => kind === 'volume');
+    const host = runtime?.host ?? volume?.host ?? null;
+    return withMember(next, name, { serviceId: runtime?.id ?? null, volumeId: volume?.id ?? null, host });
+  }, state);
+  const names = gone.map((m) => m.name).filter((name) => !left.has(name));
+  return names.length === 0 ? kept : forgetMembers(kept, new Set(names));
+}

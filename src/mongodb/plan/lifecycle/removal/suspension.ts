@@ -1,0 +1,91 @@
+import { isEnded } from '../../core/operations/ended.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { act, type Planner, verdict } from '../../core/planner.ts';
+import type { OperationRequest, RunningOperation, State } from '../../core/types.ts';
+
+/**
+ * Suspend and Resume set `spec.suspend` and end when the cluster matches it. A later change of that field takes
+ * precedence.
+ */
+const rule = (suspend: boolean): OperationRule => ({
+  refuse: () => null,
+  waitFor: () => null,
+  begin: ({ state, desired }) => ({
+    begun: {
+      members: state.members.map((m) => m.name),
+      work: { kind: 'Suspension', suspend, told: desired.suspend === suspend ? desired.generation : null },
+    },
+    state,
+  }),
+  progress: (input, operation) => {
+    const completed = operation.members.filter((name) => isThere(input.state, suspend, name));
+    return { completed, ended: endOf(input, operation, suspend) };
+  },
+  cancel: ({ state }, { work }) =>
+    work.kind === 'Suspension' && work.told === null
+      ? state
+      : `spec.suspend is already ${suspend}; use ${suspend ? 'belay resume' : 'belay suspend'} to revert it`,
+});
+
+export const SUSPEND: OperationRule = { ...rule(true), afterAdoption: true };
+export const RESUME = rule(false);
+
+/** A removed member counts as done. */
+function isThere(state: State, suspend: boolean, name: string): boolean {
+  const member = state.members.find((m) => m.name === name);
+  if (member === undefined) return true;
+  return suspend ? member.serviceId === null : member.stage === 'active';
+}
+
+function endOf({ state, desired }: PlannerInput, { work }: RunningOperation, suspend: boolean) {
+  if (work.kind !== 'Suspension' || work.told === null) return null;
+  if (desired.suspend !== suspend) {
+    // Only a newer generation is a conflict; an older one is a stale read.
+    if (desired.generation <= work.told) return null;
+    return {
+      state: 'Failed' as const,
+      message: `spec.suspend was changed to ${desired.suspend} during the operation`,
+    };
+  }
+  if (suspend)
+    return state.suspended
+      ? { state: 'Succeeded' as const, message: 'suspended; data and credentials are kept' }
+      : null;
+  const resumed = state.phase === 'running' && state.resumingSince === undefined;
+  return resumed ? { state: 'Succeeded' as const, message: 'resumed' } : null;
+}
+
+/** Sets `spec.suspend` for the running operation. */
+export const planSuspension: Planner = ({ state, desired }) => {
+  const work = state.operation?.work;
+  if (work?.kind !== 'Suspension' || work.told !== null || desired.deleting !== null) return null;
+  const { suspend } = work;
+  const text = suspend
+    ? 'all members stop; data and credentials are kept'
+    : 'members restart with their existing volumes';
+  const step = { kind: 'setSuspend', suspend } as const;
+  return verdict(
+    [act(suspend ? 'Suspending' : 'Resuming', [step], `set spec.suspend: ${suspend}; ${text}`)],
+    true,
+  );
+};
+
+/**
+ * Why a new operation would have no effect, or null. Checked only at admission: one that reverts an earlier operation
+ * may have no work left when it starts, and succeeds.
+ */
+export function operationIdle(input: Omit<PlannerInput, 'all'>, { spec }: OperationRequest): string | null {
+  if (spec.type !== 'Suspend' && spec.type !== 'Resume') return null;
+  const { desired, state, observed } = input;
+  const suspend = spec.type === 'Suspend';
+  const open = observed.requests.filter((r) => !r.cancelRequested && !isEnded(state, r.uid));
+  // This operation would revert an unfinished opposite one.
+  const opposed = open.some((r) => r.spec.type === (suspend ? 'Resume' : 'Suspend'));
+  if (opposed || desired.suspend !== suspend) return null;
+  if (suspend)
+    return state.suspended ? 'the cluster is already suspended' : 'the cluster is already being suspended';
+  return state.suspended || state.phase === 'suspended'
+    ? 'the cluster is already being resumed'
+    : 'the cluster is not suspended';
+}

@@ -1,0 +1,88 @@
+/** The table of all operation types, and the queue that runs them. */
+
+import type { Millis } from '../../base/units.ts';
+import type { OperationType } from '../../model/index.ts';
+import { capabilitiesOf } from '../../model/platforms.ts';
+import { START_BALANCER, STOP_BALANCER } from './changes/balancer/operations.ts';
+import { ROTATE_KEYFILE } from './changes/keyfile/rotateKeyfile.ts';
+import { RAISE_FCV } from './changes/rollout/raiseFcv.ts';
+import { RESTART } from './changes/rollout/restart.ts';
+import { SWITCHOVER } from './changes/rollout/switchover.ts';
+import { ROTATE_TLS } from './changes/tls/rotateTls.ts';
+import { ROTATE_USERS } from './changes/users/rotateUsers.ts';
+import { views } from './core/interpret.ts';
+import {
+  advanceQueue,
+  type OperationProgress,
+  progressOf,
+  refusalOf,
+  waitOf,
+} from './core/operations/queue.ts';
+import type { OperationRule, OperationRules } from './core/operations/rule.ts';
+import type { PlannerInput } from './core/planner.ts';
+import type { Desired, Observed, OperationRequest, RunningOperation, State } from './core/types.ts';
+import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
+import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
+import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
+import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
+import { frozenTargets, KILL } from './repair/operations/kill.ts';
+import { MOVE } from './repair/operations/move.ts';
+import { REPLACE } from './repair/operations/replace.ts';
+import { REPLACE_VOLUME } from './repair/operations/replaceVolume.ts';
+import { RESYNC } from './repair/operations/resync.ts';
+
+const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
+  Restart: RESTART,
+  RotateTLS: ROTATE_TLS,
+  RotateUsers: ROTATE_USERS,
+  RotateKeyfile: ROTATE_KEYFILE,
+  Replace: REPLACE,
+  Move: MOVE,
+  Resync: RESYNC,
+  Switchover: SWITCHOVER,
+  RaiseFCV: RAISE_FCV,
+  ForceReconfig: FORCE_RECONFIG,
+  Suspend: SUSPEND,
+  Resume: RESUME,
+  FinishAdoption: FINISH_ADOPTION,
+  AbortAdoption: ABORT_ADOPTION,
+  ResumeAdoption: RESUME_ADOPTION,
+  ResumeExpiry: RESUME_EXPIRY,
+  StartBalancer: START_BALANCER,
+  StopBalancer: STOP_BALANCER,
+};
+
+/** Admission rejects other types. */
+export const OPERATION_TYPES: readonly OperationType[] = [
+  ...(Object.keys(BY_TYPE) as readonly OperationType[]),
+  'OverrideWindows',
+];
+
+/** A Replace in pods, and a Restart of frozen members, have rules of their own. */
+const RULES: OperationRules = {
+  forRequest: (input, request) => {
+    const { type } = request.spec;
+    if (type === 'Replace' && capabilitiesOf(input.desired).externalRuntimes) return REPLACE_VOLUME;
+    return frozenTargets(input, request) === null ? BY_TYPE[type] : KILL;
+  },
+  forRunning: ({ type, work }) =>
+    work.kind === 'Kill' ? KILL : work.kind === 'ReplaceVolume' ? REPLACE_VOLUME : BY_TYPE[type],
+};
+
+type Input = Omit<PlannerInput, 'all'>;
+
+const withViews = (input: Input): PlannerInput => ({ ...input, all: views(input.state, input.observed) });
+
+export const updateOperations = (state: State, desired: Desired, observed: Observed, now: Millis): State =>
+  advanceQueue(RULES, state, desired, observed, now);
+
+/** Why the operation is impossible as requested, or null. */
+export const operationRefusal = (input: Input, request: OperationRequest): string | null =>
+  refusalOf(RULES, withViews(input), request);
+
+/** Why the operation cannot start now; null if it can or is running. */
+export const operationWait = (input: Input, request: OperationRequest): string | null =>
+  waitOf(RULES, withViews(input), request);
+
+export const operationProgress = (input: PlannerInput, operation: RunningOperation): OperationProgress =>
+  progressOf(RULES, input, operation);

@@ -1,0 +1,55 @@
+/** The backup steps of `belay plan`. PBM is not modelled, so they are derived from the state in which the preview ends. */
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import { views } from '../core/interpret.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { NO_IMPACT } from '../core/stepDefinition.ts';
+import type { Desired } from '../core/types.ts';
+import { goalSteps } from '../protection/backup/goals.ts';
+import { BASE_ATTEMPTS, needsBase } from '../protection/backup/schedules.ts';
+import { backupState } from '../protection/backup/state.ts';
+import type { DetailedPreview, PreviewStep } from './preview.ts';
+
+type Draft = Pick<PreviewStep, 'verb' | 'targets' | 'detail'>;
+
+export function withBackupPreview(preview: DetailedPreview, desired: Desired, now: Millis): DetailedPreview {
+  const { observed, state, steps, converges } = preview;
+  if (!converges || observed.backup === undefined || desired.suspend || desired.deleting !== null)
+    return preview;
+  const input = { observed, desired, state, now, all: views(state, observed) };
+  const added = [...agentSteps(input), ...policySteps(input)].map(
+    (draft, i): PreviewStep => ({
+      ...draft,
+      number: steps.length + i + 1,
+      impact: NO_IMPACT,
+      reason: 'Backup',
+      copies: null,
+      votes: null,
+    }),
+  );
+  return { ...preview, steps: [...steps, ...added] };
+}
+
+function agentSteps(input: PlannerInput): readonly Draft[] {
+  const goals = goalSteps(input);
+  if (goals[0] === undefined) return [];
+  const detail = goals[0].run ? 'start pbm-agent' : 'stop pbm-agent; existing backups are kept';
+  return [{ verb: 'pbmGoal', targets: goals.map(({ member }) => member), detail }];
+}
+
+function policySteps(input: PlannerInput): readonly Draft[] {
+  if (input.desired.backup === undefined) return [];
+  const { storage, compression, oplogSpan, pitr } = input.desired.backup;
+  const { applied, base } = backupState(input.state);
+  const steps: Draft[] = [];
+  const add = (verb: Draft['verb'], detail: string): number =>
+    steps.push({ verb, targets: [storage], detail });
+  const oplog = applied?.config.storage === storage ? applied.config.pitr : undefined;
+  if (oplog?.compression !== compression || oplog.oplogSpanMin !== oplogSpan / MINUTE)
+    add('pbmJob', `configure PBM for BackupStorage ${storage}`);
+  if (needsBase(input)) {
+    if ((base?.attempts ?? 0) >= BASE_ATTEMPTS) return steps;
+    add('createBackup', 'take a base backup');
+  }
+  if (pitr !== (oplog?.enabled ?? false)) add('pbmJob', `${pitr ? 'start' : 'stop'} saving the oplog`);
+  return steps;
+}

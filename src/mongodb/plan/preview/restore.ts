@@ -1,0 +1,104 @@
+/** The stages that a restore would go through if it began now and succeeded. */
+
+import { formatDuration } from '../../../base/units.ts';
+import type { StepOf } from '../core/decisions.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import { NO_IMPACT } from '../core/stepDefinition.ts';
+import { describeSource, formatTime } from '../protection/restore/checks.ts';
+import { undoObstacles } from '../protection/restore/kept.ts';
+import { hasPrimaries } from '../protection/restore/members.ts';
+import { ALL_SHARDS, describeUndo, UNENCRYPTED } from '../protection/restore/outcome.ts';
+import { describePreparation, PREPARING } from '../protection/restore/preparation.ts';
+import { includesStage, stagesOf, unsavedOplogWarning } from '../protection/restore/procedures.ts';
+import { preparationNotes } from '../protection/restore/snapshotMethod.ts';
+import { STAGES } from '../protection/restore/stages.ts';
+import { keptFor, withRestore } from '../protection/restore/state.ts';
+import { newRestore } from '../protection/restore/steps.ts';
+import type { AcceptedRestore, ActiveRestore, RestoreStage } from '../protection/restore/types.ts';
+import type { PreviewStep } from './preview.ts';
+
+type PreviewStage = Omit<PreviewStep, 'verb' | 'copies' | 'votes'> & {
+  readonly verb: RestoreStage | typeof PREPARING;
+};
+
+export function previewRestore(
+  input: PlannerInput,
+  request: StepOf<'beginRestore'>['request'],
+  location: string,
+): readonly PreviewStage[] {
+  const outcome = { state: 'Succeeded', message: '', at: input.now } as const;
+  const restore: ActiveRestore = { ...newRestore(request, input.now), location, touched: true, outcome };
+  // A successful restore ends the hold before its last stages.
+  const after = { ...input, state: withRestore(input.state, { hold: undefined }) };
+  const load = stagesOf(restore).filter(
+    ({ section, needed }) => section === 'load' && needed(restore, input),
+  );
+  const done = {
+    ...restore,
+    blocked: includesStage(load, 'blockWrites'),
+  };
+  const later = stagesOf(done).filter(({ section, needed }) => section !== 'load' && needed(done, after));
+  const { source, time, before = 'nothing' } = request;
+  const data = source && describeSource(source, time);
+  const notes =
+    source === null || before === 'nothing'
+      ? []
+      : preparationNotes(input, { source, time }, before === 'check');
+  const preparation = {
+    verb: PREPARING,
+    detail: [`${describePreparation(before === 'check')}: ${data}`, ...notes].join('; '),
+    impact: NO_IMPACT,
+  } as const;
+  return [
+    ...(before === 'nothing' ? [] : [preparation]),
+    ...[...load, ...later].map(({ stage }) => ({
+      verb: stage,
+      detail: ((stage === 'restoreData' || stage === 'loadSnapshot') && data) || STAGES[stage].description,
+      impact: STAGES[stage].impact?.(restore) ?? NO_IMPACT,
+    })),
+  ].map((step, index) => ({
+    ...step,
+    number: index + 1,
+    targets: [input.desired.name],
+    reason: 'Restoring',
+  }));
+}
+
+export const canBeUndone = (input: PlannerInput, { keeps, previousData }: AcceptedRestore): boolean =>
+  previousData !== 'Discard' &&
+  (keeps === 'backup' || (keeps === 'directories' && undoObstacles(input).noCopyOf === undefined));
+
+function describeKept(input: PlannerInput, request: AcceptedRestore): string {
+  const { keeps, previousData, notKept, unencrypted, keepForMillis = 0 } = request;
+  if (keeps === 'nothing' || previousData === 'Discard')
+    return `it cannot be undone${notKept === undefined ? '' : `: ${notKept}`}`;
+  const period = `for ${formatDuration(keepForMillis)}`;
+  return keeps === 'backup'
+    ? `it can be undone ${period}, from a safety backup${unencrypted ? `; ${UNENCRYPTED}` : ''}`
+    : describeUndo(undoObstacles(input), period);
+}
+
+/** The object of "destroys" in a plan and in a confirmation. */
+export function describeLoss(input: PlannerInput, request: AcceptedRestore): string {
+  const { state, desired, now, all } = input;
+  const { source, time, namespaces } = request;
+  const undone = keptFor(state, request.undo);
+  const since = undone?.unidentified
+    ? 'that restore'
+    : formatTime(time ?? source?.restoreTo ?? undone?.at ?? now);
+  const shards = desired.sharded !== null && !hasPrimaries(input) ? `; ${ALL_SHARDS}` : '';
+  const lost =
+    source === null || source.prefix === state.backupPrefix
+      ? `writes after ${since} are lost${shards}`
+      : `they are replaced by those of ${source.database}`;
+  const kept = describeKept(input, request);
+  const reset =
+    request.switches &&
+    source?.physical === false &&
+    !source.snapshot &&
+    all.every(({ database }) => database === null)
+      ? '; no member reports the default read and write concerns, so they are reset'
+      : '';
+  const unsaved = unsavedOplogWarning(input, newRestore(request, now));
+  return `the contents of ${namespaces.join(', ') || 'all databases'} in ${desired.namespace}/${desired.name}: ${lost}; ${kept}${reset}${unsaved === null ? '' : `; ${unsaved}`}`;
+}

@@ -1,0 +1,47 @@
+import { findView } from '../../core/cluster.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { OperationRequest } from '../../core/types.ts';
+import { frozenProcess } from '../damage.ts';
+
+/** The process ids by member, if the request restarts only frozen members; otherwise null. */
+export function frozenTargets(
+  input: PlannerInput,
+  { spec }: OperationRequest,
+): Record<string, number> | null {
+  if (spec.type !== 'Restart' || spec.members.length === 0) return null;
+  const pids: Record<string, number> = {};
+  for (const name of spec.members) {
+    const view = findView(input, name);
+    const pid = view === undefined ? null : frozenProcess(input, view, input.now);
+    if (pid === null) return null;
+    pids[name] = pid;
+  }
+  return pids;
+}
+
+/** A Restart of frozen members. They serve no one, so they are killed together and outside the rollout. */
+export const KILL: OperationRule = {
+  refuse: () => null,
+  waitFor: () => null,
+  isRepair: () => true,
+  begin: (input, request) => {
+    const pids = frozenTargets(input, request) ?? {};
+    return { begun: { members: Object.keys(pids), work: { kind: 'Kill', pids } }, state: input.state };
+  },
+  progress: (input, { members, work }) => {
+    const completed = members.filter((name) => {
+      const view = findView(input, name);
+      if (view === undefined || view.database !== null) return true;
+      const reported = view.facts?.process;
+      return (
+        reported !== undefined &&
+        work.kind === 'Kill' &&
+        !('pid' in reported && reported.pid === work.pids[name])
+      );
+    });
+    const message = `no longer frozen: ${members.join(', ')}`;
+    return { completed, ended: completed.length === members.length ? { state: 'Succeeded', message } : null };
+  },
+  cancel: ({ state }) => state,
+};

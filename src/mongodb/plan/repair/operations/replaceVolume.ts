@@ -1,0 +1,84 @@
+/**
+ * Replace in pods. A pod's name is fixed, so the member keeps it and gets a new volume:
+ * 1. The member leaves the replica set, as for a resync.
+ * 2. While a healthy majority confirms that, the operation releases the pod, and the operator deletes it with its claim.
+ * 3. The next pod has an empty volume, and joins as a new member.
+ */
+
+import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { findView } from '../../core/cluster.ts';
+import { isDamaged, lacksVolume } from '../../core/damage.ts';
+import { configRowOf, isHealthy } from '../../core/interpret.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { withMember } from '../../core/state.ts';
+import { isRouter } from '../../core/topology.ts';
+import type { MemberState, OperationRequest, RunningOperation } from '../../core/types.ts';
+import { withDamage } from '../damage.ts';
+import { mayResetData } from '../resync.ts';
+import { RESYNC, rebuildRefusal } from './resync.ts';
+
+const nameOf = ({ spec }: OperationRequest): string => (spec.type === 'Replace' ? spec.member : '');
+
+export const REPLACE_VOLUME: OperationRule = {
+  refuse: (input, request) => {
+    const name = nameOf(request);
+    const view = findView(input, name);
+    if (view === undefined) return `member ${name} does not exist`;
+    if (isRouter(view.member)) return `${name} is a router and has no data; delete its pod instead`;
+    if (view.member.volumeId === null) return `${name} has no data yet; delete its pod and claim instead`;
+    return rebuildRefusal(input, view);
+  },
+  waitFor: RESYNC.waitFor,
+  // It takes over from a resync, which cannot finish if the pod never returns.
+  isRepair: (input, request) => {
+    const view = findView(input, nameOf(request));
+    return view !== undefined && view.member.resync?.newVolume !== true && isDamaged(input, view);
+  },
+  begin: ({ state }, request) => {
+    const member = state.members.find(({ name }) => name === nameOf(request)) as MemberState;
+    const resync = { id: request.uid, phase: 'leaving', discardData: true, newVolume: true } as const;
+    return {
+      begun: {
+        members: [member.name],
+        work: { kind: 'ReplaceVolume', hostname: member.process?.hostname ?? '' },
+      },
+      state: withDamage(state, member, 'resync', resync),
+    };
+  },
+  progress: (input, { uid, work, members }) => {
+    const [name = ''] = members;
+    const cancelled = (message: string) =>
+      ({ completed: [], ended: { state: 'Cancelled', message } }) as const;
+    const hostname = work.kind === 'ReplaceVolume' ? work.hostname : '';
+    const processes = input.desired.kubernetes?.groups.flatMap((group) => group.processes) ?? [];
+    if (!processes.some((process) => process.hostname === hostname))
+      return cancelled(`${name} is no longer part of the spec`);
+    const view = input.all.findLast(({ member }) => member.process?.hostname === hostname);
+    const resync = view?.member.resync;
+    if (resync !== undefined && resync.id !== uid)
+      return cancelled(`another repair of ${name} has taken over`);
+    if (resync === undefined && view?.member.stage === 'active' && isHealthy(view, input.all))
+      return { completed: members, ended: { state: 'Succeeded', message: `${name} has a new volume` } };
+    return { completed: [], ended: null, current: name, percent: view?.database?.initialSyncPercent ?? 0 };
+  },
+  cancel: (input, { uid }) => {
+    const view = input.all.find(({ member }) => member.resync?.id === uid);
+    if (view === undefined) return input.state;
+    const { name, stage } = view.member;
+    const state = withDamage(input.state, view.member, 'resync', undefined);
+    // A member that has left the replica set joins again with the data that it still has.
+    return (stage === 'active' || stage === 'syncing') && configRowOf(view, input.all) === null
+      ? withMember(state, name, { stage: 'healthy', caughtUpSince: null, voteSent: false })
+      : state;
+  },
+};
+
+/** The pod that may now be deleted with its claim, because the replica set no longer needs its data. */
+export function releasedPod(input: PlannerInput, { uid }: RunningOperation): string | undefined {
+  const { state, desired } = input;
+  const member = state.members.find(({ resync }) => resync?.id === uid && resync.newVolume);
+  if (member === undefined || desired.paused || desired.suspend || exclusiveRestore(state) !== null)
+    return undefined;
+  return mayResetData(input, member) && !lacksVolume(state, member) ? member.name : undefined;
+}

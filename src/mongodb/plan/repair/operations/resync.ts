@@ -1,0 +1,98 @@
+import { formatBytes } from '../../../../base/units.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import { findView } from '../../core/cluster.ts';
+import { isDamaged, setMembers } from '../../core/damage.ts';
+import {
+  configOf,
+  configRowOf,
+  isHealthy,
+  isOnlyElectable,
+  type MemberView,
+  primaryOf,
+  quorumOf,
+} from '../../core/interpret.ts';
+import type { OperationRule } from '../../core/operations/rule.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { isBeingReplaced, isRouter } from '../../core/topology.ts';
+import type { OperationRequest } from '../../core/types.ts';
+import { withDamage } from '../damage.ts';
+import { removalObstacle } from './replace.ts';
+
+const nameOf = ({ spec }: OperationRequest): string => ('member' in spec ? spec.member : '');
+const discardsData = ({ spec }: OperationRequest): boolean =>
+  spec.type === 'Resync' && spec.discardData === true;
+
+/** Resync: the membership and repair planners act on `MemberState.resync`. */
+export const RESYNC: OperationRule = {
+  refuse: (input, request) => {
+    const view = findView(input, nameOf(request));
+    if (view === undefined) return `member ${nameOf(request)} does not exist`;
+    if (!isRouter(view.member) && lacks(view.facts, 'dataDirectories'))
+      return `the agent on host ${view.member.host} must be upgraded first`;
+    return rebuildRefusal(input, view) ?? (discardsData(request) ? null : lackOfSpace(input, view));
+  },
+  waitFor: (input, request) => {
+    const view = findView(input, nameOf(request));
+    return view === undefined ? null : removalObstacle(input, view.member);
+  },
+  isRepair: (input, request) => {
+    const view = findView(input, nameOf(request));
+    return view !== undefined && view.member.resync?.phase !== 'leaving' && isDamaged(input, view);
+  },
+  begin: (input, request) => {
+    const { member } = findView(input, nameOf(request)) as MemberView;
+    const resync = { id: request.uid, phase: 'leaving', discardData: discardsData(request) } as const;
+    return {
+      begun: { members: [member.name], work: { kind: 'Resync' } },
+      state: withDamage(input.state, member, 'resync', resync),
+    };
+  },
+  progress: (input, { uid, members }) => {
+    const [name = ''] = members;
+    const view = findView(input, name);
+    const resync = view?.member.resync;
+    if (view === undefined || isLeaving(input, view) || (resync !== undefined && resync.id !== uid))
+      return {
+        completed: [],
+        ended: { state: 'Cancelled', message: `another repair of ${name} has taken over` },
+      };
+    if (resync === undefined)
+      return { completed: members, ended: { state: 'Succeeded', message: `${name} was resynced` } };
+    return { completed: [], ended: null, current: name, percent: view.database?.initialSyncPercent ?? 0 };
+  },
+  cancel: (input, { members: [name = ''] }) => {
+    const view = findView(input, name);
+    if (view === undefined) return input.state;
+    return view.member.resync?.phase === 'leaving' && configRowOf(view, input.all) !== null
+      ? withDamage(input.state, view.member, 'resync', undefined)
+      : `${name} may have left the replica set, so the resync must finish`;
+  },
+};
+
+const isLeaving = ({ state }: PlannerInput, { member }: MemberView): boolean =>
+  member.stage === 'removing' || member.lost === true || isBeingReplaced(state, member);
+
+/** Why the member's data cannot be copied from its peers. */
+export function rebuildRefusal(input: PlannerInput, view: MemberView): string | null {
+  const { member } = view;
+  const { name } = member;
+  if (isRouter(member)) return `${name} is a router and has no data`;
+  if (isLeaving(input, view)) return `${name} is being replaced or removed`;
+  const members = setMembers(input, member);
+  if (members.length === 1)
+    return `${name} is the only member, so there is nothing to copy from; restore a backup`;
+  if (isHealthy(view, members) && configRowOf(view, members)?.votes === 1 && quorumOf(members).voters === 2)
+    return `${name} is healthy and one of only two voting members; repair the other members first`;
+  const [config, row] = [configOf(members), configRowOf(view, members)];
+  return config !== null && row !== null && isOnlyElectable(config, row)
+    ? `${name} is the only electable member; give another member a vote and a priority above 0 first`
+    : null;
+}
+
+function lackOfSpace(input: PlannerInput, { member, facts }: MemberView): string | null {
+  const needed = primaryOf(setMembers(input, member))?.facts?.volume?.usedBytes ?? 0;
+  const free = facts?.volume?.freeBytes ?? needed;
+  return free >= needed
+    ? null
+    : `the copy needs about ${formatBytes(needed)}, and the disk of ${member.name} has ${formatBytes(free)} free; add space, or ${input.desired.kubernetes ? 'set spec.discardData' : 'pass --discard-data'} to delete the member's data first`;
+}

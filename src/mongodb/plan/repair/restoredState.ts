@@ -1,0 +1,84 @@
+/** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
+import { type Millis, SECOND } from '../../../base/units.ts';
+import { isOutsideSet, type MemberView, views } from '../core/interpret.ts';
+import { keysIn, keysOf } from '../core/keyIds.ts';
+import { pendingOf, withMember } from '../core/state.ts';
+import type { MemberState, Observed, State } from '../core/types.ts';
+import { withKept } from '../protection/restore/state.ts';
+
+/** Agents refuse a config version older than theirs. Versions grow more slowly than the clock, so the time is newer. */
+export function markRestored(state: State, now: Millis): State {
+  const configVersion = Math.max(state.configVersion + 1, Math.floor(now / SECOND));
+  const marked = withKept(state, (kept) => ({ ...kept, recovered: 'pending' }));
+  return { ...marked, configVersion, restoredAtVersion: configVersion };
+}
+
+/** Records the config and binary that members already run, so that an equal spec restarts none of them. */
+export function adoptRunningConfigs(state: State, observed: Observed): State {
+  const { restoredAtVersion } = state;
+  if (typeof restoredAtVersion !== 'number') return state;
+  const all = views(state, observed);
+  return all.reduce((next, view) => {
+    if (pendingOf(state, view.member.name) !== null) return next;
+    const removed = isDeleted(view.member, observed) && isOutsideSet({ all, state }, view.member);
+    const change = removed
+      ? ({ stage: 'removing', volumeId: null } as const)
+      : adopt(view, observed, restoredAtVersion);
+    return change === null ? next : withMember(withLatestKeys(next, change), view.member.name, change);
+  }, state);
+}
+
+/** The newest config has the keys of the lost goal. Sending an older key would cut a member off from its peers. */
+function withLatestKeys(state: State, { activated }: Partial<MemberState>): State {
+  if (activated == null) return state;
+  const keys = keysIn(activated.configHash);
+  const newest = state.members.every((m) => (m.activated?.configVersion ?? 0) < activated.configVersion);
+  return newest && keys.join() !== keysOf(state).join() ? { ...state, keyfile: { keys } } : state;
+}
+
+/** The member's host has neither its runtime nor its volume. */
+const isDeleted = ({ host, serviceId, volumeId }: MemberState, { hosts, services }: Observed): boolean =>
+  serviceId === null &&
+  volumeId !== null &&
+  hosts.some(({ name, connected }) => name === host && connected) &&
+  services?.every(({ id }) => id !== volumeId) === true;
+
+function adopt(
+  { member, facts }: MemberView,
+  { authority }: Observed,
+  restoredAtVersion: number,
+): Partial<MemberState> | null {
+  const { activated, stage } = member;
+  const known = activated?.configVersion ?? 0;
+  const assigned = facts?.assigned;
+  if (assigned === undefined || Math.max(known, assigned.configVersion) >= restoredAtVersion) return null;
+  const { version, configVersion, configHash, tlsMode, cacheGb, restartToken } = assigned;
+  if (configVersion <= known)
+    return stage === 'active' && member.deployedVersion !== version ? { deployedVersion: version } : null;
+  // Its CA is assumed to be the known one: issuing a new certificate could cut it off from peers after a CA rotation.
+  const issued = activated?.certificate ?? authority;
+  const certificate =
+    facts?.certificate && issued
+      ? {
+          ...activated?.certificate,
+          notAfter: facts.certificate.notAfter,
+          fingerprint: facts.certificate.fingerprint.replace(/^sha256:/, ''),
+          issuer: issued.issuer,
+          trust: issued.trust,
+        }
+      : (activated?.certificate ?? null);
+  return {
+    activated: {
+      configVersion,
+      configHash,
+      tlsMode,
+      cacheGb,
+      restartToken,
+      certificate,
+      loginToken: activated?.loginToken ?? null,
+    },
+    deployedVersion: version,
+    unanswered: (member.unanswered ?? []).filter((sent) => sent > configVersion),
+    stage: stage === 'imported' ? 'deployed' : stage,
+  };
+}

@@ -1,0 +1,222 @@
+/** Converts an admitted document to `Desired`, and lists the spec fields that are not supported. */
+
+import type { Bytes } from '../../../base/units.ts';
+import { withClientCertificates } from '../../../model/clientCertificates.ts';
+import {
+  type MaintenanceWindow,
+  type MongoDBSpec,
+  memberSettings,
+  nestConfig,
+  parseBytes,
+  parseCpuMillis,
+  parseDuration,
+  type ShardedClusterSpec,
+  WEEKDAYS,
+} from '../../../model/index.ts';
+import { timingFrom } from '../../../model/kinds/timing.ts';
+import { withMechanisms } from '../../../model/mechanisms.ts';
+import { isMap, type Loose } from '../../../model/paths.ts';
+import { hasCurrentRevision } from '../../../model/specRevision.ts';
+import { desiredExposure } from '../changes/exposure/desired.ts';
+import type {
+  Desired,
+  DesiredComponent,
+  DesiredMember,
+  DesiredShards,
+  DesiredWindow,
+} from '../core/types.ts';
+import { desiredBackup, keepsBackups } from '../protection/backup/desired.ts';
+import { earlierRevisionWarnings } from './warnings.ts';
+
+export interface DesiredSource {
+  readonly metadata: {
+    readonly uid: string;
+    readonly namespace: string;
+    readonly name: string;
+    readonly generation: number;
+    readonly deletionTimestamp: string | null;
+    readonly annotations?: Readonly<Record<string, string>>;
+  };
+  readonly spec: MongoDBSpec;
+}
+
+/** Translates an admitted spec (validated, defaults filled in, version resolved to a pinned build). */
+export function desiredFrom(source: DesiredSource): Desired {
+  const { metadata, spec } = source;
+  const current = hasCurrentRevision(metadata);
+  const configOf = (given: Loose): Loose =>
+    withClientCertificates(
+      withMechanisms(nestConfig(given), spec.security.authentication.modes, current),
+      spec.security.authentication.requireClientTLSAuthentication,
+    );
+  return {
+    ...(current ? {} : { earlierRevision: { warnings: earlierRevisionWarnings(spec) } }),
+    uid: metadata.uid,
+    namespace: metadata.namespace,
+    name: metadata.name,
+    ...setNameOf(source),
+    ...(spec.type === 'ReplicaSet' && spec.adoption && { adoption: spec.adoption }),
+    generation: metadata.generation,
+    ...(spec.dataSource === undefined ? {} : { clone: true }),
+    type: spec.type,
+    platform: spec.platform,
+    ...desiredPods(source),
+    version: spec.version,
+    members: membersOf(spec),
+    sharded: shardedOf(spec, configOf),
+    mongodConfig: configOf(spec.additionalMongodConfig),
+    tlsMode: spec.security.tls.mode,
+    certificateDomains: spec.security.tls.additionalCertificateDomains,
+    memoryBytes: bytes(spec.resources.memory),
+    cpus: cpus(spec.resources.cpu),
+    volumeBytes: bytes(spec.storage.size),
+    port: spec.port ?? null,
+    ...placementOf(spec),
+    ...certificatesOf(spec),
+    roles: spec.security.roles.map((r) => ({
+      role: r.role,
+      db: r.db,
+      privileges: r.privileges,
+      roles: r.roles,
+      authenticationRestrictions: r.authenticationRestrictions,
+    })),
+    interruption: spec.maintenance.interruption === 'Allowed',
+    ...autoReplaceOf(spec),
+    windows: spec.maintenance.windows.map(windowOf),
+    ...(spec.timing && { timing: timingFrom(spec.timing) }),
+    suspend: spec.suspend,
+    paused: spec.paused,
+    deleting:
+      metadata.deletionTimestamp === null
+        ? null
+        : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
+    ...desiredBackup(spec),
+    ...desiredExposure(spec),
+    ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),
+  };
+}
+
+function setNameOf({ metadata, spec }: DesiredSource): Pick<Desired, 'replicaSetName'> {
+  const own = spec.type === 'ReplicaSet' ? spec.replicaSetName : undefined;
+  const name = spec.type === 'ShardedCluster' ? undefined : (spec.kubernetes?.groups[0]?.replicaSet ?? own);
+  return name === undefined || name === metadata.name ? {} : { replicaSetName: name };
+}
+
+function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernetes'> {
+  if (spec.kubernetes === undefined) return {};
+  const retained = spec.suspend && metadata.annotations?.['belay.dev/kept-by-delete'] !== undefined;
+  return { kubernetes: { ...spec.kubernetes, persistent: spec.persistent, retained } };
+}
+
+function autoReplaceOf({ maintenance }: MongoDBSpec): Pick<Desired, 'autoReplaceMillis'> {
+  const after = parseDuration(maintenance.autoReplaceAfter ?? '');
+  return after.ok ? { autoReplaceMillis: after.value } : {};
+}
+
+function placementOf({
+  placement,
+}: MongoDBSpec): Pick<Desired, 'hosts' | 'hostLabels' | 'spreadLabel' | 'spreadRequired'> {
+  const { hosts = null, hostSelector, spread, spreadLabel } = placement;
+  return {
+    hosts,
+    ...(hostSelector === undefined ? {} : { hostLabels: hostSelector.matchLabels }),
+    ...(spreadLabel === undefined ? {} : { spreadLabel }),
+    ...(spread === 'required' ? { spreadRequired: true } : {}),
+  };
+}
+
+function certificatesOf({ security, kubernetes }: MongoDBSpec): Pick<Desired, 'suppliedCertificates'> {
+  const { mode, certsSecretPrefix, ca = null } = security.tls;
+  // Files in pods take the place of Secrets.
+  const prefix = kubernetes?.caFile === undefined ? certsSecretPrefix : '';
+  return prefix === undefined || mode === 'disabled' ? {} : { suppliedCertificates: { prefix, ca } };
+}
+
+/** A Standalone is run as a one-member set, to which members can be added later. */
+function membersOf(spec: MongoDBSpec): readonly DesiredMember[] {
+  if (spec.type === 'ShardedCluster') return [];
+  if (spec.type !== 'ReplicaSet') return [memberSettings(undefined)];
+  return Array.from({ length: spec.members }, (_, i) => memberSettings(spec.memberConfig[i]));
+}
+
+/** A component inherits the settings that it omits, except that routers do not inherit mongod options. */
+function shardedOf(spec: MongoDBSpec, configOf: (given: Loose) => Loose): DesiredShards | null {
+  if (spec.type !== 'ShardedCluster') return null;
+  const component = (count: number, part: ShardedPart): DesiredComponent => {
+    const own = nestConfig(part.additionalMongodConfig);
+    const shared = configOf(spec.additionalMongodConfig);
+    const memberConfig = part === spec.mongos ? [] : (part.memberConfig ?? spec.memberConfig);
+    return {
+      members: Array.from({ length: count }, (_, i) => memberSettings(memberConfig?.[i])),
+      mongodConfig: part === spec.mongos ? configOf(part.additionalMongodConfig) : merged(shared, own),
+      memoryBytes: bytes(part.resources?.memory ?? spec.resources.memory),
+      cpus: cpus(part.resources?.cpu ?? spec.resources.cpu),
+      volumeBytes: bytes(part.storage?.size ?? spec.storage.size),
+    };
+  };
+  const overrides = (spec.shardOverrides ?? []).flatMap((override) => {
+    const shard = component(override.members ?? spec.mongodsPerShardCount, overridden(spec.shard, override));
+    return override.shardIndexes.map((index) => [index, shard] as const);
+  });
+  return {
+    shardCount: spec.shardCount,
+    ...(overrides.length === 0 ? {} : { overrides: Object.fromEntries(overrides) }),
+    shard: component(spec.mongodsPerShardCount, spec.shard),
+    config: component(spec.configServerCount, spec.configSrv),
+    router: component(spec.mongosCount, spec.mongos),
+  };
+}
+
+type DataPart = ShardedClusterSpec['shard'];
+type ShardedPart = ShardedClusterSpec['mongos'] & Partial<DataPart>;
+
+const overridden = (shard: DataPart, override: DataPart): DataPart => ({
+  memberConfig: override.memberConfig ?? shard.memberConfig,
+  additionalMongodConfig: merged(
+    nestConfig(shard.additionalMongodConfig),
+    nestConfig(override.additionalMongodConfig),
+  ),
+  resources: { ...shard.resources, ...override.resources },
+  storage: { ...shard.storage, ...override.storage },
+});
+
+/** Deep merge. */
+function merged(
+  under: Readonly<Record<string, unknown>>,
+  over: Readonly<Record<string, unknown>>,
+): Readonly<Record<string, unknown>> {
+  const result: Record<string, unknown> = { ...under };
+  for (const [key, value] of Object.entries(over)) {
+    const below = result[key];
+    result[key] = isMap(below) && isMap(value) ? merged(below, value) : value;
+  }
+  return result;
+}
+
+/** Converts days and a start time to a cron expression. */
+function windowOf(window: MaintenanceWindow): DesiredWindow {
+  const { days = [], start = '00:00', timeZone } = window;
+  const [hour, minute] = start.split(':').map(Number);
+  const duration = parseDuration(window.duration);
+  const cron = window.cron ?? `${minute} ${hour} * * ${days.map((d) => WEEKDAYS.indexOf(d)).join(',')}`;
+  const when = window.cron === undefined ? `${days.join(', ')} ${start}` : window.cron;
+  return {
+    cron,
+    timeZone,
+    durationMillis: duration.ok ? duration.value : 0,
+    text: `${when} for ${window.duration}, ${timeZone}`,
+  };
+}
+
+/** Admission has already validated the quantity. */
+function bytes(text: string | undefined): Bytes | null {
+  if (text === undefined) return null;
+  const parsed = parseBytes(text);
+  return parsed.ok ? parsed.value : null;
+}
+
+function cpus(text: string | undefined): number | null {
+  if (text === undefined) return null;
+  const parsed = parseCpuMillis(text);
+  return parsed.ok ? parsed.value / 1000 : null;
+}

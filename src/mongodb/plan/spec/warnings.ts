@@ -1,0 +1,114 @@
+/** Warnings about fields of a MongoDB spec that are accepted but have no effect, or only part of it. */
+
+import type { MongoDBSpec, Warning } from '../../../model/index.ts';
+import { capabilitiesOf } from '../../../model/platforms.ts';
+import { DEFAULT_VOLUME_SIZE } from '../../../model/specRevision.ts';
+import { stable } from '../core/configInputs.ts';
+
+const MODES = 'spec.security.authentication.modes';
+const NO_CLASSES = 'has no effect on hosts, which have no storage classes';
+
+const when = (applies: boolean, path: string, message: string): readonly Warning[] =>
+  applies ? [{ path, message }] : [];
+
+/** Changes that do not reach existing members or users. */
+export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): readonly Warning[] {
+  const kept = 'applies only to new members; existing members are not moved';
+  const hasSha1 = (spec: MongoDBSpec): boolean => spec.security.authentication.modes.includes('SCRAM-SHA-1');
+  return [
+    ...when(
+      (before.security.tls.certsSecretPrefix === undefined) !==
+        (after.security.tls.certsSecretPrefix === undefined) &&
+        ![before, after].some((spec) => spec.security.tls.mode === 'disabled'),
+      'spec.security.tls.certsSecretPrefix',
+      'changes the CA: clients that do not trust the new one can no longer connect',
+    ),
+    ...when(before.port !== after.port, 'spec.port', kept),
+    ...when(stable(before.placement) !== stable(after.placement), 'spec.placement', kept),
+    ...when(
+      hasSha1(after) && !hasSha1(before),
+      MODES,
+      'a user created outside Belay whose password was set while SCRAM-SHA-1 was off cannot use it yet; change that password after the members have restarted',
+    ),
+  ];
+}
+
+const usesHostDisk = (spec: MongoDBSpec): boolean => capabilitiesOf(spec).volumesOnHostDisk === true;
+
+export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
+  const { tls, authentication } = spec.security;
+  return [
+    ...when(
+      usesHostDisk(spec) && !spec.persistent,
+      'spec.persistent',
+      'has no effect on hosts: data is always stored on a persistent volume',
+    ),
+    ...when(usesHostDisk(spec) && spec.storage.class !== undefined, 'spec.storage.class', NO_CLASSES),
+    ...when(
+      spec.placement.spread === 'none',
+      'spec.placement.spread',
+      'none has no effect: members are always spread; to keep them together, name one host in spec.placement.hosts',
+    ),
+    ...when(
+      !authentication.modes.includes('SCRAM-SHA-256'),
+      MODES,
+      'SCRAM-SHA-256 stays enabled for every user with a password, because Belay’s system users need it',
+    ),
+    ...when(
+      tls.mode === 'disabled' && tls.additionalCertificateDomains.length > 0,
+      'spec.security.tls.additionalCertificateDomains',
+      'has no effect while spec.security.tls.mode is disabled',
+    ),
+    ...when(
+      tls.mode === 'disabled' && tls.certsSecretPrefix !== undefined,
+      'spec.security.tls.certsSecretPrefix',
+      'has no effect while spec.security.tls.mode is disabled',
+    ),
+    ...when(
+      tls.certsSecretPrefix !== undefined && tls.additionalCertificateDomains.length > 0,
+      'spec.security.tls.additionalCertificateDomains',
+      'has no effect on supplied certificates',
+    ),
+    ...componentWarnings(spec),
+  ];
+}
+
+function componentWarnings(spec: MongoDBSpec): readonly Warning[] {
+  if (spec.type !== 'ShardedCluster') return [];
+  const { shard, configSrv, storage } = spec;
+  const overridden = [shard, configSrv].every((part) => (part.storage.size ?? storage.size) !== storage.size);
+  return [
+    ...when(usesHostDisk(spec) && shard.storage.class !== undefined, 'spec.shard.storage.class', NO_CLASSES),
+    ...when(
+      usesHostDisk(spec) && configSrv.storage.class !== undefined,
+      'spec.configSrv.storage.class',
+      NO_CLASSES,
+    ),
+    ...(spec.shardOverrides ?? []).flatMap((override, i) =>
+      when(
+        usesHostDisk(spec) && override.storage.class !== undefined,
+        `spec.shardOverrides[${i}].storage.class`,
+        NO_CLASSES,
+      ),
+    ),
+    ...when(
+      overridden && storage.size !== DEFAULT_VOLUME_SIZE,
+      'spec.storage.size',
+      `has no effect: spec.shard.storage.size (${shard.storage.size}) and spec.configSrv.storage.size (${configSrv.storage.size}) override it`,
+    ),
+  ];
+}
+
+/** Status warnings for a spec that an earlier release admitted. */
+export function earlierRevisionWarnings(spec: MongoDBSpec): readonly string[] {
+  const listed = new Set<string>(spec.security.authentication.modes);
+  const extra = ['SCRAM-SHA-1', 'X509'].filter((mode) => !listed.has(mode));
+  return [
+    ...fieldWarnings(spec),
+    ...when(
+      extra.length > 0,
+      MODES,
+      `is not enforced yet: members also accept ${extra.join(' and ')}. The next spec change enforces it with a rolling restart (a single member needs spec.maintenance.interruption: Allowed); list every mechanism that clients use in that change`,
+    ),
+  ].map(({ path, message }) => `${path}: ${message}`);
+}
