@@ -13,8 +13,8 @@ import { nestConfig } from '../src/model/managedKeys.ts';
 import { isDnsName } from '../src/model/network.ts';
 import type { Loose } from '../src/model/paths.ts';
 import { schemaAt } from '../src/model/shapes.ts';
-import { Credentials } from '../src/mongodb/effects/credentials.ts';
-import { singleCa } from '../src/mongodb/effects/databaseCas.ts';
+import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
+import { singleCa } from '../src/mongodb/effects/core/databaseCas.ts';
 import {
   configInputs,
   type Desired,

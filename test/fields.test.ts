@@ -26,10 +26,18 @@ import {
 import type { Restore } from '../src/model/kinds/backup.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
-import { databaseKeyOf } from '../src/mongodb/effects/backup/objects.ts';
-import { folderOf, keySecretsOf, passwordSecretOf } from '../src/mongodb/effects/backup/storages.ts';
-import { cloneSpec, observeRestores, restoreRequest } from '../src/mongodb/effects/restore/objects.ts';
-import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/userObjects.ts';
+import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
+import { databaseKeyOf } from '../src/mongodb/effects/protection/backup/objects.ts';
+import {
+  folderOf,
+  keySecretsOf,
+  passwordSecretOf,
+} from '../src/mongodb/effects/protection/backup/storages.ts';
+import {
+  cloneSpec,
+  observeRestores,
+  restoreRequest,
+} from '../src/mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { admit } from '../src/server/admission/admission.ts';

@@ -7,7 +7,7 @@ import { postgresMissing, startPostgres } from '../../test/support/store/postgre
 import { auditRecord } from '../../test/support/store/security-suite.ts';
 import { secret } from '../base/secret.ts';
 import type { Store } from '../engine/store.ts';
-import { OPERATION_FINALIZER } from '../mongodb/effects/names.ts';
+import { OPERATION_FINALIZER } from '../mongodb/effects/core/names.ts';
 import { generateMasterKeyText, parseMasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';

@@ -1,7 +1,7 @@
 /** Lets the control plane reach a storage while no pod can, as in a new cluster that has only the bucket. */
 
 import { textAt } from '../model/paths.ts';
-import type { LocalAccess } from '../mongodb/effects/backup/storages.ts';
+import type { LocalAccess } from '../mongodb/effects/protection/backup/storages.ts';
 import { managerOf } from './admission/managed.ts';
 
 export const LOCAL_ACCESS: LocalAccess = {

@@ -8,7 +8,7 @@ import type { Agents } from '../../src/channel/agents.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import type { Batch } from '../../src/engine/store.ts';
 import { FLEET_KINDS, InformerFleet, MaintenanceService } from '../../src/maintenance/service/index.ts';
-import { singleCa } from '../../src/mongodb/effects/databaseCas.ts';
+import { singleCa } from '../../src/mongodb/effects/core/databaseCas.ts';
 import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import { HostsPlatform } from '../../src/platforms/hosts/platform.ts';
 import { openMemoryStore } from '../support/store/memory.ts';

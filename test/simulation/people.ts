@@ -5,12 +5,12 @@ import { secret } from '../../src/base/secret.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import { type MongoDBSpec, validate } from '../../src/model/index.ts';
 import { unsupportedFeatures } from '../../src/model/platforms.ts';
-import { CLUSTER_FINALIZER, namedSecret, USER_FINALIZER } from '../../src/mongodb/effects/index.ts';
 import {
   CANCEL_ANNOTATION,
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
-} from '../../src/mongodb/effects/names.ts';
+} from '../../src/mongodb/effects/core/names.ts';
+import { CLUSTER_FINALIZER, namedSecret, USER_FINALIZER } from '../../src/mongodb/effects/index.ts';
 import type { Edit } from './edits.ts';
 import { BAD_OPTION } from './process.ts';
 import type { ClusterPlan } from './scenario.ts';

@@ -6,7 +6,7 @@
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { Operation } from '../../src/model/index.ts';
-import { hasEnded } from '../../src/mongodb/effects/operationObjects.ts';
+import { hasEnded } from '../../src/mongodb/effects/core/operationObjects.ts';
 import type { DamageCase } from '../support/damage/cases.ts';
 import { Balancer } from './balancer.ts';
 import { CHECKERS } from './checkers/index.ts';

@@ -10,7 +10,7 @@ import { drillInput } from '../../../test/support/plan/drills.ts';
 import { SECOND } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { BACKUP_FINALIZER } from '../../mongodb/effects/names.ts';
+import { BACKUP_FINALIZER } from '../../mongodb/effects/core/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 
 let cli: CliRig;

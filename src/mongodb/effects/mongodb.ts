@@ -41,14 +41,14 @@ import { failureEvents } from '../plan/lifecycle/provisioning/failureEvents.ts';
 import { withoutBackupSteps } from '../plan/protection/backup/plan.ts';
 import { backupEvents, backupStatuses, backupWarnings } from '../plan/protection/backup/status.ts';
 import { drillSummary } from '../plan/protection/drill/summary.ts';
+import type { UserObject } from './changes/users/userObjects.ts';
+import { userStatus, userWarnings } from './changes/users/userStatus.ts';
+import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './core/names.ts';
+import { askedBy, requestOf } from './core/operationObjects.ts';
+import type { EffectDeps } from './core/work.ts';
 import { perform } from './effects.ts';
-import { CLUSTER_FINALIZER, OPERATION_FINALIZER, USER_FINALIZER, WARNINGS_ANNOTATION } from './names.ts';
 import { cachedInputs, type Observation, type ObserveDeps, observe, reconnectDeadline } from './observe.ts';
-import { askedBy, requestOf } from './operationObjects.ts';
-import { restoreStatuses } from './restore/objects.ts';
-import type { EffectDeps } from './steps/work.ts';
-import type { UserObject } from './userObjects.ts';
-import { userStatus, userWarnings } from './userStatus.ts';
+import { restoreStatuses } from './protection/restore/objects.ts';
 
 export interface MongoDBProvider extends Provider<Desired, State, Observation, Step, StepResult> {
   /** An observation for previews and admission, which includes hosts without members. */

@@ -23,23 +23,23 @@ import {
   type State,
   type StepDownRequest,
 } from '../plan/index.ts';
-import { externalLocks } from './adoption/locks.ts';
-import { observeAdoption } from './adoption/observe.ts';
-import { type BackupDeps, observeBackups, usesBackups } from './backup/observe.ts';
-import { isDeclaredLost } from './lostHosts.ts';
-import { needsServices, observePlatform, type PlatformDeps } from './observePlatform.ts';
-import { type OperationIndex, requestOf } from './operationObjects.ts';
-import { readPreflights } from './preflight.ts';
-import type { ReconnectGrace } from './reconnectGrace.ts';
-import { observeRestores } from './restore/objects.ts';
-import type { SuppliedCertificates } from './tls/supplied.ts';
+import { readPreflights } from './changes/rollout/preflight.ts';
+import type { SuppliedCertificates } from './changes/tls/supplied.ts';
 import {
   plannedUser,
   type UserIndex,
   type UserObject,
   type UserSecrets,
   userObjects,
-} from './userObjects.ts';
+} from './changes/users/userObjects.ts';
+import { needsServices, observePlatform, type PlatformDeps } from './core/observePlatform.ts';
+import { type OperationIndex, requestOf } from './core/operationObjects.ts';
+import type { ReconnectGrace } from './core/reconnectGrace.ts';
+import { externalLocks } from './external/adoption/locks.ts';
+import { observeAdoption } from './external/adoption/observe.ts';
+import { type BackupDeps, observeBackups, usesBackups } from './protection/backup/observe.ts';
+import { observeRestores } from './protection/restore/objects.ts';
+import { isDeclaredLost } from './repair/lostHosts.ts';
 
 /** The planner's observation with its source documents. */
 export interface Observation extends Observed {

@@ -22,7 +22,7 @@ import {
   CLUSTER_FINALIZER,
   DRILL_FINALIZER,
   USER_FINALIZER,
-} from '../../mongodb/effects/names.ts';
+} from '../../mongodb/effects/core/names.ts';
 import { fieldChangeWarnings, fieldWarnings } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
 import { memoryProblems } from './memory.ts';

@@ -8,7 +8,7 @@ import {
   type Warning,
 } from '../../model/index.ts';
 import { REVISION_ANNOTATION } from '../../model/specRevision.ts';
-import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { DRILLS_ANNOTATION } from '../../mongodb/plan/protection/drill/summary.ts';
 
 const OWN_PREFIX = 'belay.dev/';

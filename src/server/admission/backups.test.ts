@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Answer, type ApiRig, makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
-import { BACKUP_FINALIZER } from '../../mongodb/effects/names.ts';
+import { BACKUP_FINALIZER } from '../../mongodb/effects/core/names.ts';
 
 const BASE = '/api/v1/namespaces/default';
 const OF_ORDERS = { mongodbResourceRef: { name: 'orders' } };

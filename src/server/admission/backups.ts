@@ -14,8 +14,8 @@ import {
   describeObject,
   isBackupOf,
   storageNamesOf,
-} from '../../mongodb/effects/backup/objects.ts';
-import { passwordSecretOf } from '../../mongodb/effects/backup/storages.ts';
+} from '../../mongodb/effects/protection/backup/objects.ts';
+import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';

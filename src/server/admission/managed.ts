@@ -2,7 +2,7 @@
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
-import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 
 export const managerOf = (object: StoredObject | null): string | undefined =>
   object?.metadata.annotations[MANAGER_ANNOTATION];

@@ -1,8 +1,8 @@
 /** Checks the storage of a Missing backup again when a restore asks for it. */
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
-import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
+import { backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { storageStatusOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog.ts';
 import type { ApiDeps } from '../deps.ts';
 

@@ -13,7 +13,7 @@ import {
 } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
-import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { presentObject } from '../rest/present.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';

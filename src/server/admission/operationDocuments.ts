@@ -5,8 +5,8 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isDnsName, type MongoDBSpec, type Operation, validate } from '../../model/index.ts';
-import { OPERATION_TARGET_LABEL } from '../../mongodb/effects/names.ts';
-import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/operationObjects.ts';
+import { OPERATION_TARGET_LABEL } from '../../mongodb/effects/core/names.ts';
+import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
 import {
   desiredFrom,
   initialState,

@@ -4,7 +4,7 @@ import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, Restore } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { backupKinds, pbmRefusal } from '../../model/pbmSupport.ts';
-import { backupKeyOf } from '../../mongodb/effects/restore/objects.ts';
+import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
 import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/protection/backup/pbmVersions.ts';
 import type { ApiDeps } from '../deps.ts';

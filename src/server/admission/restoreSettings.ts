@@ -2,7 +2,7 @@
 import type { ObjectKey } from '../../engine/store.ts';
 import type { MongoDBSpec, Warning } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
-import { cloneSpec } from '../../mongodb/effects/restore/objects.ts';
+import { cloneSpec } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
 import { contentNotes } from '../../mongodb/plan/protection/restore/contents.ts';
 import { plannedSettingsNotes, type SettingsInput } from '../../mongodb/plan/protection/restore/settings.ts';

@@ -4,15 +4,15 @@ import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
-import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
-import { Storages } from '../../mongodb/effects/backup/storages.ts';
+import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { Storages } from '../../mongodb/effects/protection/backup/storages.ts';
 import {
   backupKeyOf,
   cloneSpec,
   restoreRequest,
   storageKeyOf,
-} from '../../mongodb/effects/restore/objects.ts';
-import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
+} from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
 import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';

@@ -1,8 +1,8 @@
 /** `v1` Secrets. Each value is encrypted separately; the API returns only names and keys. */
 import { BelayError, type Problem } from '../../base/error.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
-import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/names.ts';
-import { userSpec } from '../../mongodb/effects/userObjects.ts';
+import { userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Json } from '../rest/routes.ts';

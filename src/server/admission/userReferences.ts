@@ -1,6 +1,6 @@
 /** Warns about a MongoDBUser that refers to something missing. It is not an error: objects can be applied in any order. */
 import type { MongoDBUser, Warning } from '../../model/index.ts';
-import { namedSecret } from '../../mongodb/effects/names.ts';
+import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import type { ApiDeps } from '../deps.ts';
 
 /** One warning for a missing MongoDB and one for a missing password. They are returned to the client, not stored. */

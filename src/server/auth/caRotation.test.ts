@@ -3,7 +3,7 @@ import { ManualClock } from '../../../test/support/store/clock.ts';
 import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { DAY } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
-import { keyFileSecret } from '../../mongodb/effects/names.ts';
+import { keyFileSecret } from '../../mongodb/effects/core/names.ts';
 import type { HostFacts, HostIdentity } from '../../protocol/facts.ts';
 import { openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
 import { masterKeyFrom } from '../../security/seal.ts';

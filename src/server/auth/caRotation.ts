@@ -12,8 +12,8 @@ import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
 import type { ObjectMetadata, Store, StoredObject } from '../../engine/store.ts';
 import { textAt } from '../../model/paths.ts';
-import { DATABASE_CAS } from '../../mongodb/effects/names.ts';
-import { watchSealed } from '../../mongodb/effects/sealedWatch.ts';
+import { DATABASE_CAS } from '../../mongodb/effects/core/names.ts';
+import { watchSealed } from '../../mongodb/effects/core/sealedWatch.ts';
 import {
   type CaRotationPhase,
   CERTIFICATE_RENEWAL,

@@ -6,8 +6,8 @@
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import { DATABASE_CA_NAME } from '../../channel/serverIdentity.ts';
-import type { DatabaseCas } from '../../mongodb/effects/databaseCas.ts';
-import { clusterSecrets, databaseCaSecrets, keyFileSecret } from '../../mongodb/effects/names.ts';
+import type { DatabaseCas } from '../../mongodb/effects/core/databaseCas.ts';
+import { clusterSecrets, databaseCaSecrets, keyFileSecret } from '../../mongodb/effects/core/names.ts';
 import { type CaOptions, openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
 import type { Secrets } from '../../security/types.ts';
 

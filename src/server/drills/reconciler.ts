@@ -10,17 +10,17 @@ import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
 import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
 import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
 import {
+  DRILL_FAILURE_ANNOTATION,
+  DRILL_FINALIZER,
+  systemPasswordSecret,
+} from '../../mongodb/effects/core/names.ts';
+import {
   backupSpecOf,
   backupStatusOf,
   databaseKeyOf,
   storageNamesOf,
-} from '../../mongodb/effects/backup/objects.ts';
-import { storageStatusOf } from '../../mongodb/effects/backup/storages.ts';
-import {
-  DRILL_FAILURE_ANNOTATION,
-  DRILL_FINALIZER,
-  systemPasswordSecret,
-} from '../../mongodb/effects/names.ts';
+} from '../../mongodb/effects/protection/backup/objects.ts';
+import { storageStatusOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import {
   concluded,

@@ -4,7 +4,7 @@ import { keyOf, needsReconcile } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
-import { DRILL_FINALIZER } from '../../mongodb/effects/names.ts';
+import { DRILL_FINALIZER } from '../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../mongodb/plan/protection/drill/summary.ts';
 import {

@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatDuration } from '../../base/units.ts';
-import { withCredentials } from '../../mongodb/effects/connection.ts';
+import { withCredentials } from '../../mongodb/effects/core/connection.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Access } from './access.ts';
 import { Bridge } from './bridge.ts';

@@ -5,7 +5,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec, OperationSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { textAt } from '../../model/paths.ts';
-import { hasEnded } from '../../mongodb/effects/operationObjects.ts';
+import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { operationRefusal } from '../../mongodb/plan/index.ts';
 import {
   admitOperation,

@@ -4,7 +4,7 @@ import { MINUTE, type Millis } from '../../base/units.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { timestampText } from '../../model/fields.ts';
 import type { Loose } from '../../model/paths.ts';
-import { askedBy } from '../../mongodb/effects/operationObjects.ts';
+import { askedBy } from '../../mongodb/effects/core/operationObjects.ts';
 import { configSchema } from './config.ts';
 import { type Process, readProcess } from './deployment.ts';
 import { parse } from './errors.ts';

@@ -5,7 +5,7 @@ import { scratch } from '../../../test/support/agent/scratch.ts';
 import { OpsManagerClient, replicaSetConfig } from '../../../test/support/opsManager.ts';
 import { secret } from '../../base/secret.ts';
 import { booleanAt } from '../../model/paths.ts';
-import { keyFileSecret, systemPasswordSecret } from '../../mongodb/effects/names.ts';
+import { keyFileSecret, systemPasswordSecret } from '../../mongodb/effects/core/names.ts';
 import { parseMasterKey } from '../../security/seal.ts';
 import { storeUrlOf } from '../auth/masterKey.ts';
 import { startServer } from '../start.ts';

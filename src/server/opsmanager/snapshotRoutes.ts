@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { StoredObject } from '../../engine/store.ts';
 import { type Backup, parseDuration } from '../../model/index.ts';
-import { isBackupOf } from '../../mongodb/effects/backup/objects.ts';
+import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import type { Json } from '../rest/routes.ts';
 import { notFound, parse } from './errors.ts';
 import { cluster, clusters, type Entity } from './inventoryRoutes.ts';

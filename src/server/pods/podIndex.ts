@@ -2,7 +2,7 @@ import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { KubernetesSpec } from '../../model/kinds/kubernetes.ts';
-import { KEPT_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { KEPT_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 
 export const PROJECT_LABEL = 'belay.dev/project';
 export const HOSTNAME_ANNOTATION = 'belay.dev/hostname';

@@ -7,8 +7,8 @@ import { MINUTE } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { validate } from '../../model/index.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
-import { Storages } from '../../mongodb/effects/backup/storages.ts';
-import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
+import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { Storages } from '../../mongodb/effects/protection/backup/storages.ts';
 import { Pods } from './pods.ts';
 
 const site = new PodSite();

@@ -2,7 +2,7 @@
 import { BelayError } from '../../base/error.ts';
 import { type SecretDocument, validate } from '../../model/index.ts';
 import { isMap } from '../../model/paths.ts';
-import { namedSecretPrefix } from '../../mongodb/effects/names.ts';
+import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import type { Secrets } from '../../security/types.ts';
 import { withNamespace } from '../admission/admission.ts';
 import type { ApiDeps } from '../deps.ts';

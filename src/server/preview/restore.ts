@@ -3,7 +3,7 @@
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { Backup, Restore } from '../../model/kinds/backup.ts';
-import { backupKeyOf } from '../../mongodb/effects/restore/objects.ts';
+import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../mongodb/plan/preview/restore.ts';
 import { waitReason } from '../../mongodb/plan/protection/collectionRestore/progress.ts';

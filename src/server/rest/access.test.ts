@@ -9,7 +9,7 @@ import {
   orders,
 } from '../../../test/support/server/rig.ts';
 import { HOUR, SECOND } from '../../base/units.ts';
-import { systemPasswordSecret } from '../../mongodb/effects/names.ts';
+import { systemPasswordSecret } from '../../mongodb/effects/core/names.ts';
 
 const opened: ApiRig[] = [];
 afterEach(async () => {

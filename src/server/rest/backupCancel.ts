@@ -1,7 +1,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
-import { backupStatusOf } from '../../mongodb/effects/backup/objects.ts';
-import { CANCEL_ANNOTATION } from '../../mongodb/effects/names.ts';
+import { CANCEL_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { changeObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';

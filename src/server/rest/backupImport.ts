@@ -6,8 +6,9 @@ import { MINUTE, type Millis } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { API_VERSION } from '../../model/index.ts';
-import { backupStatusOf, storageNamesOf } from '../../mongodb/effects/backup/objects.ts';
-import { storageHosts } from '../../mongodb/effects/backup/storageHosts.ts';
+import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { backupStatusOf, storageNamesOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { storageHosts } from '../../mongodb/effects/protection/backup/storageHosts.ts';
 import {
   folderOf,
   identityOf,
@@ -15,8 +16,7 @@ import {
   storageSpecOf,
   succeeded,
   withoutMarker,
-} from '../../mongodb/effects/backup/storages.ts';
-import { UserSecrets } from '../../mongodb/effects/userObjects.ts';
+} from '../../mongodb/effects/protection/backup/storages.ts';
 import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/protection/backup/discovery.ts';
 import { type PbmStorage, type StoredBackups, storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';

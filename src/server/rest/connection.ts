@@ -5,10 +5,10 @@ import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../model/index.ts';
-import { userConnectionString, withCredentials } from '../../mongodb/effects/connection.ts';
-import { systemPasswordSecret, userPrefixSecret } from '../../mongodb/effects/names.ts';
-import { suppliedCaPem } from '../../mongodb/effects/tls/supplied.ts';
-import { clusterKeyOf, passwordSecret, userSpec } from '../../mongodb/effects/userObjects.ts';
+import { suppliedCaPem } from '../../mongodb/effects/changes/tls/supplied.ts';
+import { clusterKeyOf, passwordSecret, userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { userConnectionString, withCredentials } from '../../mongodb/effects/core/connection.ts';
+import { systemPasswordSecret, userPrefixSecret } from '../../mongodb/effects/core/names.ts';
 import {
   connectionString,
   desiredFrom,

@@ -8,8 +8,8 @@ import {
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
   REQUESTED_BY_ANNOTATION,
-} from '../../mongodb/effects/names.ts';
-import { hasEnded } from '../../mongodb/effects/operationObjects.ts';
+} from '../../mongodb/effects/core/names.ts';
+import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from '../admission/annotations.ts';

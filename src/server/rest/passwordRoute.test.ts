@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type ApiRig, app, makeApi, type Sent } from '../../../test/support/server/rig.ts';
 import { secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
-import { namedSecret } from '../../mongodb/effects/names.ts';
+import { namedSecret } from '../../mongodb/effects/core/names.ts';
 
 const USERS = '/api/v1/namespaces/default/mongodbusers';
 const SOURCE = { passwordSecretKeyRef: { name: 'source', key: 'password' } };

@@ -5,10 +5,14 @@ import { type Secret, secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { BackupStorage } from '../../model/index.ts';
-import { encodeUserInfo } from '../../mongodb/effects/connection.ts';
-import { newPassword } from '../../mongodb/effects/credentials.ts';
-import { namedSecret } from '../../mongodb/effects/names.ts';
-import { connectionSecretName, passwordSecret, UserSecrets } from '../../mongodb/effects/userObjects.ts';
+import {
+  connectionSecretName,
+  passwordSecret,
+  UserSecrets,
+} from '../../mongodb/effects/changes/users/userObjects.ts';
+import { encodeUserInfo } from '../../mongodb/effects/core/connection.ts';
+import { newPassword } from '../../mongodb/effects/core/credentials.ts';
+import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import { normalize } from '../../security/scram.ts';
 import { checkManager } from '../admission/managed.ts';
 import { getObject } from '../admission/objects.ts';

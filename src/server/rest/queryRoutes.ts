@@ -4,7 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { formatDuration, HOUR } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import { systemPasswordSecret } from '../../mongodb/effects/names.ts';
+import { systemPasswordSecret } from '../../mongodb/effects/core/names.ts';
 import {
   currentOpReport,
   DEFAULT_QUERY_LIMIT,

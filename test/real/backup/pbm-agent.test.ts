@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { endpointOf, internalLogin, openClient } from '../../../src/agent/database/mongo.ts';
 import { PbmJournal } from '../../../src/agent/pbm/journal.ts';
 import { secret } from '../../../src/base/secret.ts';
-import { managedRoles, systemUser } from '../../../src/mongodb/effects/users.ts';
+import { managedRoles, systemUser } from '../../../src/mongodb/effects/core/systemUsers.ts';
 import type { PbmGoal, PbmJob, PbmRequest, StorageCommand } from '../../../src/protocol/pbm.ts';
 import { commandLine, findByConfig } from '../../../src/system/procfs.ts';
 import {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
-import { KEPT_ANNOTATION, systemPasswordSecret } from '../../../src/mongodb/effects/names.ts';
+import { KEPT_ANNOTATION, systemPasswordSecret } from '../../../src/mongodb/effects/core/names.ts';
 import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { admitted, clusterKey, conditionOf, create, statusOf } from '../../support/effects/rig.ts';
 import { freePort } from '../../support/engine/freePort.ts';

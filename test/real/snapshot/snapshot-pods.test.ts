@@ -3,7 +3,7 @@ import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Secret } from '../../../src/base/secret.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
-import { namedSecret, systemPasswordSecret } from '../../../src/mongodb/effects/names.ts';
+import { namedSecret, systemPasswordSecret } from '../../../src/mongodb/effects/core/names.ts';
 import { documentOf } from '../../support/backups.ts';
 import type { Fields } from '../../support/database.ts';
 import { freePort } from '../../support/engine/freePort.ts';

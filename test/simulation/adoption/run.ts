@@ -4,7 +4,7 @@ import { NO_TERM, type ReplicaSetConfig, voters } from '../../../simulator/src/m
 import { secret } from '../../../src/base/secret.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
-import { namedSecret } from '../../../src/mongodb/effects/names.ts';
+import { namedSecret } from '../../../src/mongodb/effects/core/names.ts';
 import type { ConfigMember } from '../../../src/protocol/facts.ts';
 import { taskOf } from '../../support/maintenance/tasks.ts';
 import { DataFolder } from '../data.ts';

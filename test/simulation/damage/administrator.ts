@@ -6,7 +6,7 @@ import {
   CLUSTER_FINALIZER,
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,
-} from '../../../src/mongodb/effects/names.ts';
+} from '../../../src/mongodb/effects/core/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../../src/mongodb/plan/protection/backup/desired.ts';
 import { type AdvisedRemedy, nextRemedy } from '../../support/damage/follow.ts';
 import type { World } from '../world.ts';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { layoutOf } from '../../../src/agent/layout.ts';
 import { makeSigningRequest } from '../../../src/channel/index.ts';
-import { memberCertificateSecret } from '../../../src/mongodb/effects/names.ts';
+import { memberCertificateSecret } from '../../../src/mongodb/effects/core/names.ts';
 import { withMember } from '../../../src/mongodb/plan/core/state.ts';
 import type { State } from '../../../src/mongodb/plan/core/types.ts';
 import { openCertificateAuthority } from '../../../src/security/ca.ts';

@@ -4,12 +4,12 @@ import type { Precondition } from '../../../src/channel/agents.ts';
 import { Informer } from '../../../src/engine/informer.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { MongoDBSpec } from '../../../src/model/index.ts';
-import { Credentials } from '../../../src/mongodb/effects/credentials.ts';
-import { singleCa } from '../../../src/mongodb/effects/databaseCas.ts';
+import { SuppliedCertificates } from '../../../src/mongodb/effects/changes/tls/supplied.ts';
+import { UserSecrets } from '../../../src/mongodb/effects/changes/users/userObjects.ts';
+import { Credentials } from '../../../src/mongodb/effects/core/credentials.ts';
+import { singleCa } from '../../../src/mongodb/effects/core/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
 import type { Observation } from '../../../src/mongodb/effects/observe.ts';
-import { SuppliedCertificates } from '../../../src/mongodb/effects/tls/supplied.ts';
-import { UserSecrets } from '../../../src/mongodb/effects/userObjects.ts';
 import {
   type CommandOutcome,
   type Desired,

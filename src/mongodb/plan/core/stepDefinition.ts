@@ -1,4 +1,4 @@
-/** The parts that define a step kind. Each feature's `steps.ts` fills them in; effects are in `mongodb/effects/steps`. */
+/** The parts that define a step kind. Each feature fills them in its `steps.ts`; the effects are in `mongodb/effects`. */
 import type { Bytes, Millis } from '../../../base/units.ts';
 import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';

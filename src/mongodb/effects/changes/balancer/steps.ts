@@ -1,10 +1,10 @@
 /** Effects on the balancer. */
 
 import type { BalancerStep } from '../../../plan/changes/balancer/types.ts';
-import type { Effect } from '../../effect.ts';
-import { outcomeOf, runAs } from '../../steps/commands.ts';
-import type { EffectTable, Work } from '../../steps/work.ts';
-import { done } from '../../steps/work.ts';
+import { outcomeOf, runAs } from '../../core/commands.ts';
+import type { Effect } from '../../core/effect.ts';
+import type { EffectTable, Work } from '../../core/work.ts';
+import { done } from '../../core/work.ts';
 
 export const BALANCER_EFFECTS: EffectTable<BalancerStep> = {
   stopBalancer: (work, { via }) => setBalancer(work, via, false),

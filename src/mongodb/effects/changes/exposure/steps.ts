@@ -1,0 +1,42 @@
+import { BelayError } from '../../../../base/error.ts';
+import { type PublicRoutes, platformOf } from '../../../../platforms/platform.ts';
+import type { ExposureStep } from '../../../plan/changes/exposure/types.ts';
+import { everyMember } from '../../../plan/index.ts';
+import { resource } from '../../core/infrastructure.ts';
+import { done, type EffectTable, member, notPlaced, type Work } from '../../core/work.ts';
+
+export const EXPOSURE_EFFECTS: EffectTable<ExposureStep> = {
+  openRoute: async (work, { member: name, cidrs }) => {
+    const { address, port, route } = member(work, name);
+    if (address === null || port === null) throw notPlaced(name);
+    const runtime = { ...resource(work, name, 'serviceId'), address, port };
+    const request = {
+      cidrs,
+      port: route?.port ?? null,
+      reservedPorts: reservedPorts(work, name, runtime.host),
+    };
+    return done(await routes(work).open(runtime, request, work));
+  },
+  closeRoute: async (work, step) =>
+    done(await routes(work).close(resource(work, step.member, 'serviceId'), work)),
+};
+
+/** The ports of other members, running or not, that share the host or the public address. */
+function reservedPorts(work: Work, name: string, host: string): readonly number[] {
+  const { publicAddress } = member(work, name);
+  const others = everyMember(work.state).filter((m) => m.name !== name);
+  return [
+    ...(work.portsKept?.(host, work.object.metadata.uid) ?? []),
+    ...others.filter((m) => m.host === host),
+    ...others.filter((m) => m.publicAddress === publicAddress).map((m) => m.route),
+  ].flatMap((holder) => holder?.port ?? []);
+}
+
+function routes({ platforms, desired }: Work): PublicRoutes {
+  const found = platformOf(platforms, desired).routes;
+  if (found !== undefined) return found;
+  throw new BelayError('Unsupported', `platform ${desired.platform} does not support public routes`, {
+    retry: 'never',
+    fix: 'Remove spec.exposure.',
+  });
+}

@@ -1,0 +1,30 @@
+/** Asks agents whether they are ready for a pending change of version or configuration. */
+
+import type { Clock } from '../../../../base/clock.ts';
+import type { Agents } from '../../../../channel/agents.ts';
+import { preflightsNeeded } from '../../../plan/changes/rollout/preflight.ts';
+import type { Desired, Observed, OperationFacts, State } from '../../../plan/index.ts';
+import { OBSERVATION_LIMIT, within } from '../../core/within.ts';
+
+/** An unanswered request is `unknown`, which holds the rollout. */
+export function readPreflights(
+  { agents, clock }: { readonly agents: Agents; readonly clock: Clock },
+  state: State,
+  desired: Desired,
+): Promise<NonNullable<Observed['preflights']>> {
+  return Promise.all(
+    preflightsNeeded(state, desired).flatMap(({ host, inputs, ...scope }) => {
+      const report = agents.host(host);
+      // Agents that do not report `installable` predate this request.
+      if (
+        agents.preflight === undefined ||
+        report?.connected !== true ||
+        report.facts.installable === undefined
+      )
+        return [];
+      return within(clock, OBSERVATION_LIMIT, 'preflight', agents.preflight(host, inputs))
+        .catch((): OperationFacts => ({ kind: 'unknown' }))
+        .then((facts) => ({ member: inputs.member, host, facts, ...scope }));
+    }),
+  );
+}

@@ -1,0 +1,91 @@
+/** Effects on the system users in the database. */
+
+import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
+import {
+  type ManagedUser,
+  type MemberCommand,
+  oldestVersion,
+  type Step,
+  systemUsersHash,
+} from '../../../plan/index.ts';
+import { command, commandAs } from '../../core/commands.ts';
+import type { Effect } from '../../core/effect.ts';
+import { stagedPasswords } from '../../core/names.ts';
+import {
+  managedRoles,
+  removedRoles,
+  type SystemUsername,
+  systemUser,
+  USER_ADMIN,
+} from '../../core/systemUsers.ts';
+import { done, member, type Work } from '../../core/work.ts';
+import { invalidateRouterCaches } from './userCaches.ts';
+
+export async function createFirstUser(work: Work, via: string): Promise<Effect> {
+  const { password } = await work.credentials.login(work.state.uid, USER_ADMIN);
+  const user = systemUser(USER_ADMIN, oldestVersion(work.state, work.desired), password);
+  return command(work, via, { kind: 'createFirstUser', user });
+}
+
+export function systemUsers({ desired, state, credentials }: Work): Promise<readonly ManagedUser[]> {
+  return Promise.all(
+    SYSTEM_USERNAMES.map(async (name) => {
+      const { password } = await credentials.login(state.uid, name);
+      return systemUser(name, oldestVersion(state, desired), password, systemPrefix(state));
+    }),
+  );
+}
+
+export async function reconcileSystemUsers(work: Work, via: string): Promise<Effect> {
+  const { desired, state, credentials } = work;
+  const users = await systemUsers(work);
+  const as = await credentials.login(state.uid);
+  const set = state.replicaSets.find(({ name }) => name === member(work, via).replicaSet);
+  const what: MemberCommand = {
+    kind: 'reconcileUsers',
+    as,
+    roles: managedRoles(desired, systemPrefix(state)),
+    dropRoles: removedRoles(set?.usersHash ?? null, desired),
+    users,
+    drop: [],
+  };
+  const effect = await command(work, via, what, { usersHash: systemUsersHash({ desired, state }) });
+  if (set?.stage === 'ready') await refreshRouters(work, via, effect);
+  return effect;
+}
+
+/** Best effort: a router that misses the invalidation refreshes its cache by itself. */
+async function refreshRouters(work: Work, via: string, { outcome }: Effect): Promise<void> {
+  if (outcome.kind === 'done' && member(work, via).role === 'configServer')
+    await invalidateRouterCaches(work, via);
+}
+
+/** Changes one replica set. After a crash or a lost reply, userAdmin may have either password. */
+export async function rotateUsers(work: Work, step: Extract<Step, { kind: 'rotateUsers' }>): Promise<Effect> {
+  const { desired, state, credentials } = work;
+  const version = oldestVersion(state, desired);
+  const users = await Promise.all(
+    step.users.map(async (name) => {
+      const user = name as SystemUsername;
+      const next =
+        (await credentials.stagedLogin(state.uid, user)) ?? (await credentials.login(state.uid, user));
+      return systemUser(user, version, next.password, systemPrefix(state));
+    }),
+  );
+  const effect = await commandAs(work, step.via, USER_ADMIN, (as) => ({
+    kind: 'reconcileUsers',
+    as,
+    roles: [],
+    users,
+    drop: [],
+  }));
+  // A router may accept only the old userAdmin password, which the next step discards.
+  await refreshRouters(work, step.via, effect);
+  return effect;
+}
+
+export async function keepLogins({ credentials, state }: Work, users: readonly string[]): Promise<Effect> {
+  await credentials.keep(state.uid, users);
+  return { ...done({}), also: { secretPrefixesToDelete: [stagedPasswords(state.uid)] } };
+}

@@ -1,0 +1,319 @@
+/**
+ * Indexes and validates MongoDBUsers, and manages their connection string secrets. The planner gets only a keyed
+ * fingerprint of each password.
+ */
+
+import { createHmac } from 'node:crypto';
+import { type Secret, secret } from '../../../../base/secret.ts';
+import { type Informer, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
+import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
+import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import type { Secrets } from '../../../../security/types.ts';
+import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
+import type { Desired, DesiredUser, State } from '../../../plan/index.ts';
+import { userConnectionString } from '../../core/connection.ts';
+import { newPassword } from '../../core/credentials.ts';
+import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
+
+type UserSpec = MongoDBUser['spec'];
+
+/** The key in a connection string secret that holds its owner's uid. */
+const OWNER_KEY = '.owner';
+
+/** A MongoDBUser with derived data. */
+export interface UserObject {
+  readonly object: StoredObject;
+  readonly spec: UserSpec;
+  readonly desired: DesiredUser;
+  /** Why the user cannot be applied, or null. */
+  readonly refused: { readonly reason: string; readonly message: string } | null;
+  /** The secrets to delete with the user. Empty unless it is being deleted. */
+  readonly ownedRows: readonly string[];
+}
+
+export const userSpec = (object: StoredObject): UserSpec => object.spec as UserSpec;
+
+/** The key of the user's MongoDB. The namespace defaults to the user's. */
+export function clusterKeyOf(user: StoredObject): ObjectKey {
+  const { name, namespace } = userSpec(user).mongodbResourceRef;
+  return { kind: 'MongoDB', namespace: namespace ?? user.metadata.namespace, name };
+}
+
+/** Defaults to `<cluster>-<user>-<db>`, reduced to DNS characters. */
+export function connectionSecretName(
+  user: StoredObject,
+  asked: string | null = userSpec(user).connectionStringSecretName ?? null,
+): string {
+  const spec = userSpec(user);
+  const made = `${spec.mongodbResourceRef.name}-${user.metadata.name}-${spec.db}`;
+  return asked ?? made.toLowerCase().replace(/[^a-z0-9-]/g, '');
+}
+
+/** The name of the password secret; null for users without a known password. */
+export function passwordSecret(user: StoredObject): string | null {
+  const spec = userSpec(user);
+  if (spec.db === EXTERNAL_DB || spec.scramSecretKeyRef !== undefined) return null;
+  const reference = spec.passwordSecretKeyRef;
+  return reference === undefined
+    ? namedSecret(user.metadata.namespace, connectionSecretName(user), 'password')
+    : namedSecret(user.metadata.namespace, reference.name, reference.key);
+}
+
+/** The name of the secret with the password or the precomputed credentials. */
+export function credentialSecret(user: StoredObject): string | null {
+  const scram = userSpec(user).scramSecretKeyRef;
+  return scram === undefined
+    ? passwordSecret(user)
+    : namedSecret(user.metadata.namespace, scram.name, scram.key);
+}
+
+function optionsOf({
+  authenticationRestrictions,
+  mechanisms,
+  customData,
+}: UserSpec): Pick<DesiredUser, 'options'> {
+  const set = Object.entries({ authenticationRestrictions, mechanisms, customData }).filter(
+    ([, value]) => value !== undefined,
+  );
+  return set.length === 0 ? {} : { options: Object.fromEntries(set) };
+}
+
+/** The planner drops a database user that it is not given. A clash of secret names must not cause that. */
+export function plannedUser({ desired, refused }: UserObject): readonly DesiredUser[] {
+  if (refused === null) return [desired];
+  return refused.reason === 'SecretNotOurs' ? [{ ...desired, skipped: true }] : [];
+}
+
+/** An in-memory index of users by cluster. */
+export class UserIndex {
+  readonly #byCluster = new Map<string, Map<string, StoredObject>>();
+
+  constructor(informer: Informer) {
+    informer.onChange((change) => this.#learn(change));
+    for (const object of informer.all('MongoDBUser')) this.#learn({ before: null, after: object });
+  }
+
+  of(cluster: { readonly namespace: string; readonly name: string }): readonly StoredObject[] {
+    return [...(this.#byCluster.get(`${cluster.namespace}/${cluster.name}`)?.values() ?? [])];
+  }
+
+  #learn({ before, after }: ObjectChanged): void {
+    if ((after ?? before)?.kind !== 'MongoDBUser') return;
+    if (before !== null) this.#byCluster.get(clusterText(before))?.delete(before.metadata.uid);
+    if (after === null) return;
+    const text = clusterText(after);
+    const users = this.#byCluster.get(text) ?? new Map<string, StoredObject>();
+    users.set(after.metadata.uid, after);
+    this.#byCluster.set(text, users);
+  }
+}
+
+function clusterText(user: StoredObject): string {
+  const { namespace, name } = clusterKeyOf(user);
+  return `${namespace}/${name}`;
+}
+
+/** Reads and writes users' passwords and connection string secrets. */
+export class UserSecrets {
+  readonly #secrets: Secrets;
+  /** Cached by secret name until `changed`: reading a password costs more than the rest of a reconcile. */
+  readonly #fingerprints = new Map<string, string | null>();
+  /** Counts invalidations, so that a value read during one is not cached. */
+  #changes = 0;
+  /** Confirmed owners of connection string secrets. Ownership never changes. */
+  readonly #owners = new Set<string>();
+  #key: Promise<Secret<string>> | null = null;
+
+  constructor(secrets: Secrets) {
+    this.#secrets = secrets;
+  }
+
+  /** Invalidates the fingerprints of the secrets with this prefix. */
+  changed(name: string): void {
+    this.#changes++;
+    for (const known of this.#fingerprints.keys())
+      if (known.startsWith(name)) this.#fingerprints.delete(known);
+  }
+
+  /** The cached password fingerprint; undefined if it must be read. */
+  known(user: StoredObject): string | null | undefined {
+    const reference = credentialSecret(user);
+    return reference === null ? null : this.#fingerprints.get(reference);
+  }
+
+  /** Generates a password, once, if the document refers to none. */
+  async desired(user: StoredObject, fresh: boolean): Promise<DesiredUser> {
+    const spec = userSpec(user);
+    const reference = credentialSecret(user);
+    const deleting = user.metadata.deletionTimestamp !== null;
+    const generated = (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) === undefined && !deleting;
+    return {
+      uid: user.metadata.uid,
+      name: user.metadata.name,
+      username: spec.username,
+      db: spec.db,
+      roles: spec.roles.map((role) => ({ role: role.name, db: role.db })),
+      ...optionsOf(spec),
+      passwordRef: reference,
+      passwordFingerprint: reference === null ? null : await this.#fingerprint(reference, fresh, generated),
+      ...(spec.connectionStringSecretName === undefined
+        ? {}
+        : { connectionSecret: spec.connectionStringSecretName }),
+      deleting,
+    };
+  }
+
+  password(reference: string): Promise<Secret<string> | null> {
+    return this.#secrets.get(reference);
+  }
+
+  /** A keyed hash of a named secret, cached until the secret changes; null if it does not exist. */
+  fingerprint(reference: string): Promise<string | null> {
+    return this.#fingerprint(reference, false, false);
+  }
+
+  async #fingerprint(reference: string, fresh: boolean, generated: boolean): Promise<string | null> {
+    const known = this.#fingerprints.get(reference);
+    if (!fresh && known !== undefined && (known !== null || !generated)) return known;
+    const changes = this.#changes;
+    const wanted = generated ? this.#secrets.ensure(reference, newPassword) : this.#secrets.get(reference);
+    const [value, key] = await Promise.all([wanted, this.#hmacKey()]);
+    const print =
+      value === null
+        ? null
+        : createHmac('sha256', key.reveal()).update(value.reveal()).digest('hex').slice(0, 32);
+    if (changes === this.#changes) this.#fingerprints.set(reference, print);
+    return print;
+  }
+
+  #hmacKey(): Promise<Secret<string>> {
+    this.#key ??= this.#secrets.ensure(FINGERPRINT_KEY, newPassword).catch((failure: unknown) => {
+      // Do not cache a transient store failure.
+      this.#key = null;
+      throw failure;
+    });
+    return this.#key;
+  }
+
+  /** Whether the connection string secret is unused or belongs to this user. */
+  async ownsConnectionSecret(user: StoredObject, name = connectionSecretName(user)): Promise<boolean> {
+    const { uid, namespace } = user.metadata;
+    if (this.#owners.has(`${uid}/${name}`)) return true;
+    const prefix = namedSecretPrefix(namespace, name);
+    const owner = await this.#secrets.get(`${prefix}${OWNER_KEY}`);
+    if (owner === null) return (await this.#secrets.get(`${prefix}connectionString.standard`)) === null;
+    if (owner.reveal() !== uid) return false;
+    this.#owners.add(`${uid}/${name}`);
+    return true;
+  }
+
+  /** Writes the changed keys of the connection string secret. Call it once the database user is confirmed. */
+  async publishConnection(user: StoredObject, desired: Desired, state: State): Promise<void> {
+    const spec = userSpec(user);
+    const reference = passwordSecret(user);
+    const password = reference === null ? null : await this.#secrets.get(reference);
+    const standard = userConnectionString(state, desired, { username: spec.username, db: spec.db, password });
+    if (standard === null) return;
+    const prefix = namedSecretPrefix(user.metadata.namespace, connectionSecretName(user));
+    const rows: readonly (readonly [string, Secret<string> | null])[] = [
+      [OWNER_KEY, secret(user.metadata.uid)],
+      ['username', secret(spec.username)],
+      ['password', password],
+      ['connectionString.standard', standard],
+    ];
+    for (const [key, value] of rows) {
+      // Writing a password back to its own row could undo a concurrent reset.
+      if (value === null || `${prefix}${key}` === reference) continue;
+      const stored = await this.#secrets.get(`${prefix}${key}`);
+      if (stored?.reveal() !== value.reveal()) await this.#secrets.put(`${prefix}${key}`, value);
+    }
+  }
+
+  /** The rows of the previous connection string secret after a rename, if this user owns it. */
+  async formerRows(user: StoredObject, asked: string | null): Promise<readonly string[]> {
+    const name = connectionSecretName(user, asked);
+    if (name === connectionSecretName(user)) return [];
+    const owner = await this.#secrets.get(`${namedSecretPrefix(user.metadata.namespace, name)}${OWNER_KEY}`);
+    return owner?.reveal() === user.metadata.uid ? this.ownedRows(user, name) : [];
+  }
+
+  /** The rows to delete with the user: its connection string secret, but never a supplied password. */
+  async ownedRows(user: StoredObject, name = connectionSecretName(user)): Promise<readonly string[]> {
+    const prefix = namedSecretPrefix(user.metadata.namespace, name);
+    if (!(await this.ownsConnectionSecret(user, name))) return [];
+    const given = userSpec(user).passwordSecretKeyRef;
+    if (given === undefined || given.name !== name) return [prefix];
+    return [OWNER_KEY, 'username', 'connectionString.standard'].map((key) => `${prefix}${key}`);
+  }
+}
+
+/**
+ * The cluster's users, each with any reason to reject it. The older of two documents with the same username wins.
+ * System usernames are reserved.
+ */
+export async function userObjects(
+  index: UserIndex,
+  secrets: UserSecrets,
+  cluster: StoredObject,
+  state: Pick<State, 'users' | 'adoption'>,
+  fresh: boolean,
+): Promise<readonly UserObject[]> {
+  const objects = [...index.of(cluster.metadata)].sort(byAge);
+  const seen = new Map<string, StoredObject>();
+  const users: UserObject[] = [];
+  for (const object of objects) {
+    const spec = userSpec(object);
+    const name = `${spec.db}.${spec.username}`;
+    const other = seen.get(name);
+    const refused =
+      refusal(spec, other, state) ?? notDropped(object, state) ?? (await foreignSecret(secrets, object));
+    if (other === undefined) seen.set(name, object);
+    const desired = await secrets.desired(object, fresh);
+    const ownedRows = desired.deleting ? await secrets.ownedRows(object) : [];
+    users.push({ object, spec, desired, refused, ownedRows });
+  }
+  return users;
+}
+
+function byAge({ metadata: a }: StoredObject, { metadata: b }: StoredObject): number {
+  if (a.creationTimestamp !== b.creationTimestamp) return a.creationTimestamp < b.creationTimestamp ? -1 : 1;
+  return a.uid < b.uid ? -1 : a.uid > b.uid ? 1 : 0;
+}
+
+function refusal(
+  spec: UserSpec,
+  other: StoredObject | undefined,
+  state: Pick<State, 'adoption'>,
+): UserObject['refused'] {
+  if (
+    spec.db === 'admin' &&
+    SYSTEM_USERNAMES.some((user) => [user, systemPrefix(state) + user].includes(spec.username))
+  ) {
+    return { reason: 'ReservedName', message: `${spec.username} in admin is a Belay system user` };
+  }
+  if (other === undefined) return null;
+  const { namespace, name } = keyOf(other);
+  return {
+    reason: 'NameTaken',
+    message: `${spec.db}.${spec.username} is already managed by MongoDBUser ${namespace}/${name}`,
+  };
+}
+
+/** A name that another document used is free only after that database user is dropped. */
+function notDropped(user: StoredObject, state: Pick<State, 'users'>): UserObject['refused'] {
+  const { username, db } = userSpec(user);
+  const holder = state.users.find(
+    (u) => u.username === username && u.db === db && u.uid !== user.metadata.uid,
+  );
+  return holder === undefined
+    ? null
+    : { reason: 'NameTaken', message: `${db}.${username} is pending deletion by another MongoDBUser` };
+}
+
+async function foreignSecret(secrets: UserSecrets, user: StoredObject): Promise<UserObject['refused']> {
+  if (user.metadata.deletionTimestamp !== null || (await secrets.ownsConnectionSecret(user))) return null;
+  return {
+    reason: 'SecretNotOurs',
+    message: `connection string secret ${connectionSecretName(user)} already exists and is not managed by this user`,
+  };
+}

@@ -1,0 +1,133 @@
+/** The status of a MongoDBUser, computed in its cluster's reconcile. Every wait has a reason. */
+
+import type { StoredObject } from '../../../../engine/store.ts';
+import { EXTERNAL_DB } from '../../../../model/index.ts';
+import {
+  type AppliedUser,
+  type Desired,
+  enablesMechanism,
+  type Plan,
+  type State,
+  UNCONFIRMED,
+  userHash,
+} from '../../../plan/index.ts';
+import { connectionSecretName, type UserObject } from './userObjects.ts';
+
+export interface UserCluster {
+  readonly state: State;
+  readonly desired: Desired;
+}
+
+interface UserPhase {
+  readonly phase: 'Pending' | 'Reconciling' | 'Ready' | 'Failed' | 'Deleting';
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** The engine adds `lastTransitionTime`. */
+export function userStatus(
+  user: UserObject,
+  cluster: UserCluster,
+  plan: Plan,
+): Readonly<Record<string, unknown>> {
+  const { state } = cluster;
+  const applied =
+    state.users.find((u) => u.uid === user.desired.uid && sameName(u, user) && u.hash !== UNCONFIRMED) ??
+    null;
+  const mechanisms = user.spec.db === EXTERNAL_DB ? ['MONGODB-X509'] : (user.spec.mechanisms ?? []);
+  const warnings = mechanisms
+    .filter((name) => enablesMechanism(cluster.desired, name) === false)
+    .map(
+      (name) =>
+        `cannot authenticate with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
+    );
+  return { ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user), warnings };
+}
+
+const sameName = (applied: AppliedUser, user: UserObject): boolean =>
+  applied.username === user.desired.username && applied.db === user.desired.db;
+
+function userPhase(
+  user: UserObject,
+  applied: AppliedUser | null,
+  cluster: UserCluster,
+  plan: Plan,
+): UserPhase {
+  const { state } = cluster;
+  const { desired } = user;
+  const problem = problemOf(user, state);
+  if (problem !== null) return problem;
+  if (desired.deleting)
+    return { phase: 'Deleting', reason: 'Deleting', message: 'dropping the user from the database' };
+  if (applied?.hash === userHash(desired, cluster)) {
+    return { phase: 'Ready', reason: 'Applied', message: 'the user is up to date' };
+  }
+  const ready = state.replicaSets.every((set) => set.stage === 'ready');
+  if (ready && plan.act?.because === 'UserChanged') {
+    return { phase: 'Reconciling', reason: 'UserChanged', message: 'applying the user to the database' };
+  }
+  return ready
+    ? { phase: 'Pending', reason: 'WaitingForPrimary', message: 'waiting for a primary' }
+    : { phase: 'Pending', reason: 'WaitingForCluster', message: 'waiting for the cluster to become ready' };
+}
+
+function problemOf(user: UserObject, state: State): UserPhase | null {
+  const { desired, refused } = user;
+  const names = state.users
+    .filter((u) => u.uid === desired.uid && (desired.deleting || !sameName(u, user)))
+    .map((u) => `${u.db}.${u.username}`);
+  const drop = state.retries.find((r) => r.action === 'dropUser' && names.includes(r.member));
+  if (drop !== undefined) {
+    const message = `${drop.member} could not be dropped: ${drop.message}`;
+    return { phase: desired.deleting ? 'Deleting' : 'Pending', reason: drop.code, message };
+  }
+  if (desired.deleting) return null;
+  if (refused !== null) return { phase: 'Failed', ...refused };
+  if (desired.passwordRef !== null && desired.passwordFingerprint === null) {
+    const message = `password secret ${desired.passwordRef} does not exist`;
+    return { phase: 'Pending', reason: 'UserPasswordMissing', message };
+  }
+  const retry = state.retries.find((r) => r.action === 'applyUser' && r.member === desired.uid);
+  if (retry === undefined) return null;
+  const phase = retry.code === 'CredentialRepairRequired' ? 'Failed' : 'Pending';
+  return { phase, reason: retry.code, message: retry.message };
+}
+
+/** Warnings for the database's status, one for each MongoDBUser with a problem. */
+export const userWarnings = (users: readonly UserObject[], state: State): readonly string[] =>
+  users.flatMap((user) => {
+    const problem = problemOf(user, state);
+    return problem === null ? [] : [`MongoDBUser ${user.desired.name} is not ready: ${problem.message}`];
+  });
+
+/** The status of a user whose MongoDB does not exist. */
+export const orphanStatus = (user: StoredObject, message: string): Readonly<Record<string, unknown>> =>
+  statusOf(user, { phase: 'Pending', reason: 'ClusterNotFound', message }, null, null);
+
+function statusOf(
+  object: StoredObject,
+  { phase, reason, message }: UserPhase,
+  applied: AppliedUser | null,
+  user: UserObject | null,
+): Readonly<Record<string, unknown>> {
+  const ready = phase === 'Ready';
+  return {
+    observedGeneration: object.metadata.generation,
+    phase,
+    message,
+    conditions: [
+      {
+        type: 'Ready',
+        status: ready ? 'True' : 'False',
+        reason,
+        message,
+        observedGeneration: object.metadata.generation,
+      },
+    ],
+    warnings: [],
+    ...(applied === null ? {} : { username: applied.username, db: applied.db }),
+    ...(ready && user !== null
+      ? { roles: user.spec.roles, connectionStringSecretName: connectionSecretName(object) }
+      : {}),
+  };
+}

@@ -1,0 +1,68 @@
+/** Runs commands on a member and converts the replies to outcomes. */
+import { unreachable } from '../../../base/error.ts';
+import type { CommandOutcome, Login, MemberCommand, StepOutcome } from '../../plan/index.ts';
+import type { Effect } from './effect.ts';
+import type { SystemUsername } from './systemUsers.ts';
+import { COMMAND_LIMIT } from './within.ts';
+import { member, ref, type Work } from './work.ts';
+
+export async function command(
+  work: Work,
+  via: string,
+  what: MemberCommand,
+  result: Extract<StepOutcome, { kind: 'done' }>['result'] = {},
+): Promise<Effect> {
+  return { outcome: outcomeOf(await run(work, via, what), result) };
+}
+
+export function run(work: Work, via: string, what: MemberCommand): Promise<CommandOutcome> {
+  const { agents, stepId, fence } = work;
+  return agents.run(ref(member(work, via)), what, { timeoutMillis: COMMAND_LIMIT, stepId, fence });
+}
+
+/** Runs as a system user, falling back to the staged password during a rotation. */
+export async function runAs(
+  work: Work,
+  via: string,
+  user: SystemUsername,
+  what: (as: Login) => MemberCommand,
+): Promise<CommandOutcome> {
+  const { credentials, state } = work;
+  const answer = await run(work, via, what(await credentials.login(state.uid, user)));
+  if (answer.kind !== 'refused' || answer.class !== 'credentials') return answer;
+  const next = await credentials.stagedLogin(state.uid, user);
+  return next === null ? answer : run(work, via, what(next));
+}
+
+export async function commandAs(
+  work: Work,
+  via: string,
+  user: SystemUsername,
+  what: (as: Login) => MemberCommand,
+): Promise<Effect> {
+  return { outcome: outcomeOf(await runAs(work, via, user, what), {}) };
+}
+
+export function outcomeOf(
+  answer: CommandOutcome,
+  result: Extract<StepOutcome, { kind: 'done' }>['result'],
+): StepOutcome {
+  switch (answer.kind) {
+    case 'done':
+      return { kind: 'done', result };
+    case 'unknown':
+      return { kind: 'unknown', message: answer.message };
+    case 'refused': {
+      const credentials = answer.class === 'credentials';
+      const code = credentials ? 'CredentialRepairRequired' : answer.codeName;
+      const retry = answer.class === 'transient' ? 'later' : 'never';
+      return { kind: 'failed', code, message: answer.message, retry };
+    }
+    default:
+      return unreachable(answer);
+  }
+}
+
+/** Marks a failed login check as retryable. */
+export const notConfirmed = (outcome: StepOutcome): StepOutcome =>
+  outcome.kind === 'failed' ? { ...outcome, code: 'LoginNotConfirmed', retry: 'later' } : outcome;

@@ -1,0 +1,21 @@
+/** The provider's view of the CAs that sign member certificates. */
+import type { CertificateAuthority } from '../../../security/types.ts';
+
+export interface DatabaseCas {
+  /** Gives a new database its CA. Call it before creating the keyfile; it does nothing afterwards. */
+  ensure(uid: string): Promise<void>;
+  /** Reads a database's CA from the store. */
+  read(uid: string): Promise<CertificateAuthority>;
+  /** A database's CA as last read, or null if it must be read. */
+  cached(uid: string): CertificateAuthority | null;
+}
+
+/** One CA for all databases, for simulations and benchmarks that open no TLS connection to a member. */
+export const singleCa = (ca: CertificateAuthority): DatabaseCas => ({
+  ensure: async () => {},
+  read: async () => {
+    await ca.refresh();
+    return ca;
+  },
+  cached: () => ca,
+});

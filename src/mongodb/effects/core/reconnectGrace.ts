@@ -1,0 +1,45 @@
+/**
+ * The grace period for agents to reconnect after the control plane starts. Agents retry every five seconds, but a large
+ * fleet takes longer to accept, so the period extends while they keep arriving.
+ */
+
+import type { Clock } from '../../../base/clock.ts';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+
+/** Every reachable agent retries within this time. */
+const FIRST: Millis = 10 * SECOND;
+/** The extension after each new connection. */
+const GAP: Millis = 3 * SECOND;
+/** The maximum grace period. */
+const LONGEST: Millis = 2 * MINUTE;
+
+export class ReconnectGrace {
+  readonly #clock: Clock;
+  readonly #startedAt: Millis;
+  readonly #hosts = new Set<string>();
+  #until: Millis;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#startedAt = this.#steady();
+    this.#until = this.#startedAt + FIRST;
+  }
+
+  /** The current end of the grace period, which may be in the past. */
+  get until(): Millis {
+    return this.#clock.now() + this.#until - this.#steady();
+  }
+
+  /** Monotonic, so that setting the clock back does not stall the control plane. */
+  #steady(): Millis {
+    return this.#clock.monotonic?.() ?? this.#clock.now();
+  }
+
+  /** Records a connection. Only a host's first one extends the period. */
+  heard(host: string): void {
+    const now = this.#steady();
+    if (now >= this.#until || this.#hosts.has(host)) return;
+    this.#hosts.add(host);
+    this.#until = Math.min(Math.max(this.#until, now + GAP), this.#startedAt + LONGEST);
+  }
+}

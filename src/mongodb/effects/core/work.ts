@@ -1,0 +1,85 @@
+/** Types and helpers shared by all effects. */
+
+import type { Clock } from '../../../base/clock.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Agents, MemberRef, Precondition } from '../../../channel/agents.ts';
+import type { Informer } from '../../../engine/informer.ts';
+import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
+import type { Platforms } from '../../../platforms/platform.ts';
+import {
+  type Desired,
+  type MemberState,
+  memberOf,
+  type State,
+  type Step,
+  type StepOf,
+  type StepOutcome,
+  stateOf,
+  views,
+} from '../../plan/index.ts';
+import type { SuppliedCertificates } from '../changes/tls/supplied.ts';
+import type { UserSecrets } from '../changes/users/userObjects.ts';
+import type { Observation } from '../observe.ts';
+import type { BackupIndex } from '../protection/backup/objects.ts';
+import type { Storages } from '../protection/backup/storages.ts';
+import type { Credentials } from './credentials.ts';
+import type { Effect } from './effect.ts';
+import type { PlatformDeps } from './observePlatform.ts';
+
+export interface EffectDeps {
+  readonly agents: Agents;
+  readonly platforms: Platforms;
+  readonly portsKept?: PlatformDeps['portsKept'];
+  readonly store: Store;
+  readonly informer: Informer;
+  readonly clock: Clock;
+  readonly credentials: Credentials;
+  readonly certificates: SuppliedCertificates;
+  readonly userSecrets: UserSecrets;
+  readonly backupIndex: BackupIndex;
+  readonly storages: Storages;
+  /** Identity of this installation: part of every owner marker. */
+  readonly installation: string;
+}
+
+/** The context of one effect. */
+export interface Work extends EffectDeps {
+  readonly desired: Desired;
+  readonly state: State;
+  readonly object: StoredObject;
+  readonly reading: Observation;
+  readonly stepId: string;
+  readonly fence: Fence;
+}
+
+export type StepEffect<S> = (work: Work, step: S) => Effect | Promise<Effect>;
+
+/** An effect for every kind in the union `S`. */
+export type EffectTable<S extends Step> = { readonly [K in S['kind']]: StepEffect<StepOf<K>> };
+
+export const done = (result: Extract<StepOutcome, { kind: 'done' }>['result']): Effect => ({
+  outcome: { kind: 'done', result },
+});
+
+export function member(work: Pick<Work, 'state'>, name: string): MemberState {
+  const found = memberOf(work.state, name);
+  if (found === null) throw new BelayError('NotPlaced', `member ${name} does not exist`, { retry: 'never' });
+  return found;
+}
+
+/** A member observed as a non-primary may have been elected since, so the agent checks before stopping it. */
+export function primaryPrecondition(
+  { state, reading: observation }: Work,
+  { name }: MemberState,
+): Precondition {
+  const view = views(state, observation).find((v) => v.member.name === name);
+  return view !== undefined && stateOf(view) === 'PRIMARY' ? {} : { unlessPrimary: true };
+}
+
+export const notPlaced = (name: string): BelayError =>
+  new BelayError('NotPlaced', `${name} has not been scheduled yet`, { retry: 'later' });
+
+export function ref({ name, host, serviceId }: MemberState): MemberRef {
+  if (host === null || serviceId === null) throw notPlaced(name);
+  return { host, serviceId };
+}

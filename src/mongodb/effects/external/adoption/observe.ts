@@ -1,0 +1,167 @@
+/** Has an agent inspect the replica set of an adoption. The control plane may have no route to it. */
+
+import type { Clock } from '../../../../base/clock.ts';
+import { asBelayError } from '../../../../base/error.ts';
+import { type Millis, SECOND } from '../../../../base/units.ts';
+import type { Agents } from '../../../../channel/agents.ts';
+import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../../protocol/external.ts';
+import type { DatabaseFacts } from '../../../../protocol/facts.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import { isAdoptionAt } from '../../../plan/core/activity/adoption.ts';
+import { configOf, view } from '../../../plan/core/interpret.ts';
+import { externalHosts } from '../../../plan/external/adoption/status.ts';
+import type { AdoptionState, ObservedAdoption } from '../../../plan/external/adoption/types.ts';
+import { type Desired, memberHost, type Observed, type State } from '../../../plan/index.ts';
+import type { Credentials } from '../../core/credentials.ts';
+import { externalAccess, type ReadNamed } from './access.ts';
+
+interface Deps {
+  readonly agents: Agents;
+  readonly clock: Clock;
+  readonly credentials: Credentials;
+}
+
+interface Cluster {
+  readonly desired: Desired;
+  readonly state: State;
+  /** The agents' last reports. */
+  readonly members: Observed['members'];
+}
+
+/** How many hosts try to find the primary. */
+const MOST_HOSTS = 3;
+/** So that a seed that does not respond delays few reconciles. */
+const CLIENTS_KEPT: Millis = 5 * SECOND;
+/** So that progress reports do not each cause a round of commands on every member. */
+const INSPECTION_KEPT: Millis = 3 * SECOND;
+
+/** `complete`: for admission and previews, which may have to plan an abort. */
+export async function observeAdoption(
+  deps: Deps,
+  cluster: Cluster,
+  read: ReadNamed,
+  complete: boolean,
+): Promise<Pick<Observed, 'adoption'>> {
+  const { state, desired } = cluster;
+  if (state.adoption === undefined || isAdoptionAt(state, 'Finished', 'Aborted')) return {};
+  const access = await externalAccess({ ...cluster, credentials: deps.credentials }, read, deps.clock.now());
+  if (!access.ok)
+    return { adoption: { via: null, members: [], failure: { cause: 'secret', message: access.error } } };
+  const { adoption } = state;
+  if (complete || desired.deleting !== null) return { adoption: await inspect(deps, cluster, access.value) };
+  if (isAdoptionAt(state, 'AwaitingFinish'))
+    return {
+      adoption: await recent(deps, adoption, CLIENTS_KEPT, () => listClients(deps, cluster, access.value)),
+    };
+  const kept = awaitsInitialSync(cluster, observations.get(adoption)?.found) ? INSPECTION_KEPT : 0;
+  return { adoption: await recent(deps, adoption, kept, () => inspect(deps, cluster, access.value)) };
+}
+
+/** A reconfiguration or another stage replaces the key, which discards the observation. */
+const observations = new WeakMap<AdoptionState, { readonly at: Millis; readonly found: ObservedAdoption }>();
+
+async function recent(
+  { clock }: Deps,
+  adoption: AdoptionState,
+  maxAge: Millis,
+  observe: () => Promise<ObservedAdoption>,
+): Promise<ObservedAdoption> {
+  const known = observations.get(adoption);
+  if (known !== undefined && Math.abs(clock.now() - known.at) < maxAge) return known.found;
+  const found = await observe();
+  observations.set(adoption, { at: clock.now(), found });
+  return found;
+}
+
+/** No vote has moved, and none can while a new member is in initial sync. Its agent reports when that ends. */
+function awaitsInitialSync({ state, members }: Cluster, last: ObservedAdoption | undefined): boolean {
+  const managed = state.members.map(memberHost);
+  const syncs = (database?: DatabaseFacts | null): boolean =>
+    database?.kind === 'reachable' && database.state === 'STARTUP2';
+  const voting = last?.members.some(
+    ({ database }) =>
+      database.kind === 'reachable' &&
+      database.config?.members.some(({ host, votes }) => votes > 0 && managed.includes(host)),
+  );
+  return (
+    isAdoptionAt(state, 'Moving') &&
+    voting === false &&
+    state.members.some(
+      (member, i) =>
+        syncs(view(member, members[i] ?? null).database) &&
+        syncs(last?.members.find(({ host }) => host === managed[i])?.database),
+    )
+  );
+}
+
+/** The hosts of members come first: their view of the network is the one that matters. */
+function inspectingHosts({ agents }: Deps, { state, desired }: Cluster): readonly string[] {
+  const others = desired.hosts ?? agents.hosts().map(({ facts }) => facts.name);
+  const all = new Set([...state.members.flatMap(({ host }) => host ?? []), ...others.toSorted()]);
+  return [...all].filter((host) => agents.host(host)?.connected).slice(0, MOST_HOSTS);
+}
+
+const ask = async (
+  { agents }: Deps,
+  via: string,
+  request: InspectRequest,
+): Promise<readonly ExternalMemberFacts[]> => (await agents.inspectExternal?.(via, request)) ?? [];
+
+async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Promise<ObservedAdoption> {
+  const { state, desired } = cluster;
+  const checking = isAdoptionAt(state, 'Checking');
+  const managed = checking ? [] : state.members.flatMap((member) => memberHost(member) ?? []);
+  const original = (state.adoption?.original ?? []).map(({ host }) => host);
+  const hosts = [...new Set([...(desired.adoption?.seeds ?? []), ...(checking ? [] : original), ...managed])];
+  let first: ObservedAdoption | undefined;
+  for (const via of inspectingHosts(deps, cluster)) {
+    const found = await inspectFrom(deps, via, { ...access, hosts, depth: checking ? 'details' : 'status' });
+    if (found.members.some(({ database }) => database.kind === 'reachable' && database.writablePrimary))
+      return { ...found, unreachable: await unreachableFromNewMembers(deps, cluster, access, found) };
+    if (first === undefined || first.failure !== undefined) first = found;
+  }
+  const message = 'no host is connected that could inspect the replica set';
+  return first ?? { via: null, members: [], failure: { cause: 'agent', message } };
+}
+
+async function inspectFrom(deps: Deps, via: string, request: InspectRequest): Promise<ObservedAdoption> {
+  if (lacks(deps.agents.host(via)?.facts, 'adoption')) {
+    const message = `the agent on host ${via} is too old for an adoption`;
+    return { via, members: [], failure: { cause: 'oldAgent', message } };
+  }
+  try {
+    return { via, members: await ask(deps, via, request) };
+  } catch (failure) {
+    const message = `host ${via} did not inspect the replica set: ${asBelayError(failure).message}`;
+    return { via, members: [], failure: { cause: 'agent', message } };
+  }
+}
+
+async function unreachableFromNewMembers(
+  deps: Deps,
+  { state }: Cluster,
+  access: ExternalAccess,
+  { via, members }: ObservedAdoption,
+): Promise<NonNullable<ObservedAdoption['unreachable']>> {
+  if (!isAdoptionAt(state, 'Checking', 'Moving')) return {};
+  const hosts = members
+    .filter(({ database }) => database.kind === 'reachable' && database.config !== null)
+    .map(({ host }) => host);
+  const waiting = state.members.filter((m) => m.stage === 'healthy' && !hosts.includes(memberHost(m) ?? ''));
+  const entries = waiting.map(async ({ name, host }) => {
+    if (host === null || host === via) return [name, []] as const;
+    // Heartbeats show the same problem once the member has joined, only less clearly.
+    return [name, await ask(deps, host, { ...access, hosts, depth: 'connection' }).catch(() => [])] as const;
+  });
+  return Object.fromEntries(await Promise.all(entries));
+}
+
+async function listClients(deps: Deps, cluster: Cluster, access: ExternalAccess): Promise<ObservedAdoption> {
+  const [via = null] = inspectingHosts(deps, cluster);
+  const { state, members } = cluster;
+  const config = configOf(state.members.map((member, i) => view(member, members[i] ?? null)));
+  const request = { ...access, hosts: externalHosts(state, config), depth: 'clients' } as const;
+  const seeds = via === null ? [] : await ask(deps, via, request).catch(() => []);
+  const lists = seeds.flatMap(({ clients }) => (clients === undefined ? [] : [clients]));
+  return { via, members: [], ...(lists.length > 0 && { clients: lists.flat() }) };
+}

@@ -1,0 +1,61 @@
+import { BelayError } from '../../../../base/error.ts';
+import { keyOf } from '../../../../engine/informer.ts';
+import type { MongoDBSpec } from '../../../../model/index.ts';
+import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
+import type { Effect } from '../../core/effect.ts';
+import { deleteRuntime, deleteVolume } from '../../core/infrastructure.ts';
+import { CLUSTER_FINALIZER, clusterSecrets, databaseCaSecrets, KEPT_ANNOTATION } from '../../core/names.ts';
+import { isAbout } from '../../core/operationObjects.ts';
+import { done, type EffectTable, type Work } from '../../core/work.ts';
+
+export const REMOVAL_EFFECTS: EffectTable<RemovalStep> = {
+  setSuspend: (work, step) => setSuspend(work, step.suspend),
+  deleteRuntime: (work, step) => deleteRuntime(work, step.member),
+  deleteVolume: (work, step) => deleteVolume(work, step.member),
+  deleteSecrets: ({ state }) => ({
+    ...done({}),
+    also: { secretPrefixesToDelete: [clusterSecrets(state.uid)] },
+  }),
+  forget,
+};
+
+/** Fails if the spec changed after planning, so that a stalled control plane reverts nothing. */
+async function setSuspend({ store, informer, object }: Work, suspend: boolean): Promise<Effect> {
+  const latest = await store.get(keyOf(object));
+  if (latest === null || latest.metadata.uid !== object.metadata.uid)
+    throw new BelayError('NotFound', 'the MongoDB no longer exists', { retry: 'later' });
+  const spec = latest.spec as MongoDBSpec;
+  if (spec.suspend === suspend) return done({ generation: latest.metadata.generation });
+  if (latest.metadata.generation !== object.metadata.generation)
+    throw new BelayError('Conflict', 'the object was modified concurrently', { retry: 'later' });
+  const { [KEPT_ANNOTATION]: _, ...annotations } = latest.metadata.annotations;
+  const change = { spec: { ...spec, suspend }, ...(suspend ? {} : { annotations }) };
+  const changed = await store.update(keyOf(object), change, latest.metadata.resourceVersion);
+  if (changed !== null) informer.upsert(changed);
+  return done({ generation: changed?.metadata.generation ?? latest.metadata.generation });
+}
+
+/** Deletes the state and the finalizer in one transaction. */
+async function forget(work: Work): Promise<Effect> {
+  const { object } = work;
+  await forgetOperations(work);
+  const release = { key: keyOf(object), uid: object.metadata.uid, finalizer: CLUSTER_FINALIZER };
+  return {
+    ...done({}),
+    also: {
+      releases: [release],
+      forgetState: true,
+      secretPrefixesToDelete: [clusterSecrets(work.state.uid), databaseCaSecrets(work.state.uid)],
+    },
+  };
+}
+
+/** A later cluster with the same name must not inherit these operations. */
+async function forgetOperations({ informer, store, object }: Work): Promise<void> {
+  for (const operation of informer.all('Operation')) {
+    if (!isAbout(operation, object)) continue;
+    await store.update(keyOf(operation), { finalizers: [], delete: true }).catch((failure: unknown) => {
+      if (!(failure instanceof BelayError && failure.code === 'NotFound')) throw failure;
+    });
+  }
+}

@@ -1,0 +1,119 @@
+/** Reconciles the Backups that no database does: those whose source is gone, and deleted ones that PBM has released. */
+
+import { asBelayError } from '../../../../base/error.ts';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { keyOf } from '../../../../engine/informer.ts';
+import type { Reconciler } from '../../../../engine/provider.ts';
+import type { StoredObject } from '../../../../engine/store.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
+import type { StorageCommand, StorageResult } from '../../../../protocol/pbm.ts';
+import { isUnfinished, timeText, withChecks } from '../../../plan/protection/backup/catalog.ts';
+import { withListedRange, withRange } from '../../../plan/protection/backup/ranges.ts';
+import { expiryOf } from '../../../plan/protection/backup/retention.ts';
+import { completeStatus } from '../../../plan/protection/backup/status.ts';
+import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
+import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
+import { backupSpecOf, backupStatusOf, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
+import type { ReconcilerDeps } from './observe.ts';
+import { storageHosts } from './storageHosts.ts';
+import { storageStatusOf, succeeded } from './storages.ts';
+
+const RETRY: Millis = 15 * SECOND;
+const DELETE_LIMIT: Millis = 5 * MINUTE;
+
+export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
+  kind: 'Backup',
+  reconcile: (uid) => reconcile(deps, uid),
+  drop: () => {},
+});
+
+async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | null> {
+  const { informer, store, clock, backupIndex } = deps;
+  const backup = informer.byUid(uid);
+  const fence = deps.fenceOf(uid);
+  if (backup === null || fence === null) return null;
+  const status = backupStatusOf(backup);
+  const database = informer.get(databaseKeyOf(backup)) ?? (await store.get(databaseKeyOf(backup)));
+  const attached = database !== null && isBackupOf(backup, database);
+  if (attached && status.state !== 'Deleting') return null;
+  const key = keyOf(backup);
+  const deleting = backup.metadata.deletionTimestamp !== null;
+  const report = (value: Partial<BackupStatus>): Promise<unknown> =>
+    store.commit({ fence, status: [{ key, uid, value: completeStatus(value, deleting) }] });
+  const neededBy = backupIndex.neededBy(backup);
+  if (deleting) {
+    const obstacle =
+      neededBy === null
+        ? (pruneWait(backup, attached ? database : null) ?? (await deleteFiles(deps, backup, attached)))
+        : `${neededBy} needs it`;
+    if (obstacle === null)
+      await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
+    else await report({ ...status, message: `deletion is pending: ${obstacle}` });
+    return obstacle === null ? null : clock.now() + RETRY;
+  }
+  const expiry = expiryOf({ spec: backupSpecOf(backup), status });
+  if (expiry <= clock.now() && neededBy === null)
+    await store.update(key, { delete: true }, backup.metadata.resourceVersion);
+  else await report(detachedStatus(deps, backup));
+  return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
+}
+
+function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObject): Partial<BackupStatus> {
+  const status = backupStatusOf(backup);
+  const { namespace, uid, annotations } = backup.metadata;
+  if (!isUnfinished(status)) {
+    const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
+    const checks = storage === null ? {} : storageStatusOf(storage);
+    return withRange(
+      withChecks({ uid, status, drillFailure: annotations[DRILL_FAILURE_ANNOTATION] }, checks),
+      withListedRange(
+        status,
+        checks.findings?.find((finding) => finding.uid === uid),
+      ),
+    );
+  }
+  const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
+  return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'
+    ? { state: 'Waiting', message }
+    : { ...status, state: 'Cancelled', message, finishedAt: timeText(clock.now()) };
+}
+
+/** A prune locks the repository, which a running snapshot needs between its two passes. */
+function pruneWait(backup: StoredObject, database: StoredObject | null): string | null {
+  const { running, member } = (database?.status as MongoDBStatus | null)?.backup ?? {};
+  return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
+}
+
+/** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
+async function deleteFiles(
+  { storages, backupIndex }: ReconcilerDeps,
+  backup: StoredObject,
+  attached: boolean,
+): Promise<string | null> {
+  const { storage: name, prefix, pbmName } = backupStatusOf(backup);
+  if (name === undefined || prefix === undefined || pbmName === undefined) return null;
+  const { namespace } = backup.metadata;
+  const users = backupIndex.usersOf({ namespace, name });
+  const hosts = storageHosts({ users, backups: [backup] });
+  try {
+    const storage = await storages.resolve(namespace, name, prefix);
+    const others = users.filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === prefix);
+    const folder = { storage, ...(hasSnapshots(others) && { snapshots: {} }) };
+    const access = hasSnapshots([backup]) && { snapshots: await storages.snapshotAccess(namespace, name) };
+    const run = (command: StorageCommand): Promise<StorageResult> =>
+      storages.run(command, hosts, DELETE_LIMIT);
+    const deleted = await run({ kind: 'deleteBackup', storage, backup: pbmName, ...access });
+    // The repository goes with the last snapshot, even if its password is lost.
+    if (!attached && (deleted.ok || (access && !deleted.pending))) {
+      const { found } = succeeded(await run({ kind: 'list', ...folder }));
+      if (found.every(({ backups }) => backups.length === 0)) {
+        succeeded(await run({ kind: 'purge', ...folder }));
+        return null;
+      }
+    }
+    succeeded(deleted);
+    return null;
+  } catch (failure) {
+    return asBelayError(failure).message;
+  }
+}

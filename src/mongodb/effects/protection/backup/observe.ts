@@ -1,0 +1,154 @@
+/** The backup part of a database's observation. It is read from memory. */
+
+import type { Clock } from '../../../../base/clock.ts';
+import type { Agents } from '../../../../channel/agents.ts';
+import type { Informer } from '../../../../engine/informer.ts';
+import type { Subject } from '../../../../engine/provider.ts';
+import type { Fence, Store, StoredObject } from '../../../../engine/store.ts';
+import type { TaskView } from '../../../../maintenance/service/ports.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import { storageLocation } from '../../../../protocol/pbm.ts';
+import type { Desired, State } from '../../../plan/index.ts';
+import type {
+  BackupRequest,
+  ObservedBackups,
+  ObservedStorage,
+} from '../../../plan/protection/backup/types.ts';
+import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
+import { CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
+import {
+  type BackupIndex,
+  backupSpecOf,
+  backupStatusOf,
+  isBackupOf,
+  sourceKeyOf,
+  storageNamesOf,
+} from './objects.ts';
+import { storageMarkersOf, storagePathsOf } from './storagePaths.ts';
+import { folderOf, type Storages, storageSpecOf, storageStatusOf, unreportedOf } from './storages.ts';
+
+export interface BackupDeps {
+  readonly agents: Agents;
+  readonly informer: Informer;
+  readonly backupIndex: BackupIndex;
+  readonly storages: Storages;
+  readonly gate?: TaskView;
+}
+
+export interface ReconcilerDeps extends BackupDeps {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly fenceOf: (uid: string) => Fence | null;
+}
+
+type Cluster = Subject<Desired, State>;
+
+export const usesBackups = ({ backupIndex }: BackupDeps, { object, desired, state }: Cluster): boolean =>
+  desired.backup !== undefined ||
+  state.backup !== undefined ||
+  sourceKeyOf(object) !== null ||
+  backupIndex.restoresOf(object).length > 0 ||
+  backupIndex.backupsNaming(desired).some((backup) => isBackupOf(backup, object));
+
+export async function observeBackups(
+  deps: BackupDeps,
+  { object, desired, state }: Cluster,
+): Promise<{ readonly backup: ObservedBackups; readonly restoreObjects: readonly StoredObject[] }> {
+  const { informer, backupIndex, agents } = deps;
+  const { namespace } = desired;
+  const restoreObjects = backupIndex.restoresOf(object);
+  const backups = backupIndex
+    .backupsNaming(desired)
+    .filter((backup) => isBackupOf(backup, object) && backupStatusOf(backup).state !== 'Deleting')
+    .map((backup) => requestOf(backup, backupIndex));
+  const names = new Set([
+    ...storageNamesOf(object),
+    ...[state.restore?.active?.safetyStorage].filter((name) => name !== undefined),
+    ...backups.flatMap(({ spec, status }) => status.storage ?? spec.storage ?? []),
+  ]);
+  const own = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);
+  const borrowed = [object, ...restoreObjects].flatMap((reader) => sourceStorageOf(informer, reader) ?? []);
+  const cas = [...own, ...borrowed]
+    .map(storageSpecOf)
+    .flatMap((spec) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
+  const storages = new Map<string, ObservedStorage>();
+  for (const storage of own)
+    storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
+  const hosts = state.members.flatMap(({ host }) => agents.host(host ?? '')?.facts ?? []);
+  return {
+    restoreObjects,
+    backup: {
+      backups,
+      storages,
+      caPem: [...new Set(cas)].sort().join('\n'),
+      ...storagePathsOf(deps, state, own),
+      storageMarkers: storageMarkersOf(informer, state, own, desired.backup?.storage),
+      unsupportedHosts: hosts.filter((host) => lacks(host, 'backups')).map(({ name }) => name),
+      hostsWithoutSnapshots: hosts.filter((host) => lacks(host, 'snapshots')).map(({ name }) => name),
+      waitingTask:
+        deps.gate?.waitingForBackup?.(
+          state.replicaSets.map((set) => replicaSetKey(namespace, desired.name, set.name)),
+        ) ?? null,
+    },
+  };
+}
+
+function sourceStorageOf(informer: Informer, reader: StoredObject): StoredObject | null {
+  const key = sourceKeyOf(reader);
+  const backup = key && informer.get(key);
+  return (
+    backup &&
+    informer.get({
+      kind: 'BackupStorage',
+      namespace: backup.metadata.namespace,
+      name: backupStatusOf(backup).storage ?? '',
+    })
+  );
+}
+
+function requestOf(backup: StoredObject, index: BackupIndex): BackupRequest {
+  const { uid, name, creationTimestamp, deletionTimestamp, annotations } = backup.metadata;
+  return {
+    uid,
+    name,
+    createdAt: Date.parse(creationTimestamp),
+    spec: backupSpecOf(backup),
+    status: backupStatusOf(backup),
+    cancelRequested: annotations[CANCEL_ANNOTATION] !== undefined,
+    deleting: deletionTimestamp !== null,
+    drillFailure: annotations[DRILL_FAILURE_ANNOTATION],
+    neededBy: index.neededBy(backup),
+  };
+}
+
+async function observeStorage(
+  { storages }: BackupDeps,
+  storage: StoredObject,
+  prefix: string,
+): Promise<ObservedStorage> {
+  const {
+    observedGeneration,
+    lastChecked,
+    conditions = [],
+    missing = [],
+    findings = [],
+    unchecked = [],
+    hostsWithoutMarker = [],
+  } = storageStatusOf(storage);
+  const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
+  return {
+    location: storageLocation(folderOf(storageSpecOf(storage), prefix)),
+    revision: await storages.revision(storage),
+    encrypted: storageSpecOf(storage).encryption !== undefined,
+    checkedAt:
+      observedGeneration === storage.metadata.generation && lastChecked !== undefined
+        ? Date.parse(lastChecked)
+        : null,
+    problem: failed === undefined ? null : { reason: failed.reason, message: failed.message },
+    missing,
+    findings,
+    unchecked,
+    hostsWithoutMarker,
+    unreported: unreportedOf(storage),
+  };
+}

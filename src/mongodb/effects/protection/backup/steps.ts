@@ -1,0 +1,174 @@
+import { asBelayError, BelayError } from '../../../../base/error.ts';
+import { keyOf } from '../../../../engine/informer.ts';
+import type { ObjectChange, StoredObject } from '../../../../engine/store.ts';
+import { profileName } from '../../../../model/pbmSupport.ts';
+import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol/pbm.ts';
+import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
+import type { StepOf } from '../../../plan/index.ts';
+import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
+import { backupState } from '../../../plan/protection/backup/state.ts';
+import type { BackupStep, PbmTask } from '../../../plan/protection/backup/types.ts';
+import { command } from '../../core/commands.ts';
+import type { Effect } from '../../core/effect.ts';
+import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
+import { done, type EffectTable, type Work } from '../../core/work.ts';
+import { backupStatusOf, hasSnapshots, isBackupOf } from './objects.ts';
+import { storageHosts } from './storageHosts.ts';
+import { succeeded, usableOn } from './storages.ts';
+
+export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
+  pbmGoal: async (work, step) =>
+    command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
+  pbmJob: async (work, { via, requestId, task }) =>
+    command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
+  lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),
+  cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
+  createBackup,
+  adoptBackup,
+  expireBackup: async (work, step) => {
+    await changeBackup(work, step, { delete: true });
+    return done({});
+  },
+  purgeBackups,
+};
+
+async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
+  const { state, credentials } = work;
+  const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
+  const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
+  return {
+    version,
+    run,
+    login: await loginOf(work),
+    ...(leavesMongodToPbm(state) ? { physicalRestore: true } : {}),
+    ...(nextLogin === null ? {} : { nextLogin }),
+    ...(caPem === '' ? {} : { storageCaPem: caPem }),
+    ...(storagePaths && { storagePaths }),
+    ...(storageMarkers.length > 0 && { storageMarkers }),
+  };
+}
+
+async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGoal['login']> {
+  const recovery = recoveryLogin(state);
+  if (recovery === null) return credentials.login(state.uid, 'backup');
+  const password = await userSecrets.password(recovery.secret);
+  if (password === null)
+    throw new BelayError('SecretMissing', `the password of ${recovery.user} is missing`, { retry: 'later' });
+  return { user: recovery.user, db: 'admin', password };
+}
+
+async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise<PbmJob> {
+  switch (task.kind) {
+    case 'configure': {
+      const storage = usableOn(
+        desired.platform,
+        await storages.resolve(desired.namespace, task.config.storage, state.backupPrefix),
+      );
+      const { config, resync, oplogOnly } = task;
+      return { kind: 'configure', storage, pitr: config.pitr, resync, ...(oplogOnly && { oplogOnly }) };
+    }
+    case 'addProfile':
+      return {
+        kind: 'addProfile',
+        name: profileName(task.name),
+        storage: usableOn(
+          desired.platform,
+          await storages.resolve(desired.namespace, task.name, state.backupPrefix),
+        ),
+      };
+    case 'backup':
+      if (task.snapshot !== undefined) {
+        const { member: _, ...snapshot } = task.snapshot;
+        const repository = await storages.resolveRepository(
+          desired.namespace,
+          task.storage,
+          state.backupPrefix,
+        );
+        usableOn(desired.platform, repository.storage);
+        return { kind: 'snapshot', repository, ...snapshot };
+      }
+      return {
+        kind: 'backup',
+        type: task.type === 'physical' ? task.type : 'logical',
+        compression: task.compression,
+        ...(task.profile ? { profile: profileName(task.storage) } : {}),
+      };
+    default:
+      return task;
+  }
+}
+
+async function createBackup(
+  { store, informer, desired }: Work,
+  { name, schedule, storage, type }: StepOf<'createBackup'>,
+): Promise<Effect> {
+  const key = { kind: 'Backup', namespace: desired.namespace, name };
+  const spec = { mongodbResourceRef: { name: desired.name }, schedule, storage, type };
+  const labels = { [OPERATION_TARGET_LABEL]: desired.name };
+  informer.upsert(
+    (await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })),
+  );
+  return done({});
+}
+
+/** The Backups whose files are in the database's own folder on a storage, including imported ones. */
+const backupsInFolder = ({ backupIndex, desired, state }: Work, name: string): readonly StoredObject[] =>
+  backupIndex
+    .usersOf({ namespace: desired.namespace, name })
+    .filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === state.backupPrefix);
+
+async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'>): Promise<Effect> {
+  const { store, informer, desired, state, storages } = work;
+  const { namespace, uid, name, type } = desired;
+  const prefix = state.backupPrefix;
+  const location = storageLocation(await storages.resolve(namespace, storage, prefix));
+  const [found] = discoveredBackups(storage, location, { prefix, backups: [backup], ranges: [] });
+  if (
+    found === undefined ||
+    backupsInFolder(work, storage).some((known) => backupStatusOf(known).pbmName === backup.name)
+  )
+    return done({});
+  const key = { kind: 'Backup', namespace, name: found.name };
+  const hosts = storageHosts({ state });
+  const object = {
+    ...key,
+    spec: { ...found.spec, mongodbResourceRef: { name } },
+    status: { ...found.status, source: { ...found.status.source, uid, name, type, hosts } },
+    labels: { [OPERATION_TARGET_LABEL]: name },
+    finalizers: [BACKUP_FINALIZER],
+  };
+  informer.upsert((await store.get(key)) ?? (await store.create(object)));
+  return done({});
+}
+
+async function changeBackup(
+  { store, informer, desired }: Work,
+  { uid, name }: { readonly uid: string; readonly name: string },
+  change: ObjectChange,
+): Promise<void> {
+  const backup = await store.get({ kind: 'Backup', namespace: desired.namespace, name });
+  if (backup?.metadata.uid !== uid) return;
+  const changed = await store.update(keyOf(backup), change, backup.metadata.resourceVersion);
+  if (changed === null) informer.evict(backup);
+  else informer.upsert(changed);
+}
+
+/** Addresses the database's own folder directly. PBM's config may still point at the folder of a clone's source. */
+async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'>): Promise<Effect> {
+  const { storages, desired, state, object, backupIndex } = work;
+  try {
+    const storage = await storages.resolve(desired.namespace, name, state.backupPrefix);
+    const snapshots = hasSnapshots(backupsInFolder(work, name)) && { snapshots: {} };
+    succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, storageHosts({ state })));
+  } catch (failure) {
+    const { code, message } = asBelayError(failure);
+    // A BackupStorage can only be deleted when it holds no backups.
+    if (code !== 'StorageNotFound') return { outcome: { kind: 'failed', code, message, retry: 'later' } };
+  }
+  const own = backupIndex
+    .backupsNaming(desired)
+    .filter((backup) => isBackupOf(backup, object) && (backupStatusOf(backup).storage ?? name) === name);
+  for (const backup of new Set([...own, ...backupsInFolder(work, name)]))
+    await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
+  return done({});
+}

@@ -1,0 +1,316 @@
+/** Checks that a BackupStorage is writable and still holds its backups: when it changes, after a backup, and periodically. */
+
+import { asBelayError } from '../../../../base/error.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { keyOf } from '../../../../engine/informer.ts';
+import type { Reconciler } from '../../../../engine/provider.ts';
+import { withTransitionTimes } from '../../../../engine/status.ts';
+import type { StoredObject } from '../../../../engine/store.ts';
+import type { MongoDBStatus } from '../../../../model/index.ts';
+import { lacks, supports } from '../../../../protocol/features.ts';
+import type { PbmStorage, StorageResult, StoredBackups } from '../../../../protocol/pbm.ts';
+import { isUnfinished, timeOf, timeText, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
+import { NOT_MOUNTED, notMountedText } from '../../../plan/protection/backup/mounts.ts';
+import { rangeAfter } from '../../../plan/protection/backup/ranges.ts';
+import type { StorageFinding, UnreportedBackup } from '../../../plan/protection/backup/types.ts';
+import { backupStatusOf, databaseKeyOf, hasSnapshots } from './objects.ts';
+import type { ReconcilerDeps } from './observe.ts';
+import { storageHosts } from './storageHosts.ts';
+import { type Survey, surveyStorage } from './storageIdentity.ts';
+import {
+  identityOf,
+  markerFileOf,
+  passwordSecretOf,
+  storageStatusOf,
+  succeeded,
+  unreportedOf,
+  withoutMarker,
+} from './storages.ts';
+import { mayHaveFinished, unreportedBackups } from './unreportedBackups.ts';
+
+const CHECK_INTERVAL: Millis = 10 * MINUTE;
+const RETRY_INTERVAL: Millis = 15 * SECOND;
+const LIST_LIMIT: Millis = 5 * MINUTE;
+
+/** The last listing of one database's folder. */
+interface Listing {
+  readonly inputs: string;
+  readonly at: Millis;
+  readonly missing: readonly string[];
+  readonly findings: readonly StorageFinding[];
+  readonly unchecked?: readonly string[];
+  readonly unreported?: readonly UnreportedBackup[];
+}
+
+export class StorageChecks implements Reconciler {
+  readonly kind = 'BackupStorage';
+  readonly #deps: ReconcilerDeps;
+  /** By storage uid and folder, so that one database's backup does not cause all folders to be listed. */
+  readonly #listings = new Map<string, ReadonlyMap<string, Listing>>();
+  /** By storage uid. */
+  readonly #surveys = new Map<
+    string,
+    { readonly inputs: string; readonly at: Millis; readonly survey: Survey }
+  >();
+
+  constructor(deps: ReconcilerDeps) {
+    this.#deps = deps;
+  }
+
+  drop(belongs: (uid: string) => boolean): void {
+    for (const uid of [...this.#listings.keys(), ...this.#surveys.keys()])
+      if (belongs(uid)) this.#forget(uid);
+  }
+
+  #forget(uid: string): void {
+    this.#listings.delete(uid);
+    this.#surveys.delete(uid);
+  }
+
+  async reconcile(uid: string): Promise<Millis | null> {
+    const { informer, store, clock, backupIndex, storages, fenceOf } = this.#deps;
+    const object = informer.byUid(uid);
+    const fence = fenceOf(uid);
+    if (object === null || fence === null) {
+      this.#forget(uid);
+      return null;
+    }
+    const { namespace, name, generation } = object.metadata;
+    const now = clock.now();
+    // A database can send a single backup to a storage that its spec does not name.
+    const users = backupIndex
+      .usersOf(object.metadata)
+      .flatMap((user) =>
+        user.kind === 'Backup' && isUnfinished(backupStatusOf(user))
+          ? [user, informer.get(databaseKeyOf(user)) ?? user]
+          : user,
+      );
+    const backups = users.filter(
+      (user) =>
+        user.kind === 'Backup' &&
+        user.metadata.deletionTimestamp === null &&
+        wasCompleted(backupStatusOf(user)),
+    );
+    let { missing = [], findings = [], hostsWithoutMarker = [] } = storageStatusOf(object);
+    const doubtful = users.filter(
+      (user) => user.kind === 'Backup' && mayHaveFinished(user, informer.get(databaseKeyOf(user))),
+    );
+    let unreported = unreportedOf(object);
+    let identity = identityOf(object);
+    let unchecked: readonly string[] = [];
+    let ready = {
+      type: 'Ready',
+      status: 'True',
+      reason: 'Accessible',
+      message: 'a test file was written, read and deleted',
+    };
+    try {
+      const survey = await this.#survey(object, users, backups, now);
+      identity = survey.identity;
+      // The earlier hosts of a database no longer need the storage.
+      const current = storageHosts({ users: users.filter(({ kind }) => kind === 'MongoDB') });
+      hostsWithoutMarker = survey.lacking.filter(
+        (host) => survey.seeing.length === 0 || current.includes(host),
+      );
+      const marker = markerFileOf(object, identity);
+      const resolve = async (folder: string): Promise<PbmStorage> => {
+        const storage = await storages.resolve(namespace, name, folder);
+        return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
+      };
+      succeeded(await storages.run({ kind: 'check', storage: await resolve('') }, storageHosts({ users })));
+      const listings = await this.#list(object, backups, doubtful, resolve, now);
+      missing = listings.flatMap((listing) => listing.missing);
+      findings = listings.flatMap((listing) => listing.findings);
+      unreported = listings.flatMap((listing) => listing.unreported ?? []);
+      unchecked = listings.flatMap((listing) => listing.unchecked ?? []);
+    } catch (failure) {
+      const { code, message } = asBelayError(failure);
+      ready = { ...ready, status: 'False', reason: code, message };
+      this.#forget(uid);
+    }
+    const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
+    const status = {
+      observedGeneration: generation,
+      phase: ready.status === 'True' ? 'Ready' : waiting ? 'Pending' : 'Failed',
+      message: ready.message,
+      conditions: [ready],
+      warnings: [
+        ...(hostsWithoutMarker.length === 0 || ready.reason === NOT_MOUNTED
+          ? []
+          : [notMountedText(hostsWithoutMarker, name, identity?.location ?? '')]),
+        ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
+        ...(unchecked.length === 0
+          ? []
+          : [
+              `${unchecked.length} of its backups cannot be checked, because no connected host of their database is known to see the storage`,
+            ]),
+        ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
+          ? [
+              'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
+            ]
+          : []),
+      ],
+      lastChecked: timeText(now),
+      backups: backups.filter(({ metadata }) => !missing.includes(metadata.uid)).length,
+      ...(identity && { identity }),
+      ...(hostsWithoutMarker.length > 0 && { hostsWithoutMarker }),
+      missing,
+      findings,
+      ...(unchecked.length > 0 && { unchecked }),
+      ...(unreported.length > 0 && { unreported }),
+    };
+    await store.commit({
+      fence,
+      status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, object.status, now) }],
+    });
+    const settled =
+      ready.status === 'True' &&
+      unchecked.length + hostsWithoutMarker.length === 0 &&
+      !doubtful.some((backup) => isUnfinished(backupStatusOf(backup)));
+    return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
+  }
+
+  /** Asks every host, unless they all saw the marker a moment ago. */
+  async #survey(
+    object: StoredObject,
+    users: readonly StoredObject[],
+    backups: readonly StoredObject[],
+    now: Millis,
+  ): Promise<Survey> {
+    const { storages, agents } = this.#deps;
+    const { namespace, name, uid, generation, annotations } = object.metadata;
+    const root = withoutMarker(await storages.resolve(namespace, name, ''));
+    const preferred = storageHosts({ users });
+    const hosts = (await storages.hostsFor({ kind: 'check', storage: root }, preferred)).filter((host) =>
+      supports(agents.host(host)?.facts, 'storageMarker'),
+    );
+    const inputs = JSON.stringify([
+      generation,
+      annotations,
+      hosts,
+      backups.map(({ metadata }) => metadata.uid).at(0),
+      users.map(backupActivity).filter(Boolean),
+    ]);
+    const last = this.#surveys.get(uid);
+    if (last?.inputs === inputs && Math.abs(now - last.at) < CHECK_INTERVAL) return last.survey;
+    this.#surveys.delete(uid);
+    const survey = await surveyStorage(storages, { object, root, users, backups, hosts });
+    if (survey.seeing.length === hosts.length) this.#surveys.set(uid, { inputs, at: now, survey });
+    return survey;
+  }
+
+  async #list(
+    object: StoredObject,
+    backups: readonly StoredObject[],
+    doubtful: readonly StoredObject[],
+    resolve: (folder: string) => Promise<PbmStorage>,
+    now: Millis,
+  ): Promise<readonly Listing[]> {
+    const { storages, backupIndex, informer, agents } = this.#deps;
+    const { metadata } = object;
+    const password = await storages.passwordRevision(object);
+    const users = backupIndex.usersOf(metadata);
+    const listings = new Map<string, Listing>();
+    const folderOf = (backup: StoredObject): string => backupStatusOf(backup).prefix ?? '';
+    for (const [folder, sought] of Map.groupBy([...backups, ...doubtful], folderOf)) {
+      const expected = sought.filter((backup) => wasCompleted(backupStatusOf(backup)));
+      const candidates = sought.filter((backup) => !wasCompleted(backupStatusOf(backup)));
+      const inputs = JSON.stringify([
+        metadata.generation,
+        metadata.annotations,
+        password,
+        expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
+        candidates.map((backup) => (isUnfinished(backupStatusOf(backup)) ? now : backup.metadata.uid)),
+        sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0]))),
+      ]);
+      let listing = this.#listings.get(metadata.uid)?.get(folder);
+      if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
+        const storage = await resolve(folder);
+        const snapshots = hasSnapshots(sought) && {
+          snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
+        };
+        const result = await storages
+          .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
+          .catch(nullIfNoHost);
+        const stored = folderIn(result);
+        // An older agent does not look for the marker, so a directory without backups may only lack its mount.
+        const unsure =
+          !stored?.backups.length &&
+          'marker' in storage &&
+          lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
+        listing =
+          stored === null || unsure
+            ? notListed(object, expected)
+            : {
+                inputs,
+                at: now,
+                ...compare(expected, stored),
+                unreported: unreportedBackups(
+                  candidates,
+                  users.filter((user) => user.kind === 'Backup' && folderOf(user) === folder),
+                  stored?.backups ?? [],
+                ),
+              };
+      }
+      listings.set(folder, listing);
+    }
+    this.#listings.set(metadata.uid, listings);
+    return [...listings.values()];
+  }
+}
+
+/** A change is a reason to list the database's folder: PBM may have saved oplog that it can no longer report. */
+export const backupActivity = (database: StoredObject | null): string =>
+  ((database?.status as MongoDBStatus | null)?.conditions ?? [])
+    .filter(
+      ({ type, reason }) => type === 'BackupReady' || (type === 'Ready' && reason.startsWith('Restore')),
+    )
+    .map(({ reason }) => reason)
+    .join();
+
+function nullIfNoHost(failure: unknown): null {
+  if (asBelayError(failure).code === 'AgentNotConnected') return null;
+  throw failure;
+}
+
+/** Null if no host could list the folder, and undefined if it is empty. */
+function folderIn(result: StorageResult | null): StoredBackups | null | undefined {
+  if (result === null || (!result.ok && result.code === NOT_MOUNTED)) return null;
+  return succeeded(result).found.find(({ prefix }) => prefix === '');
+}
+
+/** A database whose hosts are all down keeps its last results, and does not stop the backups of the others. */
+function notListed(storage: StoredObject, backups: readonly StoredObject[]): Listing {
+  const { missing = [], findings = [] } = storageStatusOf(storage);
+  const uids = new Set(backups.map(({ metadata }) => metadata.uid));
+  return {
+    inputs: '',
+    at: 0,
+    missing: missing.filter((uid) => uids.has(uid)),
+    findings: findings.filter(({ uid }) => uids.has(uid)),
+    unchecked: [...uids],
+  };
+}
+
+function compare(
+  expected: readonly StoredObject[],
+  folder?: StoredBackups,
+): Pick<Listing, 'missing' | 'findings'> {
+  const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
+  const missing: string[] = [];
+  const findings: StorageFinding[] = [];
+  for (const object of expected) {
+    const { uid } = object.metadata;
+    const { pbmName = '', restorableUntil } = backupStatusOf(object);
+    const backup = stored.get(pbmName);
+    const range = backup && rangeAfter(folder?.ranges ?? [], backup.restoreTo);
+    if (backup === undefined) missing.push(uid);
+    else if (
+      backup.problem ||
+      range?.rangeEndReason ||
+      timeOf(range?.restorableUntil) > timeOf(restorableUntil)
+    )
+      findings.push({ uid, ...range, ...(backup.problem && { problem: backup.problem }) });
+  }
+  return { missing, findings };
+}

@@ -1,0 +1,88 @@
+/** Effects that start members on their data directories and make that data usable. */
+
+import { lacks } from '../../../../protocol/features.ts';
+import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
+import { formatConfigHash, parseConfigHash } from '../../../plan/core/configHash.ts';
+import { configServerList } from '../../../plan/core/configInputs.ts';
+import { isRouter } from '../../../plan/core/topology.ts';
+import type { MemberCommand, MemberState, State } from '../../../plan/index.ts';
+import type { DataStep } from '../../../plan/protection/restore/types.ts';
+import { systemUsers } from '../../changes/users/systemUsers.ts';
+import { command } from '../../core/commands.ts';
+import type { Effect } from '../../core/effect.ts';
+import { type MemberSettings, publish } from '../../core/memberConfigs.ts';
+import { managedRoles } from '../../core/systemUsers.ts';
+import { done, type EffectTable, member, type Work } from '../../core/work.ts';
+import { recreateRestore } from './keptEffects.ts';
+import { PREPARATION_EFFECTS } from './preparationEffects.ts';
+
+export const DATA_EFFECTS: EffectTable<DataStep> = {
+  ...PREPARATION_EFFECTS,
+  recreateRestore,
+  setExpiry: (work, { member: name, expiry }) => command(work, name, { kind: 'setExpiry', expiry }),
+  startMember: async (work, { member: name, configVersion }) => {
+    const target = member(work, name);
+    const settings = currentSettings(work.state, target);
+    const facts = work.reading.members.find((each) => each.name === name)?.facts;
+    if (target.data === undefined || !lacks(facts, 'dataDirectories'))
+      return publish(work, name, configVersion, { settings });
+    // An older agent would start the member on its old data.
+    await publish(work, name, configVersion, { settings, run: 'stopped' });
+    const message = `the agent on ${target.host} needs an upgrade to switch data directories`;
+    return { outcome: { kind: 'failed', code: 'Unsupported', message, retry: 'later' } };
+  },
+  reopenSet: async (work, { via, primary }) => {
+    const steps = [
+      () => reopen(work, via),
+      () => command(work, via, { kind: 'clearPbmConfig' }),
+      () => resetSystemUsers(work, via),
+    ];
+    for (const step of primary ? steps : steps.slice(0, 1)) {
+      const { outcome } = await step();
+      if (outcome.kind === 'unknown') return { outcome };
+      if (outcome.kind === 'failed' && (primary || outcome.code !== 'NotWritablePrimary'))
+        return { outcome: { ...outcome, retry: 'later' } };
+    }
+    return done({});
+  },
+  discardData: (work, { member: name, epoch, directories }) =>
+    command(work, name, { kind: 'discardData', epoch, directories }),
+};
+
+/** All members restart at once, so a change that has not been rolled out must not reach them. */
+function currentSettings(state: State, target: MemberState): MemberSettings | undefined {
+  const { activated } = target;
+  const hashed = parseConfigHash(activated?.configHash);
+  if (activated === null || hashed === null) return undefined;
+  const { config, memoryBytes, cpus } = hashed;
+  const configServers = isRouter(target) ? (configServerList(state) ?? '') : undefined;
+  return {
+    tlsMode: activated.tlsMode,
+    cacheGb: activated.cacheGb,
+    userConfig: config,
+    limits: { memoryBytes, cpus },
+    hash: formatConfigHash({ ...hashed, configServers }),
+  };
+}
+
+export function reopen(work: Work, via: string): Promise<Effect> {
+  const { replicaSet, role } = member(work, via);
+  const remove = work.state.restore?.reopening?.find(({ name }) => name === replicaSet)?.gone ?? [];
+  // The clients of a shard are the cluster's own processes, which have all restarted.
+  const epoch = role === 'replicaSet' ? (work.state.restore?.epoch ?? 0) : 0;
+  return command(work, via, { kind: 'reopenReplicaSet', remove, epoch });
+}
+
+export const setUsers = (
+  work: Work,
+  via: string,
+  change: Partial<Extract<MemberCommand, { kind: 'resetUsers' }>>,
+): Promise<Effect> => command(work, via, { kind: 'resetUsers', roles: [], users: [], drop: [], ...change });
+
+export async function resetSystemUsers(work: Work, via: string): Promise<Effect> {
+  const { state, desired } = work;
+  const users = await systemUsers(work);
+  const effect = await setUsers(work, via, { roles: managedRoles(desired, systemPrefix(state)), users });
+  // The users are set even if a declared role is invalid, which the user planner reports.
+  return effect.outcome.kind === 'failed' && effect.outcome.code === 'RoleRejected' ? done({}) : effect;
+}

@@ -1,0 +1,138 @@
+/** Translates Restore and Backup objects for the planner, and the planner's state into the status of Restores. */
+
+import { type Millis, SECOND } from '../../../../base/units.ts';
+import { type Informer, keyOf } from '../../../../engine/informer.ts';
+import type { Report } from '../../../../engine/provider.ts';
+import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
+import { type DataSource, parseDuration } from '../../../../model/index.ts';
+import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
+import type { PlannerInput } from '../../../plan/core/planner.ts';
+import { type Observed, type Plan, views } from '../../../plan/index.ts';
+import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
+import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
+import { sourceOf } from '../../../plan/protection/restore/source.ts';
+import { restoreStatus } from '../../../plan/protection/restore/status.ts';
+import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
+import { backupSpecOf, backupStatusOf } from '../backup/objects.ts';
+import { storageSpecOf, storageStatusOf } from '../backup/storages.ts';
+
+type Spec = Restore['spec'];
+
+export const isRestoreOpen = ({ status }: StoredObject): boolean =>
+  ['Waiting', 'Running'].includes((status as Restore['status'])?.state ?? 'Waiting');
+
+export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey => ({
+  kind: 'Backup',
+  namespace: spec.backupNamespace ?? namespace,
+  name: spec.backup ?? '',
+});
+
+/** The spec of the Restore that fills a clone. */
+export const cloneSpec = (
+  name: string,
+  { backup, namespace, pointInTime, pauseExpiry }: DataSource,
+): Spec => ({
+  mongodbResourceRef: { name },
+  backup,
+  namespaces: [],
+  ...(namespace === undefined ? {} : { backupNamespace: namespace }),
+  ...(pointInTime === undefined ? {} : { pointInTime }),
+  ...(pauseExpiry && { pauseExpiry }),
+});
+
+export function restoreRequest(
+  {
+    uid,
+    namespace,
+    name,
+    creationTimestamp,
+  }: Pick<StoredObject['metadata'], 'uid' | 'namespace' | 'name'> & { readonly creationTimestamp?: string },
+  spec: Spec,
+  backup: StoredObject | null,
+  storage: StoredObject | null,
+): RestoreRequest {
+  const time =
+    spec.pointInTime === undefined ? null : Math.floor(Date.parse(spec.pointInTime) / SECOND) * SECOND;
+  const found = backup && {
+    spec: backupSpecOf(backup),
+    status: backupStatusOf(backup),
+    deleting: backup.metadata.deletionTimestamp !== null,
+  };
+  return {
+    uid,
+    name,
+    source: spec.undo === undefined ? sourceOf(backupKeyOf(namespace, spec), found) : null,
+    time,
+    namespaces: spec.namespaces,
+    ...(spec.undo === undefined ? {} : { undo: spec.undo }),
+    ...(spec.pauseExpiry && { pauseExpiry: true }),
+    ...(spec.skipChecks && { skipChecks: true }),
+    ...(spec.previousData && { previousData: spec.previousData }),
+    ...(storage && {
+      sourceStorage: {
+        readOnly: refusesWrites(storage),
+        encrypted: storageSpecOf(storage).encryption !== undefined,
+      },
+    }),
+    keepForMillis: millisOf(spec.keepFor ?? RESTORE_DEFAULTS.keepFor),
+    startWithinMillis: millisOf(spec.startWithin ?? RESTORE_DEFAULTS.startWithin),
+    ...(creationTimestamp === undefined ? {} : { createdAt: Date.parse(creationTimestamp) }),
+  };
+}
+
+const refusesWrites = (storage: StoredObject): boolean =>
+  storageStatusOf(storage).conditions?.some(
+    ({ type, reason }) => type === 'Ready' && reason === 'StorageAccessDenied',
+  ) === true;
+
+export const storageKeyOf = (backup: StoredObject): ObjectKey => ({
+  kind: 'BackupStorage',
+  namespace: backup.metadata.namespace,
+  name: backupStatusOf(backup).storage ?? '',
+});
+
+function millisOf(duration: string): Millis {
+  const parsed = parseDuration(duration);
+  return parsed.ok ? parsed.value : 0;
+}
+
+/** A Restore that is older than the database was meant for an earlier one of the same name. */
+const openRestores = (
+  cluster: StoredObject,
+  objects: readonly StoredObject[] = [],
+): readonly StoredObject[] =>
+  objects.filter(
+    (object) =>
+      isRestoreOpen(object) && object.metadata.creationTimestamp >= cluster.metadata.creationTimestamp,
+  );
+
+export function observeRestores(
+  informer: Informer,
+  cluster: StoredObject,
+  objects: readonly StoredObject[],
+): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
+  if (objects.length === 0) return {};
+  const restores: RestoreRequest[] = [];
+  const collectionRestores: CollectionRequest[] = [];
+  for (const object of openRestores(cluster, objects)) {
+    const [{ metadata }, spec] = [object, object.spec as Spec];
+    const backup = informer.get(backupKeyOf(metadata.namespace, spec));
+    const request = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
+    if (spec.restoreAs === undefined) restores.push(request);
+    else collectionRestores.push({ ...request, restoreAs: spec.restoreAs });
+  }
+  return { restores, collectionRestores, restoreUids: objects.map(({ metadata }) => metadata.uid) };
+}
+
+export const restoreStatuses = (
+  cluster: StoredObject,
+  objects: readonly StoredObject[] | undefined,
+  input: Omit<PlannerInput, 'all'> & { readonly plan: Plan },
+): Report['others'] =>
+  openRestores(cluster, objects).map((object) => {
+    const { uid, generation } = object.metadata;
+    const scene = { ...input, all: views(input.state, input.observed) };
+    const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
+    const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
+    return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status } };
+  });

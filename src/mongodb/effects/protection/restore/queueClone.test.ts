@@ -1,0 +1,18 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { makeApi } from '../../../../../test/support/server/rig.ts';
+import type { Work } from '../../core/work.ts';
+import { RESTORE_EFFECTS } from './effects.ts';
+
+test('S10 a clone is queued once, and again after its pods have started empty', async () => {
+  const api = await makeApi();
+  onTestFinished(() => api.close());
+  const object = { metadata: { namespace: 'shop', name: 'copy' }, spec: { dataSource: { backup: 'b' } } };
+  for (const suffix of ['', '', '-mjk3a0zz']) {
+    const state = { backupPrefix: `shop/copy-0b1c7e52${suffix}` };
+    await RESTORE_EFFECTS.queueClone({ ...api.deps, object, state } as unknown as Work, {
+      kind: 'queueClone',
+    });
+  }
+  const { items } = await api.deps.store.list({ kind: 'Restore' });
+  expect(items.map(({ metadata }) => metadata.name)).toEqual(['copy-clone-0b1c7e52', 'copy-clone-mjk3a0zz']);
+});

@@ -1,0 +1,106 @@
+/** The stages that set a database's settings after a restore, and that check its result. */
+import { z } from 'zod';
+import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
+import type { CommandOutcome, MemberCommand } from '../../../../protocol/goalConfig.ts';
+import { viewsOfSet } from '../../../plan/core/cluster.ts';
+import { stateOf } from '../../../plan/core/interpret.ts';
+import type { PlannerInput } from '../../../plan/core/planner.ts';
+import { groupsOf } from '../../../plan/core/topology.ts';
+import { absentRows, participants } from '../../../plan/protection/restore/members.ts';
+import {
+  foreignSystemUsers,
+  reportedConcerns,
+  wantedCluster,
+  wantedConfig,
+  writeCapacity,
+} from '../../../plan/protection/restore/settings.ts';
+import { jobId } from '../../../plan/protection/restore/stages.ts';
+import type { ActiveRestore } from '../../../plan/protection/restore/types.ts';
+import { command, outcomeOf, run, runAs } from '../../core/commands.ts';
+import type { Effect } from '../../core/effect.ts';
+import { done, member, type Work } from '../../core/work.ts';
+import { setUsers } from './dataEffects.ts';
+
+export const CHECK_FAILED = 'RestoreCheckFailed';
+
+const texts = z.array(z.string());
+const restoredSettings = z.object({ cluster: z.record(z.string(), z.string()), warnings: texts });
+const restoreCheck = z.object({ pending: z.boolean().optional(), differences: texts, warnings: texts });
+
+/** A router does not accept the keyfile's login. */
+const runOn = (
+  work: Work,
+  via: string,
+  what: Extract<MemberCommand, { kind: 'restoreClusterSettings' | 'checkRestore' }>,
+): Promise<CommandOutcome> =>
+  member(work, via).role === 'router'
+    ? runAs(work, via, 'backup', (as) => ({ ...what, as }))
+    : run(work, via, what);
+
+export async function restoreSettings(
+  work: Work,
+  via: string,
+  restore: ActiveRestore,
+  input: PlannerInput,
+): Promise<Effect> {
+  const { role, replicaSet } = member(work, via);
+  if (role !== 'router') {
+    const drop = foreignSystemUsers(input, restore.source).map((user) => ({ user, db: 'admin' }));
+    const dropped = drop.length === 0 ? done({}) : await setUsers(work, via, { drop });
+    if (dropped.outcome.kind !== 'done') return dropped;
+    const config = wantedConfig(input, restore, replicaSet);
+    const absent = absentRows(input, replicaSet, []);
+    const configured = await command(work, via, { kind: 'restoreConfigSettings', config, absent });
+    if (role !== 'replicaSet' || configured.outcome.kind !== 'done') return configured;
+  }
+  const reply = await runOn(work, via, {
+    kind: 'restoreClusterSettings',
+    cluster: wantedCluster(input, restore),
+    capacity: writeCapacity(input, restore),
+  });
+  if (reply.kind !== 'done') return { outcome: outcomeOf(reply, {}) };
+  const { cluster, warnings } = restoredSettings.parse(reply.result);
+  return done({ restore: { restoredSettings: cluster, warnings } });
+}
+
+function isIncomplete(input: PlannerInput, restore: ActiveRestore, set: string): boolean {
+  const serving = participants(input, restore).filter(
+    (view) => viewsOfSet(input, set).includes(view) && ['PRIMARY', 'SECONDARY'].includes(stateOf(view) ?? ''),
+  );
+  return (
+    serving.length < (groupsOf(input.desired).find(({ name }) => name === set)?.component.members.length ?? 0)
+  );
+}
+
+export async function checkResult(
+  work: Work,
+  via: string,
+  restore: ActiveRestore,
+  input: PlannerInput,
+): Promise<Effect> {
+  const { role, replicaSet } = member(work, via);
+  const { namespaces, restoredSettings: cluster } = restore;
+  const writeConcern =
+    defaultWriteConcern(cluster) ??
+    (reportedConcerns(input)?.['defaultWriteConcern'] as Record<string, unknown> | undefined);
+  const reply = await runOn(work, via, {
+    kind: 'checkRestore',
+    requestId: jobId(restore),
+    namespaces,
+    incomplete: role !== 'router' && isIncomplete(input, restore, replicaSet),
+    ...(role !== 'router' && namespaces.length === 0 && { config: wantedConfig(input, restore, replicaSet) }),
+    ...((role === 'router' || role === 'replicaSet') && cluster && { cluster }),
+    ...(role === 'shardServer' && writeConcern && { writeConcern }),
+  });
+  if (reply.kind !== 'done') return { outcome: outcomeOf(reply, {}) };
+  const { pending, differences, warnings } = restoreCheck.parse(reply.result);
+  const failed = (code: string, message: string): Effect => ({
+    outcome: { kind: 'failed', code, message, retry: 'later' },
+  });
+  if (pending) return failed('CheckInProgress', `${via} is still checking`);
+  if (differences.length === 0) return done({ restore: { warnings } });
+  return failed(
+    CHECK_FAILED,
+    `${differences.join('; ')} (--skip-checks or spec.skipChecks accepts such a result)`,
+  );
+}
