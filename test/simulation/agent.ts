@@ -36,36 +36,36 @@ import { noServer, runCommand } from './commands.ts';
 import { dataFacts, mustSwitch, switchDirectory } from './dataDirectories.ts';
 import type { Machine, Run, Volume } from './machine.ts';
 import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
-import { type Fate, simulatedHost } from './operations.ts';
+import { type OperationFaults, simulatedHost } from './operations.ts';
 import { certificateOf, type Startup, simulatedProcess } from './process.ts';
 import { isRouterQuiet, readRouter, runRouterCommand } from './routerCommands.ts';
 
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
-/** Changes within this time travel together. */
+/** Changes within this time share a report. */
 const REPORT_DELAY: Millis = 10;
 
-/** What an agent needs of the world around it. */
-export interface AgentOutside {
-  readonly fate: (machine: Machine, operation: HostOperation) => Fate;
+/** The agent's connections to the rest of the simulation. */
+export interface AgentHooks {
+  readonly faults: (machine: Machine, operation: HostOperation) => OperationFaults;
   readonly startMillis: () => Millis;
-  /** A look at the database takes so long: more than usual makes readings stale. */
-  readonly lookMillis: (machine: Machine) => Millis;
+  /** The duration of one observation. A long one makes reports stale. */
+  readonly observeMillis: (machine: Machine) => Millis;
   readonly newSetId: () => string;
   readonly started: (machine: Machine) => void;
   readonly died: (machine: Machine) => void;
-  /** Facts of these members are new. */
+  /** The facts of these members have changed. */
   readonly report: (machine: Machine, serviceIds: readonly string[]) => void;
   readonly operationChanged: (machine: Machine, operation: HostOperation, facts: OperationFacts) => void;
-  /** True effects, for checkers: told when they happen. */
-  readonly did: (machine: Machine, deed: Deed) => void;
+  /** Tells the checkers of an effect when it happens. */
+  readonly onEffect: (machine: Machine, effect: AgentEffect) => void;
 }
 
-/** Something an agent really did because it was told to. */
-export type Deed =
+/** An effect that an agent carried out. */
+export type AgentEffect =
   | {
       readonly kind: 'publish';
       readonly serviceId: string;
-      readonly snapshot: MemberGoalConfig;
+      readonly goalConfig: MemberGoalConfig;
       readonly fence: Fence;
     }
   | {
@@ -98,7 +98,7 @@ interface Member {
   database: DatabaseFacts | null;
   foreign: string | null;
   pace: Millis;
-  cancelLook: () => void;
+  cancelPoll: () => void;
   reported: MemberFacts | null;
 }
 
@@ -111,25 +111,25 @@ interface RunOptions {
 export class Agent {
   readonly session: string;
   readonly #machine: Machine;
-  readonly #outside: AgentOutside;
+  readonly #hooks: AgentHooks;
   readonly #operations: Operations;
   readonly #members = new Map<string, Member>();
-  readonly #news = new Set<string>();
+  readonly #changedIds = new Set<string>();
   readonly #fences: FenceGate;
   readonly #clock: Clock;
   #dead = false;
 
-  constructor(machine: Machine, outside: AgentOutside) {
+  constructor(machine: Machine, hooks: AgentHooks) {
     this.#machine = machine;
-    this.#outside = outside;
+    this.#hooks = hooks;
     this.session = machine.newId('session');
     const { disk } = machine;
-    const { timeline } = machine.near;
+    const { timeline } = machine.env;
     this.#clock = {
       now: () => timeline.now,
       at: (time, call) =>
         timeline.at(time, () => {
-          timeline.promised = true;
+          timeline.hasPromises = true;
           if (!this.#dead) call();
         }),
     };
@@ -144,7 +144,7 @@ export class Agent {
       clock: this.#clock,
       log,
       prepare: async (operation) => {
-        const { millis, fails } = outside.fate(machine, operation);
+        const { millis, fails } = hooks.faults(machine, operation);
         await new Promise<void>((resolve) => this.#clock.at(timeline.now + millis, resolve));
         if (fails !== null) throw new BelayError(fails.code, fails.message);
       },
@@ -154,38 +154,38 @@ export class Agent {
       serviceChanged: (id) => this.serviceChanged(id),
       changed: (id, _, facts) => {
         const entry = disk.operations.get(id);
-        if (entry !== undefined) outside.operationChanged(machine, entry.operation, facts);
+        if (entry !== undefined) hooks.operationChanged(machine, entry.operation, facts);
       },
     });
-    // What belongs to this life must not begin before the machine knows it.
+    // The machine must have its reference to this agent first.
     this.#clock.at(timeline.now + 1, () => this.#open());
   }
 
   #open(): void {
     for (const id of this.#machine.disk.services.keys()) this.#openMember(id);
     this.#operations.resume();
-    this.#outside.started(this.#machine);
+    this.#hooks.started(this.#machine);
   }
 
   die(): void {
     this.#dead = true;
     for (const member of this.#members.values()) {
       member.supervisor.close();
-      member.cancelLook();
+      member.cancelPoll();
     }
-    this.#outside.died(this.#machine);
+    this.#hooks.died(this.#machine);
   }
 
   // ── members ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #openMember(serviceId: string): Member {
-    const { timeline } = this.#machine.near;
+    const { timeline } = this.#machine.env;
     const control = simulatedProcess(this.#machine, serviceId, {
       startup: () => member.startup as Startup,
       beforeStop: (run) => {
         const record = this.#machine.disk.services.get(serviceId) ?? null;
         const goal = supervisor.leaving ? 'nothing' : member.goal;
-        this.#outside.did(this.#machine, {
+        this.#hooks.onEffect(this.#machine, {
           kind: 'stop',
           run,
           record,
@@ -205,12 +205,12 @@ export class Agent {
       database: null,
       foreign: null,
       pace: STATUS_FIRST,
-      cancelLook: () => {},
+      cancelPoll: () => {},
       reported: null,
     };
     this.#members.set(serviceId, member);
     supervisor.adopt();
-    if (supervisor.pid !== null) timeline.after(1, () => this.processSpoke(serviceId));
+    if (supervisor.pid !== null) timeline.after(1, () => this.processChanged(serviceId));
     this.#reload(member, false);
     return member;
   }
@@ -225,30 +225,31 @@ export class Agent {
   #reload(member: Member, fresh: boolean): void {
     const goal = this.#goal(member);
     member.goal = goal.kind;
-    this.#machine.near.timeline.promised = true;
+    this.#machine.env.timeline.hasPromises = true;
     member.supervisor.setGoal(goal, fresh);
   }
 
   #goal(member: Member): Goal {
     const { disk } = this.#machine;
     const record = disk.services.get(member.serviceId);
-    const snapshot = disk.snapshots.get(member.serviceId);
-    if (record === undefined || snapshot === undefined || record.version === null) return { kind: 'nothing' };
-    const { configVersion } = snapshot;
-    if (snapshot.run === 'stopped') return { kind: 'stopped', configVersion };
+    const goalConfig = disk.goalConfigs.get(member.serviceId);
+    if (record === undefined || goalConfig === undefined || record.version === null)
+      return { kind: 'nothing' };
+    const { configVersion } = goalConfig;
+    if (goalConfig.run === 'stopped') return { kind: 'stopped', configVersion };
     const foreign = member.foreign ?? this.#foreignVolume(record);
     if (foreign !== null && !mustSwitch(this.#machine, record.id))
       return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
     const prepare = async (): Promise<string> => {
-      switchDirectory(this.#machine, record, snapshot.data);
+      switchDirectory(this.#machine, record, goalConfig.data);
       const data = this.#volumeOf(member)?.data;
-      if (data === undefined || (snapshot.data?.existing && data.config === null))
+      if (data === undefined || (goalConfig.data?.existing && data.config === null))
         throw new BelayError('VolumeNotFound', `volume ${record.volumeId} is missing`);
       if (this.#machine.diskFull) throw new BelayError('DiskFull', 'no space left on device');
-      member.startup = { snapshot, record, data, startMillis: this.#outside.startMillis() };
-      return snapshot.product;
+      member.startup = { goalConfig, record, data, startMillis: this.#hooks.startMillis() };
+      return goalConfig.product;
     };
-    return { kind: 'run', plan: { ...runOf(snapshot, record.version), environment: {}, prepare } };
+    return { kind: 'run', plan: { ...runOf(goalConfig, record.version), environment: {}, prepare } };
   }
 
   #foreignVolume(record: ServiceRecord): string | null {
@@ -263,7 +264,7 @@ export class Agent {
     const member = this.#members.get(serviceId);
     await member?.supervisor.stop();
     member?.supervisor.close();
-    member?.cancelLook();
+    member?.cancelPoll();
     this.#members.delete(serviceId);
     this.#changed(serviceId);
   }
@@ -274,7 +275,7 @@ export class Agent {
     );
     for (const { operation } of running)
       if (operation.kind === 'deleteVolume' && operation.volumeId === volumeId)
-        this.#outside.did(this.#machine, { kind: 'deleteVolume', operation });
+        this.#hooks.onEffect(this.#machine, { kind: 'deleteVolume', operation });
   }
 
   #refusePrimary(serviceId: string): void {
@@ -283,73 +284,73 @@ export class Agent {
       throw new BelayError('MemberIsPrimary', `${process.host} is now the primary and must step down first`);
   }
 
-  /** A person takes the service away: process, record and snapshot, not the volume. */
+  /** A user removes the process, the service record and the config, and leaves the volume. */
   removeByHand(serviceId: string): void {
     this.#machine.runs.get(serviceId)?.process.kill();
-    this.#machine.near.timeline.promised = true;
+    this.#machine.env.timeline.hasPromises = true;
     void this.#stopService(serviceId).then(() => this.#machine.removeService(serviceId));
   }
 
-  /** A process said something new: it listens, or a hello shows a change. */
-  processSpoke(serviceId: string): void {
+  /** The process began to listen, or its `hello` response changed. */
+  processChanged(serviceId: string): void {
     const member = this.#members.get(serviceId);
     if (member === undefined) return;
     member.pace = STATUS_FIRST;
-    this.#lookIn(member, this.#outside.lookMillis(this.#machine));
+    this.#pollIn(member, this.#hooks.observeMillis(this.#machine));
   }
 
   processEnded(serviceId: string): void {
     const member = this.#members.get(serviceId);
     if (member === undefined) return;
-    member.cancelLook();
+    member.cancelPoll();
     member.database = null;
     member.lags.clear();
     member.supervisor.look();
-    this.#machine.near.timeline.promised = true;
+    this.#machine.env.timeline.hasPromises = true;
   }
 
-  // ── looking ────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── observation ────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #lookIn(member: Member, wait: Millis): void {
-    member.cancelLook();
-    member.cancelLook = this.#machine.near.timeline.after(wait, () => this.#look(member));
+  #pollIn(member: Member, wait: Millis): void {
+    member.cancelPoll();
+    member.cancelPoll = this.#machine.env.timeline.after(wait, () => this.#poll(member));
   }
 
-  #look(member: Member): void {
+  #poll(member: Member): void {
     const run = this.#machine.runs.get(member.serviceId) ?? null;
     if (this.#dead || run === null || run.process.phase !== 'listening') return;
-    const snapshot = this.#machine.disk.snapshots.get(member.serviceId);
-    if (snapshot === undefined) return;
-    const { now } = this.#machine.near.timeline;
+    const goalConfig = this.#machine.disk.goalConfigs.get(member.serviceId);
+    if (goalConfig === undefined) return;
+    const { now } = this.#machine.env.timeline;
     if (run.process.kind === 'router' ? run.process.stuck : !run.process.responds) {
-      this.#lookIn(member, OBSERVE_TIMEOUT);
+      this.#pollIn(member, OBSERVE_TIMEOUT);
       this.#show(member, SILENT);
       return;
     }
     const facts =
       run.process.kind === 'router'
-        ? readRouter(run.process, snapshot)
-        : readDatabase(run.process, snapshot, member.lags, now);
-    this.#identify(member, facts.replicaSetId, facts.setName, snapshot);
+        ? readRouter(run.process, goalConfig)
+        : readDatabase(run.process, goalConfig, member.lags, now);
+    this.#identify(member, facts.replicaSetId, facts.setName, goalConfig);
     if (run.process.kind !== 'router') this.#noteRun(member, facts.binaryVersion);
     this.#show(member, facts);
     member.supervisor.confirm();
     const quiet = isQuiet(facts) || isRouterQuiet(facts) ? STATUS_CAP : member.pace;
     member.pace = Math.min(STATUS_CAP, member.pace * 1.5);
-    this.#lookIn(member, inDoubt(member.lags) ? LAG_CONFIRM : Math.round(quiet));
+    this.#pollIn(member, inDoubt(member.lags) ? LAG_CONFIRM : Math.round(quiet));
   }
 
   /** A fresh observation, in which peers that the network does not reach are down. */
   observe(serviceId: string): MemberFacts {
     const member = this.#members.get(serviceId);
     if (member === undefined) throw new BelayError('ServiceNotFound', `no service ${serviceId}`);
-    this.#look(member);
+    this.#poll(member);
     const facts = this.#facts(member);
     if (facts.database?.kind !== 'reachable') return facts;
-    const { fabric, listening } = this.#machine.near;
+    const { network, listening } = this.#machine.env;
     const peers = facts.database.peers.map((peer) => {
       const place = listening.get(peer.host)?.options.place;
-      const reached = place !== undefined && fabric.reaches(this.#machine.name, place);
+      const reached = place !== undefined && network.reaches(this.#machine.name, place);
       return reached ? peer : { ...peer, state: 'DOWN' as const, healthy: false };
     });
     return { ...facts, database: { ...facts.database, peers } };
@@ -367,17 +368,17 @@ export class Agent {
     return volumes.get(services.get(serviceId)?.volumeId ?? '');
   }
 
-  /** What has run on the data is kept with it, before anybody is told (S7). */
+  /** Records the release series in the volume before the member is reported. */
   #noteRun(member: Member, version: string): void {
     const [volume, series] = [this.#volumeOf(member), seriesOf(version)];
     if (volume === undefined || series === undefined) return;
     if (Number(series) > Number(volume.newestRun ?? 0)) volume.newestRun = series;
   }
 
-  /** The set's id goes into the volume's marker when first seen; data with another one is not ours. */
-  #identify(member: Member, id: string | null, setName: string | null, snapshot: MemberGoalConfig): void {
+  /** Records the replica set id in the volume when it is first seen. Data with another id is foreign. */
+  #identify(member: Member, id: string | null, setName: string | null, goalConfig: MemberGoalConfig): void {
     const volume = this.#volumeOf(member);
-    const wrongName = setName !== null && setName !== snapshot.replicaSet;
+    const wrongName = setName !== null && setName !== goalConfig.replicaSet;
     if (id !== null && volume?.replicaSetId === null) volume.replicaSetId = id;
     const wrongId = id !== null && volume !== undefined && volume.replicaSetId !== id;
     if (member.foreign !== null || (!wrongName && !wrongId)) return;
@@ -418,14 +419,14 @@ export class Agent {
 
   #changed(serviceId: string): void {
     if (this.#dead) return;
-    const first = this.#news.size === 0;
-    this.#news.add(serviceId);
-    if (first) this.#machine.near.timeline.after(REPORT_DELAY, () => this.#tell());
+    const first = this.#changedIds.size === 0;
+    this.#changedIds.add(serviceId);
+    if (first) this.#machine.env.timeline.after(REPORT_DELAY, () => this.#sendReport());
   }
 
-  #tell(): void {
+  #sendReport(): void {
     if (this.#dead) return;
-    const changed = [...this.#news].filter((id) => {
+    const changed = [...this.#changedIds].filter((id) => {
       const member = this.#members.get(id);
       if (member === undefined) return true;
       const facts = this.#facts(member);
@@ -433,28 +434,28 @@ export class Agent {
       member.reported = facts;
       return !same;
     });
-    this.#news.clear();
-    if (changed.length > 0) this.#outside.report(this.#machine, changed);
+    this.#changedIds.clear();
+    if (changed.length > 0) this.#hooks.report(this.#machine, changed);
   }
 
   // ── requests ───────────────────────────────────────────────────────────────────────────────────────────────────
 
   publish(
     serviceId: string,
-    snapshot: MemberGoalConfig,
+    goalConfig: MemberGoalConfig,
     fence: Fence,
     { unlessPrimary }: Precondition,
   ): Promise<void> {
     return this.#fences.pass(fence, async () => {
-      const { services, snapshots } = this.#machine.disk;
+      const { services, goalConfigs } = this.#machine.disk;
       const member = this.#member(serviceId);
-      const current = snapshots.get(serviceId) ?? null;
+      const current = goalConfigs.get(serviceId) ?? null;
       const { leaving } = member.supervisor;
-      checkSnapshot(snapshot, { serviceId, owner: services.get(serviceId)?.owner, current, leaving });
+      checkSnapshot(goalConfig, { serviceId, owner: services.get(serviceId)?.owner, current, leaving });
       if (unlessPrimary) this.#refusePrimary(serviceId);
-      this.#machine.write(snapshots, serviceId, snapshot);
-      this.#outside.did(this.#machine, { kind: 'publish', serviceId, snapshot, fence });
-      const fresh = current === null || snapshotText(current) !== snapshotText(snapshot);
+      this.#machine.write(goalConfigs, serviceId, goalConfig);
+      this.#hooks.onEffect(this.#machine, { kind: 'publish', serviceId, goalConfig, fence });
+      const fresh = current === null || configText(current) !== configText(goalConfig);
       if (fresh) {
         member.foreign = null;
         member.commands.forget('rotateCertificates');
@@ -470,10 +471,10 @@ export class Agent {
         const { disk, runs } = this.#machine;
         return runRepair(
           {
-            config: disk.snapshots.get(serviceId) ?? null,
+            config: disk.goalConfigs.get(serviceId) ?? null,
             facts: this.#facts(member),
             publish: (config) => {
-              this.#machine.write(disk.snapshots, serviceId, config);
+              this.#machine.write(disk.goalConfigs, serviceId, config);
               this.#reload(member, true);
             },
             kill: () => runs.get(serviceId)?.process.kill(),
@@ -497,16 +498,16 @@ export class Agent {
     signal: AbortSignal,
     end: (outcome: CommandOutcome) => void,
   ): void {
-    const { timeline } = this.#machine.near;
+    const { timeline } = this.#machine.env;
     const { serviceId } = member;
     let open = true;
     const finish = (outcome: CommandOutcome): void => {
       if (!open || this.#dead) return;
       open = false;
       cancel();
-      timeline.promised = true;
+      timeline.hasPromises = true;
       end(outcome);
-      this.processSpoke(serviceId);
+      this.processChanged(serviceId);
     };
     const cancel = timeline.after(timeoutMillis, () =>
       finish({ kind: 'unknown', message: `${command.kind} did not end within ${timeoutMillis} ms` }),
@@ -525,21 +526,21 @@ export class Agent {
     }
     const { process } = run;
     if (process.kind === 'mongod' && process.frozen) return;
-    this.#outside.did(this.#machine, { kind: 'run', serviceId, command, stepId, fence });
+    this.#hooks.onEffect(this.#machine, { kind: 'run', serviceId, command, stepId, fence });
     if (command.kind === 'rotateCertificates') {
       finish(this.#rotateCertificates(member, run, command.configVersion));
       return;
     }
-    const { listening, fabric } = this.#machine.near;
+    const { listening, network } = this.#machine.env;
     const reaches = (host: string): boolean => {
       const target = listening.get(host);
-      return target !== undefined && fabric.reaches(this.#machine.name, target.options.place);
+      return target !== undefined && network.reaches(this.#machine.name, target.options.place);
     };
     const context = {
       timeline,
       alive: () => open && !signal.aborted,
       reaches,
-      newSetId: this.#outside.newSetId,
+      newSetId: this.#hooks.newSetId,
     };
     if (process.kind === 'router')
       runRouterCommand({ ...context, router: process, listening }, command, finish);
@@ -547,10 +548,10 @@ export class Agent {
   }
 
   #rotateCertificates({ serviceId, supervisor }: Member, run: Run, configVersion: number): CommandOutcome {
-    const snapshot = this.#machine.disk.snapshots.get(serviceId);
-    if (snapshot?.configVersion !== configVersion) return noServer('StaleSnapshot');
-    run.certificate = certificateOf(snapshot);
-    run.process.options.caPem = snapshot.caPem;
+    const goalConfig = this.#machine.disk.goalConfigs.get(serviceId);
+    if (goalConfig?.configVersion !== configVersion) return noServer('StaleSnapshot');
+    run.certificate = certificateOf(goalConfig);
+    run.process.options.caPem = goalConfig.caPem;
     supervisor.tookCertificates();
     this.#changed(serviceId);
     return { kind: 'done', result: {} };
@@ -563,7 +564,7 @@ export class Agent {
   startOperation(operation: HostOperation, fence: Fence): Promise<void> {
     return this.#fences.pass(fence, async () => {
       if (!this.#machine.disk.operations.has(operation.id))
-        this.#outside.did(this.#machine, { kind: 'operate', operation, fence });
+        this.#hooks.onEffect(this.#machine, { kind: 'operate', operation, fence });
       this.#operations.start(operation);
     });
   }
@@ -611,10 +612,10 @@ export class Agent {
   }
 }
 
-/** Everything of a snapshot, its secrets included. */
-function snapshotText(snapshot: MemberGoalConfig): string {
-  const { certificatePem, keyFile, monitor, nextMonitor, ...plain } = snapshot;
-  const logins = [monitor, nextMonitor].map((login) => [login?.user, login?.password.reveal()]);
-  const secrets = [certificatePem.reveal(), keyFile.reveal(), logins];
+/** The whole config, with its secrets. */
+function configText(goalConfig: MemberGoalConfig): string {
+  const { certificatePem, keyFile, monitor, nextMonitor, ...plain } = goalConfig;
+  const credentials = [monitor, nextMonitor].map((login) => [login?.user, login?.password.reveal()]);
+  const secrets = [certificatePem.reveal(), keyFile.reveal(), credentials];
   return JSON.stringify([plain, secrets]);
 }

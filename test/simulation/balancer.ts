@@ -1,20 +1,18 @@
 /**
- * The balancer of one sharded cluster: where it may run it makes shards even, one chunk at a time. A move copies for a while;
- * then the giver takes no more, the taker gets all, the config servers write down who has it, and the giver lets go, each by a
- * majority before the next. It may stop between any two of them: who was left giving asks the config servers how it ended, and
- * first makes sure that it cannot end in another way.
+ * The balancer of one sharded cluster. It migrates one chunk at a time, in steps that each need a majority: the donor
+ * stops taking writes, the recipient gets the documents, the config servers record the new owner, and the donor deletes
+ * its copy. After an interruption, the donor asks the config servers for the outcome.
  */
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import { CHUNKS, chunkOf, type Route, routeOf, takes } from './chunks.ts';
-import type { Change, DataFolder } from './data.ts';
+import type { Change, DataDirectory } from './data.ts';
+import { clusterNamed, primaryOf, setsOf, userSetOf } from './groundTruth.ts';
 import type { Answer, Mongod } from './mongod.ts';
-import { clusterNamed, primaryOf, setsOf, userSetOf } from './truth.ts';
-import type { World } from './world.ts';
+import type { Simulation } from './simulation.ts';
 
 const WRITE_LIMIT: Millis = 10 * SECOND;
 
-/** A chunk on its way. */
 interface Move {
   readonly config: Mongod;
   readonly chunk: number;
@@ -22,21 +20,20 @@ interface Move {
   readonly to: string;
 }
 
-/** See the head of this file. */
 export class Balancer {
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #cluster: string;
   readonly #rng: Rng;
 
-  constructor(world: World, cluster: string) {
-    this.#world = world;
+  constructor(sim: Simulation, cluster: string) {
+    this.#sim = sim;
     this.#cluster = cluster;
-    this.#rng = world.rng.fork(`balancer ${cluster}`);
+    this.#rng = sim.rng.fork(`balancer ${cluster}`);
     this.#later();
   }
 
   #later(): void {
-    this.#world.timeline.after(SECOND + this.#rng.below(5 * SECOND), () => {
+    this.#sim.timeline.after(SECOND + this.#rng.below(5 * SECOND), () => {
       this.#round();
       this.#later();
     });
@@ -45,12 +42,13 @@ export class Balancer {
   #round(): void {
     const config = this.#configPrimary();
     if (config === null || config.moving !== null) return;
-    for (const giver of this.#shards()) this.#endLeft(config, giver);
+    for (const donor of this.#shards()) this.#recoverMigration(config, donor);
     const uneven = this.#uneven(config);
-    if (uneven !== null) this.#begin(uneven, 50 + this.#rng.below(this.#world.weather.calm ? 500 : 4000));
+    if (uneven !== null)
+      this.#begin(uneven, 50 + this.#rng.below(this.#sim.faultModel.faultsEnded ? 500 : 4000));
   }
 
-  /** Moves a chunk to another shard, even or not; it copies that long. */
+  /** Migrates a random chunk even if the shards are balanced. Copying takes `millis`. */
   moveSome(millis: Millis): void {
     const config = this.#configPrimary();
     if (config === null || config.moving !== null || !config.data.balancerOn) return;
@@ -61,7 +59,7 @@ export class Balancer {
       this.#begin({ config, chunk, from, to: this.#rng.pick(others) }, millis);
   }
 
-  /** A chunk from the shard with the most to the one with the fewest; null: it is even, or the balancer is off. */
+  /** A migration from the fullest shard to the emptiest; null if they are balanced or the balancer is off. */
   #uneven(config: Mongod): Move | null {
     const { data, machine } = config;
     if (!data.balancerOn || data.shards.size < 2) return null;
@@ -74,32 +72,32 @@ export class Balancer {
     return from == null || count(most) - count(fewest) < 2 ? null : { config, chunk, from, to: fewest };
   }
 
-  // ── one move ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── one migration ──────────────────────────────────────────────────────────────────────────────────────────────
 
   #begin(move: Move, copies: Millis): void {
     const { config, chunk, from, to } = move;
     const waiting: (() => void)[] = [];
     config.moving = { waiting };
-    this.#world.tell('balancer', `moves chunk ${chunk} of ${this.#cluster} from ${from.shard} to ${to}`);
+    this.#sim.log('balancer', `moves chunk ${chunk} of ${this.#cluster} from ${from.shard} to ${to}`);
     const over = (how: string): void => {
-      this.#world.tell('balancer', `chunk ${chunk} of ${this.#cluster} ${how}`);
+      this.#sim.log('balancer', `chunk ${chunk} of ${this.#cluster} ${how}`);
       config.moving = null;
       for (const wake of waiting) wake();
     };
-    this.#world.timeline.after(copies, () => this.#give(move, over));
+    this.#sim.timeline.after(copies, () => this.#give(move, over));
   }
 
   #give(move: Move, over: (how: string) => void): void {
     const { config, chunk, from, to } = move;
-    const [giver, taker] = [this.#primary(from.shard), this.#primary(to)];
-    const reaches = giver !== null && taker !== null && config.canUse(giver) && giver.canUse(taker);
-    if (!reaches || !takes(giver.data, chunk, from.version)) {
+    const [donor, recipient] = [this.#primary(from.shard), this.#primary(to)];
+    const reaches = donor !== null && recipient !== null && config.canUse(donor) && donor.canUse(recipient);
+    if (!reaches || !takes(donor.data, chunk, from.version)) {
       over('stays: its shards are not ready');
       return;
     }
     const version = from.version + 1;
-    const ids = [...giver.data.writes].filter((id) => chunkOf(id) === chunk);
-    this.#write(giver, { kind: 'gives', chunk, version }, over, () =>
+    const ids = [...donor.data.writes].filter((id) => chunkOf(id) === chunk);
+    this.#write(donor, { kind: 'gives', chunk, version }, over, () =>
       this.#write(this.#primary(to), { kind: 'gets', chunk, version, ids }, over, () => {
         const late = newest(config.data, chunk) !== from.version;
         const known = late ? null : config;
@@ -114,43 +112,43 @@ export class Balancer {
       else over(`is left at ${change.kind}`);
     };
     if (at === null) came({ kind: 'lost' });
-    else at.write(change, this.#world.timeline.now + WRITE_LIMIT, came);
+    else at.write(change, this.#sim.timeline.now + WRITE_LIMIT, came);
   }
 
-  // ── what is left of moves ──────────────────────────────────────────────────────────────────────────────────────
+  // ── interrupted migrations ─────────────────────────────────────────────────────────────────────────────────────
 
-  #endLeft(config: Mongod, giver: Mongod): void {
-    if (!giver.canUse(config)) return;
-    const own = giver.options.setName;
-    for (const [chunk, { state, version }] of giver.data.chunks) {
+  #recoverMigration(config: Mongod, donor: Mongod): void {
+    if (!donor.canUse(config)) return;
+    const own = donor.options.setName;
+    for (const [chunk, { state, version }] of donor.data.chunks) {
       if (state !== 'giving') continue;
       const route = routeOf(config.data, chunk, config.machine.committed.op);
       const write = (at: Mongod, change: Change): void =>
-        at.write(change, this.#world.timeline.now + WRITE_LIMIT, () => {});
+        at.write(change, this.#sim.timeline.now + WRITE_LIMIT, () => {});
       if (route !== null && route.version >= version) {
         const kept = route.shard === own;
         write(
-          giver,
+          donor,
           kept ? { kind: 'keeps', chunk, version: route.version } : { kind: 'gave', chunk, version },
         );
       } else if (newest(config.data, chunk) < version) {
-        // From now on the move's own entry would come too late.
+        // This makes a late commit of the interrupted migration fail.
         write(config, { kind: 'chunk', chunk, shard: own, version: version + 1 });
       }
     }
   }
 
-  // ── who is there ───────────────────────────────────────────────────────────────────────────────────────────────
+  // ── primaries ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #configPrimary(): Mongod | null {
-    const object = clusterNamed(this.#world, this.#cluster);
-    return object === null ? null : primaryOf(this.#world, userSetOf(object));
+    const object = clusterNamed(this.#sim, this.#cluster);
+    return object === null ? null : primaryOf(this.#sim, userSetOf(object));
   }
 
   #shards(): readonly Mongod[] {
-    const object = clusterNamed(this.#world, this.#cluster);
+    const object = clusterNamed(this.#sim, this.#cluster);
     const sets = object === null ? [] : setsOf(object).slice(1);
-    return sets.flatMap((set) => primaryOf(this.#world, set) ?? []);
+    return sets.flatMap((set) => primaryOf(this.#sim, set) ?? []);
   }
 
   #primary(shard: string): Mongod | null {
@@ -158,8 +156,8 @@ export class Balancer {
   }
 }
 
-/** The count of a chunk's moves by all that is written down here, a majority's or not. */
-function newest({ placements }: DataFolder, chunk: number): number {
+/** The latest version of a chunk, whether or not it is majority-committed. */
+function newest({ placements }: DataDirectory, chunk: number): number {
   const last = placements.findLast(({ change }) => change.kind === 'chunk' && change.chunk === chunk);
   return last?.change.kind === 'chunk' ? last.change.version : 0;
 }

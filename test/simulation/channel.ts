@@ -1,6 +1,6 @@
 /**
- * One control plane's end of the channels to all agents: the engine's port `Agents` over a network that loses, doubles and
- * delays. What is lost is not lost quietly: it ends as an unknown outcome, as on a real connection.
+ * One control plane's connections to the agents, over a network that loses, duplicates and delays messages. A lost
+ * message gives an unknown outcome, as on a real connection.
  */
 
 import { clusterOf } from '../../src/agent/host/operations.ts';
@@ -30,12 +30,12 @@ import type {
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../../src/protocol/external.ts';
 import { inspect } from './adoption/inspection.ts';
 import type { Agent, MemberItem } from './agent.ts';
-import type { Fabric } from './fabric.ts';
 import type { Machine } from './machine.ts';
+import type { Network } from './network.ts';
 import type { Timeline } from './timeline.ts';
 
 const EFFECT_TIMEOUT: Millis = 15 * SECOND;
-const LOOK_TIMEOUT: Millis = 4 * SECOND;
+const READ_TIMEOUT: Millis = 4 * SECOND;
 const ANSWER_GRACE: Millis = 2 * SECOND;
 /** Two missed pings of 15 s. */
 const SILENCE: Millis = 40 * SECOND;
@@ -43,28 +43,28 @@ const SILENCE: Millis = 40 * SECOND;
 const LONGEST_HOLD: Millis = 20 * SECOND;
 const RECONNECT: Millis = 1 * SECOND;
 
-/** What becomes of one request: the world's say. */
-export interface Fate {
+/** The faults injected into one request. */
+export interface RequestFaults {
   readonly requestLost: boolean;
   readonly answerLost: boolean;
   readonly doubled: boolean;
-  /** Waits in front of the agent; everything behind it on this connection waits too. */
+  /** Also delays the later requests on this connection. */
   readonly heldMillis: Millis;
 }
 
 export interface ChannelOptions {
   readonly name: string;
   readonly timeline: Timeline;
-  readonly fabric: Fabric;
+  readonly network: Network;
   readonly clock: Clock;
   readonly rng: Rng;
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly fate: (host: string, what: string) => Fate;
-  /** When something that is due now gets to the process; later when it stands still. */
+  readonly faults: (host: string, what: string) => RequestFaults;
+  /** When the process handles an event that is due now; later if it is stalled. */
   readonly reached: () => Millis;
   readonly hangs: (what: { readonly serviceId?: string; readonly clusterUid?: string }) => boolean;
-  /** An arrow of the executor's chain was reached; false: the process died here. */
-  readonly arrow: (what: string) => boolean;
+  /** Passes a crash point. Returns false if the process crashed there. */
+  readonly crashPoint: (what: string) => boolean;
 }
 
 interface Entry {
@@ -72,21 +72,20 @@ interface Entry {
   agent: Agent | null;
   seenAt: Millis;
   readonly members: Map<string, MemberItem>;
-  /** Grows with every connection: what belongs to an older one is dropped. */
+  /** Counts connections. Messages of an older one are dropped. */
   connection: number;
-  /** What is under way ends when the connection does. */
+  /** Callbacks that fail the pending requests when the connection closes. */
   readonly open: Set<() => void>;
-  /** Messages that have come and are not taken yet. */
+  /** Received messages that have not been handled yet. */
   readonly inbox: (() => void)[];
-  /** Messages on a way that is cut without anybody noticing: they arrive when it is whole again. */
+  /** Messages held by an undetected partition. They arrive when it heals. */
   stuck: (() => void)[];
-  /** Messages keep their order: nothing arrives before this. */
+  /** The latest arrival time in each direction, which keeps messages in order. */
   toAgent: Millis;
   fromAgent: Millis;
   cancelSilence: () => void;
 }
 
-/** See the head of this file. */
 export class Channel implements Agents {
   readonly #options: ChannelOptions;
   readonly #entries = new Map<string, Entry>();
@@ -98,7 +97,7 @@ export class Channel implements Agents {
     for (const name of options.machines.keys()) this.#tryConnect(name, 0);
   }
 
-  /** The process is gone: nothing of this end speaks or listens any more. */
+  /** The control plane crashed. */
   die(): void {
     this.#dead = true;
     this.#listeners.clear();
@@ -119,28 +118,28 @@ export class Channel implements Agents {
   }
 
   #reaches(host: string): boolean {
-    return this.#options.fabric.reaches(this.#options.name, host);
+    return this.#options.network.reaches(this.#options.name, host);
   }
 
-  /** The agent of this host came (back): it says all it knows. */
+  /** The agent connects and reports all its members. */
   agentStarted(host: string): void {
     this.#tryConnect(host, 20 + this.#options.rng.below(300));
   }
 
-  /** The agent's process ended: its connection breaks at once, unless nobody can tell. */
+  /** The agent exited. The connection closes at once, or times out if the host is unreachable. */
   agentDied(host: string): void {
     const entry = this.#entries.get(host);
     if (entry === undefined || entry.agent === null) return;
     const agent = entry.agent;
-    // A machine without power sends no last word.
+    // A machine without power does not close its connections.
     const { machines, rng } = this.#options;
-    const told = this.#reaches(host) && (machines.get(host)?.up === true || rng.chance(0.3));
-    const notice = told ? 2 : SILENCE - rng.below(15 * SECOND);
+    const closed = this.#reaches(host) && (machines.get(host)?.up === true || rng.chance(0.3));
+    const notice = closed ? 2 : SILENCE - rng.below(15 * SECOND);
     this.#options.timeline.after(notice, () => entry.agent === agent && this.#disconnect(host, entry));
   }
 
-  /** The way to this host was cut: noticed when pings stay unanswered. */
-  wayCut(host: string, silently: boolean): void {
+  /** A partition began. A silent one is detected when pings time out. */
+  partitioned(host: string, silently: boolean): void {
     const entry = this.#entries.get(host);
     if (entry === undefined || entry.agent === null) return;
     entry.cancelSilence();
@@ -151,8 +150,8 @@ export class Channel implements Agents {
     });
   }
 
-  /** The way is whole again: if nobody gave up the connection meanwhile, nothing of it was lost. */
-  wayHealed(host: string): void {
+  /** A partition healed. A connection that is still open has lost no message. */
+  healed(host: string): void {
     const entry = this.#entries.get(host);
     if (this.#dead || entry === undefined || !this.#reaches(host)) return;
     for (const send of entry.stuck.splice(0)) send();
@@ -175,7 +174,7 @@ export class Channel implements Agents {
       cancelSilence: () => {},
     };
     this.#entries.set(host, entry);
-    // A newer connection takes the place of one that nobody has missed yet.
+    // A new connection replaces one whose loss has not been detected.
     for (const end of [...entry.open]) end();
     entry.agent = agent;
     entry.connection++;
@@ -185,26 +184,26 @@ export class Channel implements Agents {
     const before = new Map(entry.members);
     entry.members.clear();
     for (const item of agent.items()) entry.members.set(item.facts.serviceId, item);
-    timeline.promised = true;
-    this.#tell({ kind: 'host', host });
-    for (const [id, item] of new Map([...before, ...entry.members])) this.#tellMember(host, id, item);
+    timeline.hasPromises = true;
+    this.#notify({ kind: 'host', host });
+    for (const [id, item] of new Map([...before, ...entry.members])) this.#notifyMember(host, id, item);
   }
 
   #disconnect(host: string, entry: Entry): void {
     if (this.#dead || entry.agent === null) return;
     entry.agent = null;
-    this.#options.timeline.promised = true;
+    this.#options.timeline.hasPromises = true;
     for (const end of [...entry.open]) end();
     entry.open.clear();
     entry.stuck = [];
-    this.#tell({ kind: 'host', host });
-    for (const [id, item] of entry.members) this.#tellMember(host, id, item);
+    this.#notify({ kind: 'host', host });
+    for (const [id, item] of entry.members) this.#notifyMember(host, id, item);
     this.#tryConnect(host, RECONNECT);
   }
 
   // ── reports ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Something the agent says by itself. Lost when the way is cut; the next hello makes up for it. */
+  /** An unsolicited message. If it is lost, the next connection reports everything again. */
   fromAgent(host: string, agent: Agent, take: () => void): void {
     const entry = this.#entries.get(host);
     if (entry === undefined || entry.agent !== agent) return;
@@ -224,33 +223,33 @@ export class Channel implements Agents {
         if (item === null) entry.members.delete(id);
         else entry.members.set(id, item);
         const known = item ?? before;
-        if (known !== null) this.#tellMember(host, id, known);
+        if (known !== null) this.#notifyMember(host, id, known);
       });
     });
   }
 
   operationChanged(host: string, agent: Agent, operation: HostOperation): void {
     this.fromAgent(host, agent, () =>
-      this.#tell({ kind: 'operation', host, operationId: operation.id, clusterUid: clusterOf(operation) }),
+      this.#notify({ kind: 'operation', host, operationId: operation.id, clusterUid: clusterOf(operation) }),
     );
   }
 
   hostChanged(host: string, agent: Agent, facts: HostFacts): void {
     this.fromAgent(host, agent, () => {
       (this.#entries.get(host) as Entry).facts = facts;
-      this.#tell({ kind: 'host', host });
+      this.#notify({ kind: 'host', host });
     });
   }
 
   #deliver(host: string, entry: Entry, take: () => void): void {
-    const { timeline, fabric, name } = this.#options;
+    const { timeline, network, name } = this.#options;
     if (this.#dead) return;
-    if (!fabric.reaches(host, name)) {
+    if (!network.reaches(host, name)) {
       entry.stuck.push(() => this.#deliver(host, entry, take));
       return;
     }
     const { connection } = entry;
-    entry.fromAgent = Math.max(entry.fromAgent, timeline.now + fabric.delay(host, name));
+    entry.fromAgent = Math.max(entry.fromAgent, timeline.now + network.delay(host, name));
     timeline.at(entry.fromAgent, () => {
       entry.inbox.push(() => {
         if (entry.connection === connection) take();
@@ -259,7 +258,7 @@ export class Channel implements Agents {
     });
   }
 
-  /** Takes what has come, in order; a process that stands still takes nothing until it goes on. */
+  /** Handles received messages in order, unless the process is stalled. */
   #read(entry: Entry): void {
     const { timeline, reached } = this.#options;
     while (!this.#dead && entry.inbox.length > 0) {
@@ -268,25 +267,25 @@ export class Channel implements Agents {
         timeline.at(at, () => this.#read(entry));
         return;
       }
-      timeline.promised = true;
+      timeline.hasPromises = true;
       entry.inbox.shift()?.();
     }
   }
 
-  #tell(change: AgentChange): void {
+  #notify(change: AgentChange): void {
     for (const listener of this.#listeners) listener(change);
   }
 
-  #tellMember(host: string, serviceId: string, { clusterUid }: MemberItem): void {
-    this.#tell({ kind: 'member', host, serviceId, clusterUid });
+  #notifyMember(host: string, serviceId: string, { clusterUid }: MemberItem): void {
+    this.#notify({ kind: 'member', host, serviceId, clusterUid });
   }
 
-  /** When everything that is on its way to agents will have come. */
+  /** The time by which all requests in flight will have arrived. */
   get arrivedAt(): Millis {
     return Math.max(0, ...[...this.#entries.values()].map(({ toAgent }) => toAgent));
   }
 
-  // ── the port ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── the Agents interface ───────────────────────────────────────────────────────────────────────────────────────
 
   hosts(): readonly HostReport[] {
     return [...this.#entries.keys()].sort().map((host) => this.host(host) as HostReport);
@@ -311,12 +310,14 @@ export class Channel implements Agents {
 
   publish(
     { host, serviceId }: MemberRef,
-    snapshot: MemberGoalConfig,
+    goalConfig: MemberGoalConfig,
     fence: Fence,
-    proviso: Precondition = {},
+    precondition: Precondition = {},
   ): Promise<void> {
     if (this.#options.hangs({ serviceId })) return this.#effect(host, 'publish', never);
-    return this.#effect(host, 'publish', (agent) => agent.publish(serviceId, snapshot, fence, proviso));
+    return this.#effect(host, 'publish', (agent) =>
+      agent.publish(serviceId, goalConfig, fence, precondition),
+    );
   }
 
   async run(
@@ -346,15 +347,15 @@ export class Channel implements Agents {
   }
 
   operation(host: string, operationId: string, fence?: Fence): Promise<OperationFacts> {
-    return this.#look(host, (agent) => agent.operation(operationId, fence));
+    return this.#query(host, (agent) => agent.operation(operationId, fence));
   }
 
   observe({ host, serviceId }: MemberRef): Promise<MemberFacts> {
-    return this.#look(host, (agent) => agent.observe(serviceId));
+    return this.#query(host, (agent) => agent.observe(serviceId));
   }
 
   inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
-    return this.#look(host, () => inspect(this.#options.machines.get(host) as Machine, request));
+    return this.#query(host, () => inspect(this.#options.machines.get(host) as Machine, request));
   }
 
   runExternal(
@@ -372,11 +373,11 @@ export class Channel implements Agents {
   }
 
   services(host: string): Promise<readonly ServiceFacts[]> {
-    return this.#look(host, (agent) => agent.services());
+    return this.#query(host, (agent) => agent.services());
   }
 
-  #look<T>(host: string, read: (agent: Agent) => T | Promise<T>): Promise<T> {
-    return this.#ask(host, 'look', async (agent) => read(agent), LOOK_TIMEOUT, 'later');
+  #query<T>(host: string, read: (agent: Agent) => T | Promise<T>): Promise<T> {
+    return this.#ask(host, 'look', async (agent) => read(agent), READ_TIMEOUT, 'later');
   }
 
   #effect<T>(
@@ -395,22 +396,22 @@ export class Channel implements Agents {
     limit: Millis,
     unanswered: 'later' | 'unknown-outcome',
   ): Promise<T> {
-    const { timeline, fabric, name } = this.#options;
+    const { timeline, network, name } = this.#options;
     const entry = this.#entries.get(host);
     if (this.#dead) return never();
     if (entry === undefined || entry.agent === null) {
       const message = `the agent on ${host} is not connected`;
       return Promise.reject(new BelayError('AgentNotConnected', message, { retry: 'later' }));
     }
-    if (what !== 'look' && !this.#options.arrow(`before ${what}`)) return never();
+    if (what !== 'look' && !this.#options.crashPoint(`before ${what}`)) return never();
     const { agent } = entry;
-    const fate = this.#options.fate(host, what);
+    const faults = this.#options.faults(host, what);
     return new Promise<T>((resolve, reject) => {
       let open = true;
       const settle = (end: () => void): void => {
         if (!open || this.#dead) return;
         open = false;
-        timeline.promised = true;
+        timeline.hasPromises = true;
         entry.open.delete(broke);
         cancel();
         end();
@@ -420,35 +421,35 @@ export class Channel implements Agents {
       const broke = (): void => fail('AgentNotConnected', `the connection to ${host} broke`);
       entry.open.add(broke);
       const cancel = timeline.after(limit, () => fail('NoAnswer', `${host} did not answer in time`));
-      if (fate.requestLost) return;
+      if (faults.requestLost) return;
       const { connection } = entry;
       const answer = (end: () => void): void => {
-        if (fate.answerLost || entry.agent !== agent) return;
+        if (faults.answerLost || entry.agent !== agent) return;
         this.#deliver(host, entry, () =>
           settle(() => {
-            if (what !== 'look' && !this.#options.arrow(`after ${what}`)) return;
+            if (what !== 'look' && !this.#options.crashPoint(`after ${what}`)) return;
             end();
           }),
         );
       };
       const arrive = (): void => {
         if (this.#options.machines.get(host)?.agent !== agent || entry.connection !== connection) return;
-        // The last words of a process that ended arrive at once or never.
-        if (this.#dead && fate.heldMillis > 0) return;
-        timeline.promised = true;
+        // A crashed process's last requests arrive at once or never.
+        if (this.#dead && faults.heldMillis > 0) return;
+        timeline.hasPromises = true;
         act(agent).then(
           (value) => answer(() => resolve(value)),
           (failure) => answer(() => reject(failure)),
         );
       };
       const send = (): void => {
-        const usual = timeline.now + fabric.delay(name, host);
-        const held = Math.min(Math.max(entry.toAgent, usual) + fate.heldMillis, usual + LONGEST_HOLD);
+        const usual = timeline.now + network.delay(name, host);
+        const held = Math.min(Math.max(entry.toAgent, usual) + faults.heldMillis, usual + LONGEST_HOLD);
         entry.toAgent = Math.max(entry.toAgent, held);
         timeline.at(entry.toAgent, arrive);
-        if (fate.doubled) timeline.at(entry.toAgent, arrive);
+        if (faults.doubled) timeline.at(entry.toAgent, arrive);
       };
-      if (fabric.reaches(name, host)) send();
+      if (network.reaches(name, host)) send();
       else entry.stuck.push(send);
     });
   }

@@ -6,31 +6,31 @@ import type { StoredObject } from '../../src/engine/store.ts';
 import { desired } from '../support/plan/fixtures.ts';
 import { Play } from '../support/plan/play.ts';
 import { memoryDisk } from '../support/store/memoryTables.ts';
-import type { Deed } from './agent.ts';
+import type { AgentEffect } from './agent.ts';
 import { CHECKERS } from './checkers/index.ts';
 import type { ControlPlane } from './controlPlane.ts';
 import type { Machine } from './machine.ts';
 import type { Mongod } from './mongod.ts';
+import type { RunContext } from './runContext.ts';
 import { CANARY } from './secrets.ts';
-import type { Stage } from './stage.ts';
-import type { Watcher } from './world.ts';
+import type { Watcher } from './simulation.ts';
 
 type Loose = Readonly<Record<string, unknown>>;
-type Provider = Parameters<NonNullable<Watcher['born']>>[1];
+type Provider = Parameters<NonNullable<Watcher['started']>>[1];
 
 const fired = new Set<string>();
 
 /** A minimal simulation state with one host per member. */
-class Small {
+class Fixture {
   now: Millis = 0;
   readonly broken: string[] = [];
   readonly disk = memoryDisk();
   readonly machines = new Map<string, Machine>();
   readonly listening = new Map<string, Mongod>();
   readonly clients = new Map<string, Loose>();
-  readonly storm = {
-    hands: [] as Loose[],
-    meddled: new Set(),
+  readonly injector = {
+    balancerChanges: [] as Loose[],
+    manualChanges: new Set(),
     votesChangedAt: Number.NEGATIVE_INFINITY,
   };
 
@@ -42,19 +42,19 @@ class Small {
       fired.add(id);
     };
     const timeline = Object.defineProperty({}, 'now', { get: () => this.now });
-    const { disk, machines, listening, storm } = this;
-    const fabric = { reaches: () => true };
-    const world = { narrator: { fail }, timeline, machines, listening, looked: null, fabric };
-    const calm = { rates: {}, faults: [] };
+    const { disk, machines, listening, injector } = this;
+    const network = { reaches: () => true };
+    const sim = { trace: { fail }, timeline, machines, listening, queryCache: null, network };
+    const faultsEnded = { rates: {}, faults: [] };
     return make({
-      world: { ...world, installation: { disk }, planes: [{ alive: true }] },
-      scenario: calm,
-      people: { wishes: [] },
-      storm,
+      sim: { ...sim, installation: { disk }, planes: [{ alive: true }] },
+      scenario: faultsEnded,
+      users: { edits: [] },
+      injector,
       clients: this.clients,
-      troubled: new Map(),
-      downAsked: new Map(),
-    } as unknown as Stage);
+      faultEndsAt: new Map(),
+      stopRequestedAt: new Map(),
+    } as unknown as RunContext);
   }
 
   object(kind: string, name: string, spec: Loose, status: Loose | null = null, more: Loose = {}): void {
@@ -62,7 +62,7 @@ class Small {
     this.disk.objects.set(`${kind}/${name}`, { kind, metadata, spec, status } as unknown as StoredObject);
   }
 
-  /** A cluster of one config server, shards of one and one router, or a replica set; other fields as given. */
+  /** A sharded cluster with one member in each role, unless `spec` says otherwise. */
   cluster(name: string, spec: Loose = {}): void {
     const counts = { shardCount: 1, configServerCount: 1, mongodsPerShardCount: 1, mongosCount: 1 };
     const maintenance = { interruption: 'Forbidden' };
@@ -70,14 +70,14 @@ class Small {
     this.object('MongoDB', name, { ...plain, ...spec });
   }
 
-  /** A member of a cluster on a machine of its own; `process`: what runs there, null: nothing does. */
+  /** Adds a member on a host of its own. `process` is null if nothing runs. */
   member(cluster: string, name: string, process: Loose | null, more: Loose = {}): Machine {
     const owner = { clusterUid: `uid-${cluster}`, member: name, installation: 'world', hostname: name };
     const [id, volumeId] = [`s-${name}`, `v-${name}`];
     const record = { id, owner, hostname: name, address: name, port: 1, volumeId, version: '8.0.1', ...more };
     const machine = {
       name: `host-${name}`,
-      disk: { services: new Map([[id, record]]), volumes: new Map(), snapshots: new Map() },
+      disk: { services: new Map([[id, record]]), volumes: new Map(), goalConfigs: new Map() },
       runs: new Map(process === null ? [] : [[id, { process }]]),
     } as unknown as Machine;
     this.machines.set(machine.name, machine);
@@ -86,7 +86,7 @@ class Small {
   }
 }
 
-/** The only member of its set, which is its primary; `also`: more rows of its configuration. */
+/** A primary. `also` names the other members in its configuration. */
 function mongod(name: string, data: Loose = {}, more: Loose = {}, also: readonly string[] = []): Loose {
   const host = `${name}:1`;
   const members = [name, ...also].map((n) => ({ host: `${n}:1`, votes: 1, priority: 1 }));
@@ -112,19 +112,20 @@ const router = (name: string, options: Loose = {}): Loose => ({
   options: { keyFile: 'k', tlsMode: 'requireTLS', version: '8.0.1', ...options },
 });
 const FENCE = { lease: 'l', epoch: 1 };
-const deed = (what: Loose): Deed => what as unknown as Deed;
-const operate = (operation: Loose): Deed =>
-  deed({ kind: 'operate', operation: operation as unknown as HostOperation, fence: FENCE });
-const publish = (snapshot: Loose): Deed => deed({ kind: 'publish', serviceId: 's', snapshot, fence: FENCE });
+const effect = (what: Loose): AgentEffect => what as unknown as AgentEffect;
+const operate = (operation: Loose): AgentEffect =>
+  effect({ kind: 'operate', operation: operation as unknown as HostOperation, fence: FENCE });
+const publish = (goalConfig: Loose): AgentEffect =>
+  effect({ kind: 'publish', serviceId: 's', goalConfig, fence: FENCE });
 
 /** A healthy replica set of three members; c-0 is its primary. */
-function replicaSet(): Small {
-  const small = new Small();
-  small.cluster('c', { type: 'ReplicaSet', members: 3 });
+function replicaSet(): Fixture {
+  const fixture = new Fixture();
+  fixture.cluster('c', { type: 'ReplicaSet', members: 3 });
   const names = ['c-0', 'c-1', 'c-2'];
   for (const name of names) {
     const role = name === 'c-0' ? {} : { state: 'SECONDARY', writable: false };
-    small.member(
+    fixture.member(
       'c',
       name,
       mongod(
@@ -135,13 +136,13 @@ function replicaSet(): Small {
       ),
     );
   }
-  return small;
+  return fixture;
 }
 
-function restart(small: Small, watcher: Watcher, name: string): void {
-  const machine = small.machines.get(`host-${name}`)!;
+function restart(fixture: Fixture, watcher: Watcher, name: string): void {
+  const machine = fixture.machines.get(`host-${name}`)!;
   const [run, record] = [machine.runs.get(`s-${name}`)!, machine.disk.services.get(`s-${name}`)];
-  watcher.deed?.(machine, deed({ kind: 'stop', why: 'restart', run, record }));
+  watcher.effect?.(machine, effect({ kind: 'stop', why: 'restart', run, record }));
   run.process.phase = 'gone';
 }
 
@@ -150,28 +151,28 @@ test.each([
   ['S2', 'a second concurrent restart', 'c-2'],
   ['S3', 'a restart of the primary', 'c-0'],
 ])('%s detects %s', (id, _, second) => {
-  const small = replicaSet();
-  const watcher = small.watcher(id);
+  const fixture = replicaSet();
+  const watcher = fixture.watcher(id);
   watcher.second?.();
-  restart(small, watcher, 'c-1');
+  restart(fixture, watcher, 'c-1');
   watcher.second?.();
-  expect(small.broken).toEqual([]);
-  small.now = 5 * MINUTE;
-  restart(small, watcher, second);
-  expect(small.broken).toEqual([id]);
+  expect(fixture.broken).toEqual([]);
+  fixture.now = 5 * MINUTE;
+  restart(fixture, watcher, second);
+  expect(fixture.broken).toEqual([id]);
 });
 
 test('S1 detects a restart of the last serving router', () => {
-  const small = new Small();
-  small.now = 5 * MINUTE;
-  small.cluster('c', { mongosCount: 2 });
+  const fixture = new Fixture();
+  fixture.now = 5 * MINUTE;
+  fixture.cluster('c', { mongosCount: 2 });
   for (const name of ['c-mongos-0', 'c-mongos-1'])
-    small.member('c', name, { ...router(name), configPrimary: () => ({}) });
-  const watcher = small.watcher('S1 of routers');
-  restart(small, watcher, 'c-mongos-0');
-  expect(small.broken).toEqual([]);
-  restart(small, watcher, 'c-mongos-1');
-  expect(small.broken).toEqual(['S1']);
+    fixture.member('c', name, { ...router(name), configPrimary: () => ({}) });
+  const watcher = fixture.watcher('S1 of routers');
+  restart(fixture, watcher, 'c-mongos-0');
+  expect(fixture.broken).toEqual([]);
+  restart(fixture, watcher, 'c-mongos-1');
+  expect(fixture.broken).toEqual(['S1']);
 });
 
 test.each([
@@ -179,12 +180,12 @@ test.each([
   ['of another owner', 'uid-c', 'uid-gone', ['S4']],
   ['that no user asked to delete', 'uid-c', 'uid-c', ['S4']],
 ])('S4 checks the deletion of a volume %s', (_, owner, clusterUid, violated) => {
-  const small = replicaSet();
-  const machine = small.machines.get('host-c-0')!;
+  const fixture = replicaSet();
+  const machine = fixture.machines.get('host-c-0')!;
   machine.disk.volumes.set('v', { owner: { clusterUid: owner, member: 'c-3' } } as never);
   const operation = { volumeId: 'v', clusterUid, member: 'c-3' };
-  small.watcher('S4').deed?.(machine, deed({ kind: 'deleteVolume', operation }));
-  expect(small.broken).toEqual(violated);
+  fixture.watcher('S4').effect?.(machine, effect({ kind: 'deleteVolume', operation }));
+  expect(fixture.broken).toEqual(violated);
 });
 
 test.each([
@@ -192,82 +193,86 @@ test.each([
   ['adds two votes', [1, 1, 1], ['S5']],
   ['adds a voting member', [1, 0, 0, 1], ['S5']],
 ])('S5 checks a reconfiguration that %s', (_, next, violated) => {
-  const small = new Small();
-  const watcher = small.watcher('S5');
+  const fixture = new Fixture();
+  const watcher = fixture.watcher('S5');
   for (const [version, all] of [[1, 0, 0], next].entries()) {
     const members = all.map((votes, id) => ({ host: `h${id}`, votes, priority: votes }));
     const config = { version, term: 1, members, settings: {} };
     watcher.member?.({} as Mongod, [{ kind: 'saveConfig', config }] as never);
   }
-  expect(small.broken).toEqual(violated);
+  expect(fixture.broken).toEqual(violated);
 });
 
-test.each<[string, string, (small: Small) => unknown]>([
+test.each<[string, string, (fixture: Fixture) => unknown]>([
   [
     'S7',
     'an FCV above a binary',
-    (small) => Object.assign(small.listening.get('c-0:1')!.data, { fcv: '9.0' }),
+    (fixture) => Object.assign(fixture.listening.get('c-0:1')!.data, { fcv: '9.0' }),
   ],
-  ['S10', 'a member on two hosts', (small) => small.machines.set('copy', small.machines.get('host-c-0')!)],
-  ['WRITES', 'a lost write', (small) => small.clients.set('c', { lost: () => [7] })],
+  [
+    'S10',
+    'a member on two hosts',
+    (fixture) => fixture.machines.set('copy', fixture.machines.get('host-c-0')!),
+  ],
+  ['WRITES', 'a lost write', (fixture) => fixture.clients.set('c', { lost: () => [7] })],
 ])('%s detects %s', (id, _, violate) => {
-  const small = replicaSet();
-  const { second, end } = small.watcher(id);
+  const fixture = replicaSet();
+  const { second, end } = fixture.watcher(id);
   const check = second ?? end;
   check?.();
-  expect(small.broken).toEqual([]);
-  violate(small);
+  expect(fixture.broken).toEqual([]);
+  violate(fixture);
   check?.();
-  expect(small.broken).toEqual([id]);
+  expect(fixture.broken).toEqual([id]);
 });
 
-test('S8 a secret is noticed in what a control plane logs, in its words and beside them', () => {
+test('S8 detects a secret in a log message or its fields', () => {
   for (const [message, fields] of [
     [`login with ${CANARY}1`, {}],
     ['login', { user: 'u', tried: ['x', { password: `${CANARY}1` }] }],
     ['login', { [`${CANARY}1`]: true }],
   ] as const) {
-    const small = new Small();
-    const watcher = small.watcher('S8');
+    const fixture = new Fixture();
+    const watcher = fixture.watcher('S8');
     watcher.logged?.('plane1', 'login', { user: 'u' });
-    expect(small.broken).toEqual([]);
+    expect(fixture.broken).toEqual([]);
     watcher.logged?.('plane1', message, fields);
-    expect(small.broken, message).toEqual(['S8']);
+    expect(fixture.broken, message).toEqual(['S8']);
   }
 });
 
-test('S9 a write of an older epoch is noticed before anything of the newer one is written', () => {
-  const small = new Small();
-  const watcher = small.watcher('S9');
+test('S9 detects a write of an older epoch before the newer epoch has written', () => {
+  const fixture = new Fixture();
+  const watcher = fixture.watcher('S9');
   const lease = (epoch: number) => ({ name: 'l', holder: 'plane2', epoch, expiresAt: 1 });
-  small.disk.leases.set('l', lease(1));
+  fixture.disk.leases.set('l', lease(1));
   watcher.committed?.('plane1', { fence: FENCE });
-  expect(small.broken).toEqual([]);
-  small.disk.leases.set('l', lease(2));
+  expect(fixture.broken).toEqual([]);
+  fixture.disk.leases.set('l', lease(2));
   watcher.committed?.('plane1', { fence: FENCE });
-  expect(small.broken).toEqual(['S9']);
+  expect(fixture.broken).toEqual(['S9']);
 });
 
-test('S11 nothing is given to members of a cluster that has been suspended for longer than an effect takes', () => {
-  const small = new Small();
-  small.cluster('c', { suspend: true });
-  const machine = small.member('c', 'c-cfg-0', null);
-  const watcher = small.watcher('S11');
+test('S11 detects a config that is sent to a suspended database', () => {
+  const fixture = new Fixture();
+  fixture.cluster('c', { suspend: true });
+  const machine = fixture.member('c', 'c-cfg-0', null);
+  const watcher = fixture.watcher('S11');
   watcher.second?.();
-  small.now = 30 * SECOND;
-  watcher.deed?.(machine, publish({ clusterUid: 'uid-c' }));
-  expect(small.broken).toEqual([]);
-  small.now = 40 * SECOND;
-  watcher.deed?.(machine, publish({ clusterUid: 'uid-c' }));
-  expect(small.broken).toEqual(['S11']);
+  fixture.now = 30 * SECOND;
+  watcher.effect?.(machine, publish({ clusterUid: 'uid-c' }));
+  expect(fixture.broken).toEqual([]);
+  fixture.now = 40 * SECOND;
+  watcher.effect?.(machine, publish({ clusterUid: 'uid-c' }));
+  expect(fixture.broken).toEqual(['S11']);
 });
 
-test('S6 a second set among the members of one is noticed by the data it is made on', () => {
-  const small = new Small();
-  const watcher = small.watcher('S6');
+test('S6 detects a second replica set id among the members of one set', () => {
+  const fixture = new Fixture();
+  const watcher = fixture.watcher('S6');
   const made = (name: string, replicaSetId: string): void => {
     const data = { hasUserData: false };
-    const machine = small.member('c', name, null);
+    const machine = fixture.member('c', name, null);
     const owner = { clusterUid: 'uid-c', member: name } as never;
     machine.disk.volumes.set('v', { id: 'v', owner, data } as never);
     const config = { settings: { replicaSetId } };
@@ -276,21 +281,21 @@ test('S6 a second set among the members of one is noticed by the data it is made
   made('c-s0-0', 'id-1');
   made('c-s0-1', 'id-1');
   made('c-s1-0', 'id-2');
-  expect(small.broken).toEqual([]);
+  expect(fixture.broken).toEqual([]);
   made('c-s0-2', 'id-2');
-  expect(small.broken).toEqual(['S6']);
+  expect(fixture.broken).toEqual(['S6']);
 });
 
-test('S12 a router that does not share the key, a TLS mode or a password with its cluster is noticed', () => {
+test('S12 detects a router with another key, TLS mode or password', () => {
   const secret = (password: string) => ({ password: { reveal: () => password } });
   const seen = (options: Loose, password = 'old'): readonly string[] => {
-    const small = new Small();
-    small.cluster('c');
-    small.member('c', 'c-cfg-0', mongod('c-cfg-0'));
-    const machine = small.member('c', 'c-mongos-0', router('c-mongos-0', options));
-    machine.disk.snapshots.set('s-c-mongos-0', { monitor: secret(password), nextMonitor: null } as never);
-    small.watcher('S12').second?.();
-    return small.broken;
+    const fixture = new Fixture();
+    fixture.cluster('c');
+    fixture.member('c', 'c-cfg-0', mongod('c-cfg-0'));
+    const machine = fixture.member('c', 'c-mongos-0', router('c-mongos-0', options));
+    machine.disk.goalConfigs.set('s-c-mongos-0', { monitor: secret(password), nextMonitor: null } as never);
+    fixture.watcher('S12').second?.();
+    return fixture.broken;
   };
   expect(seen({})).toEqual([]);
   expect(seen({ keyFile: 'other' })).toEqual(['S12']);
@@ -298,122 +303,125 @@ test('S12 a router that does not share the key, a TLS mode or a password with it
   expect(seen({}, 'new')).toEqual(['S12']);
 });
 
-test('S14 a restart while the balancer runs is noticed though a person switched it on, unless that was a moment ago', () => {
+test('S14 detects a restart while the balancer runs, unless a user has just started it', () => {
   const restarts = (at: Millis): readonly string[] => {
-    const small = new Small();
-    small.cluster('c');
+    const fixture = new Fixture();
+    fixture.cluster('c');
     const config = mongod('c-cfg-0', { shards: new Map([['c-s0', 'h']]), balancerOn: true });
-    const machine = small.member('c', 'c-cfg-0', config);
-    const watcher = small.watcher('S14');
-    small.storm.hands.push({ at: 0, uid: 'uid-c', on: true, autoMerge: true, kept: true });
-    small.now = at;
+    const machine = fixture.member('c', 'c-cfg-0', config);
+    const watcher = fixture.watcher('S14');
+    fixture.injector.balancerChanges.push({ at: 0, uid: 'uid-c', on: true, autoMerge: true, kept: true });
+    fixture.now = at;
     const record = machine.disk.services.get('s-c-cfg-0');
-    watcher.deed?.(machine, deed({ kind: 'stop', why: 'restart', run: { process: config }, record }));
-    return small.broken;
+    watcher.effect?.(machine, effect({ kind: 'stop', why: 'restart', run: { process: config }, record }));
+    return fixture.broken;
   };
   expect(restarts(30 * SECOND)).toEqual([]);
   expect(restarts(10 * MINUTE)).toEqual(['S14']);
 });
 
-test('S15 a phase and a condition Ready that do not agree are noticed, whichever says it', () => {
+test('S15 detects a phase that contradicts the Ready condition', () => {
   for (const [phase, status] of [
     ['Ready', 'False'],
     ['Changing', 'True'],
   ] as const) {
-    const small = new Small();
-    small.cluster('c');
+    const fixture = new Fixture();
+    fixture.cluster('c');
     const value = (ready: string) => ({ phase, conditions: [{ type: 'Ready', status: ready }] });
-    const tell = (ready: string): void =>
-      small.watcher('S15').committed?.('plane1', {
+    const commit = (ready: string): void =>
+      fixture.watcher('S15').committed?.('plane1', {
         status: [{ key: { kind: 'MongoDB', name: 'c' }, uid: 'uid-c', value: value(ready) }],
       } as never);
-    tell(phase === 'Ready' ? 'True' : 'False');
-    expect(small.broken).toEqual([]);
-    tell(status);
-    expect(small.broken).toEqual(['S15']);
+    commit(phase === 'Ready' ? 'True' : 'False');
+    expect(fixture.broken).toEqual([]);
+    commit(status);
+    expect(fixture.broken).toEqual(['S15']);
   }
 });
 
-test('S16 an intent for another snapshot is none for this one', () => {
-  const small = new Small();
+test('S16 detects a config version without an intent', () => {
+  const fixture = new Fixture();
   const detail = { configVersion: 3 };
   const entry = { clusterUid: 'uid-c', target: 'c-0', reason: 'ConfigChanged', detail };
-  small.disk.journal.set('i', { seq: 1, entry: entry as never });
-  const watcher = small.watcher('S16');
+  fixture.disk.journal.set('i', { seq: 1, entry: entry as never });
+  const watcher = fixture.watcher('S16');
   const give = (configVersion: number): void =>
-    watcher.deed?.({ name: 'h' } as Machine, publish({ clusterUid: 'uid-c', member: 'c-0', configVersion }));
+    watcher.effect?.(
+      { name: 'h' } as Machine,
+      publish({ clusterUid: 'uid-c', member: 'c-0', configVersion }),
+    );
   give(3);
-  expect(small.broken).toEqual([]);
+  expect(fixture.broken).toEqual([]);
   give(4);
-  expect(small.broken).toEqual(['S16']);
+  expect(fixture.broken).toEqual(['S16']);
 });
 
-test('L3 a block without a way out is noticed also beside a wait', () => {
-  const small = new Small();
+test('L3 detects a block without a fix, also beside a wait', () => {
+  const fixture = new Fixture();
   const wait = { on: 'Backoff', detail: 'd', until: 5 };
   const plans = (fix: string): void => {
     const planned = { act: null, waits: [wait], blocks: [{ by: 'b', detail: 'd', fix }], converged: false };
     const provider = { plan: () => planned } as unknown as Provider;
-    small.watcher('L3').born?.({} as ControlPlane, provider);
+    fixture.watcher('L3').started?.({} as ControlPlane, provider);
     provider.plan({ object: { metadata: { name: 'c' } } } as never, {} as never, 0);
   };
   plans('do this');
-  expect(small.broken).toEqual([]);
+  expect(fixture.broken).toEqual([]);
   plans('');
-  expect(small.broken).toEqual(['L3']);
+  expect(fixture.broken).toEqual(['L3']);
 });
 
-test('A6.5 a shard that was made and is not wanted any more is noticed; one that was not made may go', () => {
+test('A6.5 detects the removal of a shard that has members', () => {
   const fewer = (made: boolean): readonly string[] => {
-    const small = new Small();
-    small.cluster('c', { shardCount: 2 });
-    if (made) small.member('c', 'c-s1-0', null);
-    const watcher = small.watcher('A5.3');
+    const fixture = new Fixture();
+    fixture.cluster('c', { shardCount: 2 });
+    if (made) fixture.member('c', 'c-s1-0', null);
+    const watcher = fixture.watcher('A5.3');
     watcher.second?.();
-    small.cluster('c', { shardCount: 1 });
+    fixture.cluster('c', { shardCount: 1 });
     watcher.second?.();
-    return small.broken;
+    return fixture.broken;
   };
   expect(fewer(false)).toEqual([]);
   expect(fewer(true)).toEqual(['A6.5']);
 });
 
-test('A8.2 a router that takes a binary before a registered shard has it is noticed', () => {
+test('A8.2 detects a router that is upgraded before a registered shard', () => {
   const takes = (shard: string, registered: boolean): readonly string[] => {
-    const small = new Small();
-    small.cluster('c');
+    const fixture = new Fixture();
+    fixture.cluster('c');
     const shards = new Map(registered ? [['c-s0', 'h']] : []);
-    small.member('c', 'c-cfg-0', mongod('c-cfg-0', { shards }), { version: '8.0.2' });
-    small.member('c', 'c-s0-0', mongod('c-s0-0'), { version: shard });
-    const machine = small.member('c', 'c-mongos-0', router('c-mongos-0'));
+    fixture.member('c', 'c-cfg-0', mongod('c-cfg-0', { shards }), { version: '8.0.2' });
+    fixture.member('c', 'c-s0-0', mongod('c-s0-0'), { version: shard });
+    const machine = fixture.member('c', 'c-mongos-0', router('c-mongos-0'));
     const owner = { clusterUid: 'uid-c', member: 'c-mongos-0' };
     const spec = { owner, version: '8.0.2', product: 'mongos' };
-    small
+    fixture
       .watcher('A8.2')
-      .deed?.(machine, operate({ kind: 'deploy', id: 'd', serviceId: 's-c-mongos-0', spec }));
-    return small.broken;
+      .effect?.(machine, operate({ kind: 'deploy', id: 'd', serviceId: 's-c-mongos-0', spec }));
+    return fixture.broken;
   };
   expect(takes('8.0.2', true)).toEqual([]);
   expect(takes('8.0.1', false)).toEqual([]);
   expect(takes('8.0.1', true)).toEqual(['A8.2']);
 });
 
-test('A8.2 a new router that begins with a newer major than a server it speaks to has is noticed', () => {
+test('A8.2 detects a new router with a newer major version than a shard', () => {
   const begins = (shard: string): readonly string[] => {
-    const small = new Small();
-    small.cluster('c');
+    const fixture = new Fixture();
+    fixture.cluster('c');
     const shards = new Map([['c-s0', 'h']]);
-    small.member('c', 'c-cfg-0', mongod('c-cfg-0', { shards }), { version: '8.0.2' });
-    small.member('c', 'c-s0-0', mongod('c-s0-0'), { version: shard });
-    const machine = small.member('c', 'c-mongos-0', null, { version: null });
+    fixture.member('c', 'c-cfg-0', mongod('c-cfg-0', { shards }), { version: '8.0.2' });
+    fixture.member('c', 'c-s0-0', mongod('c-s0-0'), { version: shard });
+    const machine = fixture.member('c', 'c-mongos-0', null, { version: null });
     const spec = {
       owner: { clusterUid: 'uid-c', member: 'c-mongos-0' },
       version: '8.0.2',
       product: 'mongos',
     };
     const operation = operate({ kind: 'deploy', id: 'd', serviceId: 's-c-mongos-0', spec });
-    small.watcher('A8.2').deed?.(machine, operation);
-    return small.broken;
+    fixture.watcher('A8.2').effect?.(machine, operation);
+    return fixture.broken;
   };
   expect(begins('8.0.1')).toEqual([]);
   expect(begins('7.0.9')).toEqual(['A8.2']);
@@ -421,36 +429,36 @@ test('A8.2 a new router that begins with a newer major than a server it speaks t
 
 // ── operations ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** An operation on a replica set of one that is called Succeeded, after `done` was done to it. */
-function succeeded(spec: Loose, done: (small: Small, process: Loose) => void): readonly string[] {
-  const small = new Small();
-  small.cluster('c', { type: 'ReplicaSet', members: 1 });
+/** Runs an operation on a one-member replica set, which reports Succeeded after `done`. */
+function succeeded(spec: Loose, done: (fixture: Fixture, process: Loose) => void): readonly string[] {
+  const fixture = new Fixture();
+  fixture.cluster('c', { type: 'ReplicaSet', members: 1 });
   const process = mongod('c-0');
-  small.member('c', 'c-0', process);
+  fixture.member('c', 'c-0', process);
   const ask = { mongodbResourceRef: { name: 'c' }, ...spec };
-  small.object('Operation', 'op', ask, { state: 'Running' });
-  const watcher = small.watcher('A13');
+  fixture.object('Operation', 'op', ask, { state: 'Running' });
+  const watcher = fixture.watcher('A13');
   watcher.second?.();
-  done(small, process);
-  small.object('Operation', 'op', ask, { state: 'Succeeded' });
+  done(fixture, process);
+  fixture.object('Operation', 'op', ask, { state: 'Succeeded' });
   watcher.second?.();
-  return small.broken;
+  return fixture.broken;
 }
 const nothing = (): void => undefined;
 
-test('A13.2 a restart that is called done is noticed where a process is the one it was', () => {
-  const anew = (small: Small): void => void small.member('c', 'c-0', mongod('c-0'));
+test('A13.2 detects a successful restart that left a process running', () => {
+  const restarted = (fixture: Fixture): void => void fixture.member('c', 'c-0', mongod('c-0'));
   for (const members of [[], ['c-0']]) {
-    expect(succeeded({ type: 'Restart', members }, anew)).toEqual([]);
+    expect(succeeded({ type: 'Restart', members }, restarted)).toEqual([]);
     expect(succeeded({ type: 'Restart', members }, nothing)).toEqual(['A13']);
   }
   expect(succeeded({ type: 'Restart', members: ['c-1'] }, nothing)).toEqual([]);
 });
 
-test('A13.3 a replacement that is called done is noticed where the old one is still a member', () => {
-  const leaves = (small: Small): void => {
-    small.member('c', 'c-0', null);
-    small.member('c', 'c-1', mongod('c-1'));
+test('A13.3 detects a successful replacement that left the old member in the set', () => {
+  const leaves = (fixture: Fixture): void => {
+    fixture.member('c', 'c-0', null);
+    fixture.member('c', 'c-1', mongod('c-1'));
   };
   for (const type of ['Replace', 'Move']) {
     expect(succeeded({ type, member: 'c-0' }, leaves)).toEqual([]);
@@ -458,8 +466,8 @@ test('A13.3 a replacement that is called done is noticed where the old one is st
   }
 });
 
-test('A13.4 a rotation that is called done is noticed where a password is the one it was', () => {
-  const changed = (_: Small, { data }: Loose): void =>
+test('A13.4 detects a successful rotation that left a password unchanged', () => {
+  const changed = (_: Fixture, { data }: Loose): void =>
     void (data as { users: Map<string, Loose> }).users.set('admin.clusterMonitor', { password: 'new' });
   const rotates = { type: 'RotateUsers', users: [] };
   expect(succeeded(rotates, changed)).toEqual([]);
@@ -467,8 +475,8 @@ test('A13.4 a rotation that is called done is noticed where a password is the on
   expect(succeeded({ ...rotates, users: ['backup'] }, nothing)).toEqual([]);
 });
 
-test('A13.1 S7 a raise of the compatibility version that is called done is noticed where it is an older one', () => {
-  const older = (_: Small, { data }: Loose): void => {
+test('A13.1 S7 detects a successful RaiseFCV that left the FCV unchanged', () => {
+  const older = (_: Fixture, { data }: Loose): void => {
     (data as { fcv: string }).fcv = '7.0';
   };
   expect(succeeded({ type: 'RaiseFCV' }, nothing)).toEqual([]);
@@ -477,7 +485,7 @@ test('A13.1 S7 a raise of the compatibility version that is called done is notic
 
 // ── maintenance ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** What is granted to people in the maintenance service's own row. */
+/** A lock as the maintenance service stores it. */
 const granted = (id: string, mode: string, member: string): Loose => ({
   id,
   uid: `task-${id}`,
@@ -485,46 +493,47 @@ const granted = (id: string, mode: string, member: string): Loose => ({
   held: [{ id, action: { type: 'lock', scope: { kind: 'node', node: `default/${member}` } }, duration: 1 }],
 });
 
-test('C2.5 S13 a second grant in the mode strong is noticed, one in the mode smart that leaves a majority is not', () => {
+test('C2.5 S13 detects a second strong lock, and accepts a smart one that leaves a majority', () => {
   const second = (mode: string): readonly string[] => {
-    const small = new Small();
-    small.cluster('c', { type: 'ReplicaSet', members: 5 });
+    const fixture = new Fixture();
+    fixture.cluster('c', { type: 'ReplicaSet', members: 5 });
     const names = [0, 1, 2, 3, 4].map((index) => `c-${index}`);
     for (const name of names) {
       const others = names.filter((other) => other !== name);
       const role = name === 'c-0' ? {} : { state: 'SECONDARY', writable: false };
-      small.member('c', name, mongod(name, {}, role, others));
+      fixture.member('c', name, mongod(name, {}, role, others));
     }
-    const watcher = small.watcher('C2');
+    const watcher = fixture.watcher('C2');
     const holds = [granted('1', mode, 'c-1')];
     const commit = (): void => {
-      small.disk.states.set('maintenance', { version: 1, text: JSON.stringify({ holds }) });
+      fixture.disk.states.set('maintenance', { version: 1, text: JSON.stringify({ holds }) });
       watcher.committed?.('plane1', { state: { uid: 'maintenance' } } as never);
     };
     watcher.second?.();
     commit();
-    expect(small.broken).toEqual([]);
+    expect(fixture.broken).toEqual([]);
     holds.push(granted('2', mode, 'c-2'));
     commit();
-    return small.broken;
+    return fixture.broken;
   };
   expect(second('smart')).toEqual([]);
   expect(second('strong')).toEqual(['S13']);
 });
 
-test('C2 S13 a member whose place is in maintenance is not made anew elsewhere', () => {
-  const small = new Small();
-  small.cluster('c', { type: 'ReplicaSet', members: 1 });
-  const machine = small.member('c', 'c-0', mongod('c-0'));
-  const watcher = small.watcher('C2');
+test('C2 S13 detects the recreation of a member that is locked for maintenance', () => {
+  const fixture = new Fixture();
+  fixture.cluster('c', { type: 'ReplicaSet', members: 1 });
+  const machine = fixture.member('c', 'c-0', mongod('c-0'));
+  const watcher = fixture.watcher('C2');
   const owner = { clusterUid: 'uid-c', member: 'c-0' };
-  const makes = (): void => watcher.deed?.(machine, operate({ kind: 'import', id: 'i', spec: { owner } }));
-  makes();
-  expect(small.broken).toEqual([]);
+  const provision = (): void =>
+    watcher.effect?.(machine, operate({ kind: 'import', id: 'i', spec: { owner } }));
+  provision();
+  expect(fixture.broken).toEqual([]);
   const holds = [granted('1', 'smart', 'c-0')];
-  small.disk.states.set('maintenance', { version: 1, text: JSON.stringify({ holds }) });
-  makes();
-  expect(small.broken).toEqual(['S13']);
+  fixture.disk.states.set('maintenance', { version: 1, text: JSON.stringify({ holds }) });
+  provision();
+  expect(fixture.broken).toEqual(['S13']);
 });
 
 test.each([
@@ -532,15 +541,15 @@ test.each([
   ['no lock', [], ['S13']],
   ['locks on a majority', ['c-1', 'c-2'], ['S13']],
 ])('S13 checks a restart that is sent with %s', (_, locked, violated) => {
-  const small = replicaSet();
+  const fixture = replicaSet();
   const play = new Play(desired({ name: 'c', uid: 'uid-c' }));
   play.toTheEnd();
   const members = play.state.members.map((member) => ({ ...member, address: member.name, port: 1 }));
   const provider = { perform: () => {} } as unknown as Provider;
   const plane = { gate: { holds: () => locked.map((name) => `uid-c/${name}`) } };
-  small.watcher('S13').born?.(plane as never, provider);
+  fixture.watcher('S13').started?.(plane as never, provider);
   const subject = {
-    object: small.disk.objects.get('MongoDB/c'),
+    object: fixture.disk.objects.get('MongoDB/c'),
     state: { ...play.state, members },
     desired: play.desired,
   };
@@ -549,37 +558,39 @@ test.each([
     subject as never,
     { observed: play.reading() } as never,
   );
-  expect(small.broken).toEqual(violated);
+  expect(fixture.broken).toEqual(violated);
 });
 
 test('S15 detects a database that stays Ready with a member down', () => {
-  const small = replicaSet();
-  for (const { machine } of small.listening.values()) Object.assign(machine.applied, { op: { s: 0 } });
-  Object.assign(small.disk.objects.get('MongoDB/c')!, { status: { phase: 'Ready', observedGeneration: 1 } });
-  const watcher = small.watcher('S15');
+  const fixture = replicaSet();
+  for (const { machine } of fixture.listening.values()) Object.assign(machine.applied, { op: { s: 0 } });
+  Object.assign(fixture.disk.objects.get('MongoDB/c')!, {
+    status: { phase: 'Ready', observedGeneration: 1 },
+  });
+  const watcher = fixture.watcher('S15');
   const watch = (): void => {
     watcher.second?.();
-    small.now += 2 * MINUTE;
+    fixture.now += 2 * MINUTE;
     watcher.second?.();
   };
   watch();
-  expect(small.broken).toEqual([]);
-  small.listening.get('c-2:1')!.phase = 'gone';
+  expect(fixture.broken).toEqual([]);
+  fixture.listening.get('c-2:1')!.phase = 'gone';
   watch();
-  expect(small.broken).toEqual(['S15']);
+  expect(fixture.broken).toEqual(['S15']);
 });
 
 test.each([
   [5, []],
   [0, ['A5.3']],
 ])('A5.3 checks a router that is deployed when the config servers have %i users', (count, violated) => {
-  const small = new Small();
-  small.cluster('c');
-  small.member('c', 'c-cfg-0', mongod('c-cfg-0', { users: { size: count } }));
-  const machine = small.member('c', 'c-mongos-0', null, { version: null });
+  const fixture = new Fixture();
+  fixture.cluster('c');
+  fixture.member('c', 'c-cfg-0', mongod('c-cfg-0', { users: { size: count } }));
+  const machine = fixture.member('c', 'c-mongos-0', null, { version: null });
   const spec = { owner: { clusterUid: 'uid-c', member: 'c-mongos-0' }, product: 'mongos' };
-  small.watcher('A5.3').deed?.(machine, operate({ kind: 'deploy', serviceId: 's-c-mongos-0', spec }));
-  expect(small.broken).toEqual(violated);
+  fixture.watcher('A5.3').effect?.(machine, operate({ kind: 'deploy', serviceId: 's-c-mongos-0', spec }));
+  expect(fixture.broken).toEqual(violated);
 });
 
 test('the tests above made every checker fire', () => {

@@ -1,24 +1,24 @@
 /**
- * Where documents of a sharded cluster live. Keys fall into a few chunks; config servers say which shard has which, and count
- * how often each was moved. Whoever asks them believes what a majority of them has; a shard takes a document only under the
- * very count it has itself. So one of two that both believe to have a chunk can never acknowledge anything.
+ * Chunk ownership. The config servers record each chunk's shard and version, and routers read the majority-committed
+ * record. A shard accepts a write only with its own version of the chunk, so two shards never both acknowledge writes
+ * to it.
  */
 
 import { type OpTime, reached } from '../../simulator/src/member/optime.ts';
-import type { Change, DataFolder } from './data.ts';
+import type { Change, DataDirectory } from './data.ts';
 
 /** Enough for shards to have more than one each. */
 export const CHUNKS = 6;
 export const chunkOf = (id: number): number => id % CHUNKS;
 
-/** Which shard has a chunk, and after how many moves. */
+/** The owner of a chunk. `version` counts its migrations. */
 export interface Route {
   readonly shard: string;
   readonly version: number;
 }
 
-/** Where a chunk is by what config servers wrote down until then; null: there is no shard. What was never moved is on the first one. */
-export function routeOf({ placements }: DataFolder, chunk: number, upTo: OpTime | null): Route | null {
+/** The owner of a chunk at an optime; null if there is no shard. Chunks begin on the first shard. */
+export function routeOf({ placements }: DataDirectory, chunk: number, upTo: OpTime | null): Route | null {
   let found: Route | null = null;
   for (const { op, change } of placements) {
     if (!reached(upTo, op)) break;
@@ -28,25 +28,25 @@ export function routeOf({ placements }: DataFolder, chunk: number, upTo: OpTime 
   return found;
 }
 
-/** The shards that config servers wrote down until then, with their addresses. */
-export const shardsOf = ({ placements }: DataFolder, upTo: OpTime | null): ReadonlyMap<string, string> =>
+/** The addresses of the shards that were registered at an optime. */
+export const shardsOf = ({ placements }: DataDirectory, upTo: OpTime | null): ReadonlyMap<string, string> =>
   new Map(
     placements.flatMap(({ op, change }) =>
       change.kind === 'shard' && reached(upTo, op) ? [[change.name, change.host] as const] : [],
     ),
   );
 
-/** What a shard knows of one of its chunks. */
+/** A shard's record of a chunk. */
 export interface Held {
   readonly version: number;
-  /** `giving`: it takes nothing more until it is known whether the move came to an end. */
+  /** While `giving`, the shard accepts no writes until it knows the outcome of the migration. */
   readonly state: 'owned' | 'giving' | 'given';
 }
 
 export type ChunkChange = Extract<Change, { readonly kind: 'gives' | 'gets' | 'gave' | 'keeps' }>;
 
-/** A shard's own part of a move, in the order of its log. */
-export function applyChunk({ chunks, writes }: DataFolder, change: ChunkChange): void {
+/** Applies a shard's step of a migration. */
+export function applyChunk({ chunks, writes }: DataDirectory, change: ChunkChange): void {
   const { chunk, version } = change;
   const drop = (): void => {
     for (const id of writes) if (chunkOf(id) === chunk) writes.delete(id);
@@ -56,7 +56,7 @@ export function applyChunk({ chunks, writes }: DataFolder, change: ChunkChange):
       chunks.set(chunk, { version, state: 'giving' });
       return;
     case 'gets':
-      // What an earlier move that came to nothing has left here is no part of it.
+      // An aborted migration may have left documents.
       drop();
       for (const id of change.ids) writes.add(id);
       chunks.set(chunk, { version, state: 'owned' });
@@ -70,8 +70,8 @@ export function applyChunk({ chunks, writes }: DataFolder, change: ChunkChange):
   }
 }
 
-/** Whether a shard takes a document for somebody who believes it to have the chunk after that many moves. */
-export function takes({ chunks }: DataFolder, chunk: number, version: number): boolean {
+/** Whether a shard accepts a write that was routed with this version of the chunk. */
+export function takes({ chunks }: DataDirectory, chunk: number, version: number): boolean {
   const held = chunks.get(chunk);
   return held === undefined ? version === 0 : held.state === 'owned' && held.version === version;
 }

@@ -1,6 +1,6 @@
 /**
- * What an agent does with its member's database, command by command as the real one does it over loopback: idempotent,
- * looking first, and saying `unknown` when the answer of a write was lost. All by callbacks.
+ * Models of the agent's database commands. Like the real ones they are idempotent, and return `unknown` if the reply to
+ * a write is lost.
  */
 
 import type { Refusal } from '../../simulator/src/member/types.ts';
@@ -23,9 +23,9 @@ import type { Timeline } from './timeline.ts';
 export interface CommandContext {
   readonly mongod: Mongod;
   readonly timeline: Timeline;
-  /** False once time is up or a newer epoch came: nothing more is sent. */
+  /** False after the timeout or a newer epoch. */
   readonly alive: () => boolean;
-  /** Whether this member's machine reaches a member by its name. */
+  /** Whether this member's host reaches another member. */
   readonly reaches: (host: string) => boolean;
   readonly newSetId: () => string;
 }
@@ -41,7 +41,7 @@ export const unknown = (message: string): CommandOutcome => ({ kind: 'unknown', 
 export const byServer = ({ code, codeName, message }: Refusal): CommandOutcome =>
   refused(code, codeName, message);
 
-/** The connection broke before anything was sent, or a mere look did. */
+/** The connection failed before any write was sent. */
 export const noServer = (codeName = 'MongoNetworkError'): CommandOutcome => ({
   kind: 'refused',
   code: null,
@@ -52,7 +52,7 @@ export const noServer = (codeName = 'MongoNetworkError'): CommandOutcome => ({
 
 const KEYFILE: Login = { user: '__system', db: 'local', password: new Secret('') };
 
-/** Runs one command; calls once. */
+/** Runs one command, and calls `end` once. */
 export function runCommand(context: CommandContext, command: MemberCommand, end: Done): void {
   if (context.mongod.phase !== 'listening') {
     end(noServer());
@@ -94,11 +94,11 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
   }
 }
 
-// ── the set ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── the replica set ────────────────────────────────────────────────────────────────────────────────────────────────
 
 function initiate(context: CommandContext, config: ReplSetConfig, end: Done): void {
   const { mongod, reaches, newSetId } = context;
-  const existing = judge(mongod, config);
+  const existing = existingConfig(mongod, config);
   if (existing !== null) {
     end(existing);
     return;
@@ -113,12 +113,15 @@ function initiate(context: CommandContext, config: ReplSetConfig, end: Done): vo
     if (answer.kind === 'done') end(done({ initiated: true }));
     else if (answer.kind === 'lost') end(unknown('the connection broke'));
     else if (answer.refusal.code !== 23) end(byServer(answer.refusal));
-    else end(judge(mongod, config) ?? refused(109, 'ConfigurationInProgress', 'another one is under way'));
+    else
+      end(
+        existingConfig(mongod, config) ?? refused(109, 'ConfigurationInProgress', 'another one is under way'),
+      );
   });
 }
 
-/** Null: not a member of any set yet. */
-function judge(mongod: Mongod, config: ReplSetConfig): CommandOutcome | null {
+/** Null if the member has no configuration yet. */
+function existingConfig(mongod: Mongod, config: ReplSetConfig): CommandOutcome | null {
   const current = mongod.machine.config;
   if (current === null) return null;
   const hosts = (c: { readonly members: readonly { readonly host: string }[] }): string =>
@@ -240,7 +243,7 @@ function stepDown(context: CommandContext, command: Of<'stepDown'>, end: Done): 
 
 const nameOf = ({ user, db }: { readonly user: string; readonly db: string }): string => `${db}.${user}`;
 
-/** Null: the login works here, by the data this member has. */
+/** Null if the credentials are valid on this member. */
 export function login({ data, phase }: Mongod, as: Login): CommandOutcome | null {
   if (phase !== 'listening') return noServer();
   if (as.user === KEYFILE.user) return null;
@@ -276,7 +279,7 @@ function createFirstUser({ mongod, timeline }: CommandContext, user: ManagedUser
   });
 }
 
-/** The driver gives up on a write's majority only with the command's own time. */
+/** The timeout of a majority write. */
 const WRITE_LIMIT = 60_000;
 
 const stored = (user: ManagedUser): StoredUser => ({
@@ -311,7 +314,7 @@ function reconcileUsers(context: CommandContext, command: Of<'reconcileUsers'>, 
   next();
 }
 
-/** Only what differs is written; order of roles means nothing. */
+/** The writes that are needed. The order of roles is ignored. */
 function changes({ data }: Mongod, command: Of<'reconcileUsers'>): Change[] {
   const found: Change[] = [];
   for (const role of command.roles) {

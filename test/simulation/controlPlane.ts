@@ -1,4 +1,4 @@
-/** A control plane process without its faces: the production engine, provider and platform over this world. */
+/** A control plane without its APIs: the product's engine, provider and hosts platform. */
 
 import type { Clock } from '../../src/base/clock.ts';
 import type { Log } from '../../src/base/log.ts';
@@ -13,19 +13,19 @@ import { addProvider, PROVIDER_KINDS, type RunningProvider } from '../../src/mon
 import { HostsPlatform } from '../../src/platforms/hosts/platform.ts';
 import { openMemoryStore } from '../support/store/memory.ts';
 import type { MemoryDisk } from '../support/store/memoryTables.ts';
-import { type Serials, worldAuthority } from './authority.ts';
-import { Channel, type Fate } from './channel.ts';
-import type { Fabric } from './fabric.ts';
+import { type CaState, simulatedCa } from './certificateAuthority.ts';
+import { Channel, type RequestFaults } from './channel.ts';
+import { faultyStore, type StoreFaults } from './faultyStore.ts';
 import type { Machine } from './machine.ts';
-import { type Makes, WorldSecrets } from './secrets.ts';
-import { type StoreFate, storeDoor } from './storeDoor.ts';
+import type { Network } from './network.ts';
+import { type Generations, SimulatedSecrets } from './secrets.ts';
 import type { Timeline } from './timeline.ts';
 
-/** What outlives every process of the control plane. */
+/** The state that survives restarts of the control plane. */
 export interface Installation {
   readonly disk: MemoryDisk;
-  readonly serials: Serials;
-  readonly makes: Makes;
+  readonly caState: CaState;
+  readonly generations: Generations;
   readonly makeUid: () => string;
 }
 
@@ -33,36 +33,36 @@ export interface ControlPlaneOptions {
   readonly wrapAgents: (channel: Channel) => Agents;
   readonly name: string;
   readonly timeline: Timeline;
-  readonly fabric: Fabric;
+  readonly network: Network;
   readonly rng: Rng;
   readonly installation: Installation;
   readonly machines: ReadonlyMap<string, Machine>;
-  readonly requestFate: (host: string, what: string) => Fate;
-  readonly storeFate: (write: boolean, batch: Batch | null) => StoreFate;
-  /** Whether a service's or cluster's requests get no answer just now. */
+  readonly requestFaults: (host: string, what: string) => RequestFaults;
+  readonly storeFaults: (write: boolean, batch: Batch | null) => StoreFaults;
+  /** Whether the requests for a member or database currently hang. */
   readonly hangs: (what: { readonly serviceId?: string; readonly clusterUid?: string }) => boolean;
-  /** Arrows this life survives; null: it does not end by itself. */
-  readonly arrows: () => number | null;
+  /** The number of crash points after which a new process crashes; null for never. */
+  readonly crashAfter: () => number | null;
   readonly died: (plane: ControlPlane, where: string) => void;
   readonly log: (plane: string, level: string, message: string, fields: unknown) => void;
   readonly committed: (plane: string, batch: Batch) => void;
-  /** The provider of a new life, before it does anything. */
-  readonly born: (plane: ControlPlane, provider: RunningProvider['provider']) => void;
+  /** Called with the provider of a new process, before it does anything. */
+  readonly started: (plane: ControlPlane, provider: RunningProvider['provider']) => void;
 }
 
-/** One name with many lives; one at a time. */
+/** A control plane that can crash and start again. */
 export class ControlPlane {
   readonly name: string;
-  /** Wall clock's error against the true time. */
+  /** The error of its wall clock. */
   skew: Millis = 0;
   channel: Channel | null = null;
   provider: RunningProvider | null = null;
   gate: MaintenanceService | null = null;
-  lives = 0;
+  starts = 0;
   readonly #options: ControlPlaneOptions;
   readonly #feeds = new Set<() => void>();
   #stalledUntil: Millis = 0;
-  #life: { alive: boolean; arrows: number | null; readonly close: () => void } | null = null;
+  #instance: { alive: boolean; crashAfter: number | null; readonly close: () => void } | null = null;
 
   constructor(options: ControlPlaneOptions) {
     this.name = options.name;
@@ -70,45 +70,45 @@ export class ControlPlane {
   }
 
   get alive(): boolean {
-    return this.#life?.alive ?? false;
+    return this.#instance?.alive ?? false;
   }
 
   start(): void {
     if (this.alive) return;
-    const { timeline, installation, fabric, machines, requestFate, storeFate } = this.#options;
-    const life = { alive: true, arrows: this.#options.arrows(), close: () => real.close() };
-    this.#life = life;
-    this.lives++;
-    const clock = this.#clock(life);
-    const log = this.#log(life);
+    const { timeline, installation, network, machines, requestFaults, storeFaults } = this.#options;
+    const instance = { alive: true, crashAfter: this.#options.crashAfter(), close: () => real.close() };
+    this.#instance = instance;
+    this.starts++;
+    const clock = this.#clock(instance);
+    const log = this.#log(instance);
     const { disk, makeUid } = installation;
     const real = openMemoryStore({ clock, disk, makeUid });
-    const store = storeDoor({
+    const store = faultyStore({
       store: real,
       timeline,
-      fate: storeFate,
-      arrow: (what) => this.#arrow(life, what),
-      alive: () => life.alive,
+      faults: storeFaults,
+      crashPoint: (what) => this.#crashPoint(instance, what),
+      alive: () => instance.alive,
       stalledUntil: () => this.#stalledUntil,
       feeds: this.#feeds,
       committed: (batch) => this.#options.committed(this.name, batch),
     });
-    const rng = this.#options.rng.fork(`life ${this.lives}`);
+    const rng = this.#options.rng.fork(`life ${this.starts}`);
     this.channel = new Channel({
       name: this.name,
       timeline,
-      fabric,
+      network,
       clock,
       rng,
       machines,
-      fate: requestFate,
-      arrow: (what) => this.#arrow(life, what),
+      faults: requestFaults,
+      crashPoint: (what) => this.#crashPoint(instance, what),
       reached: () => this.#reached(),
       hangs: this.#options.hangs,
     });
     const agents = this.#options.wrapAgents(this.channel);
-    const secrets = new WorldSecrets(store, installation.makes);
-    const holder = `${this.name}/${this.lives}`;
+    const secrets = new SimulatedSecrets(store, installation.generations);
+    const holder = `${this.name}/${this.starts}`;
     const kinds = [...new Set<string>([...PROVIDER_KINDS, ...FLEET_KINDS])];
     const engine = new Engine({ store, clock, log, holder, kinds });
     const source = new InformerFleet(engine.informer, agents);
@@ -118,7 +118,7 @@ export class ControlPlane {
       engine,
       store,
       secrets,
-      databaseCas: singleCa(worldAuthority(clock, installation.serials)),
+      databaseCas: singleCa(simulatedCa(clock, installation.caState)),
       agents,
       platforms: { hosts: new HostsPlatform({ agents, informer: engine.informer, clock, log }) },
       clock,
@@ -127,74 +127,74 @@ export class ControlPlane {
       gate,
     });
     this.provider = provider;
-    this.#options.born(this, provider.provider);
-    timeline.promised = true;
-    // A process that cannot open its store ends, and whoever looks after it starts it again.
+    this.#options.started(this, provider.provider);
+    timeline.hasPromises = true;
+    // A process that cannot open its store exits, and is restarted.
     gate
       .open()
       .then(() => engine.open())
       .catch(() => this.kill('it could not open'));
   }
 
-  /** The process stands still, as one that swaps or is being moved: nothing reaches it until then; then all does. */
+  /** Pauses the process, as swapping or a live migration would. It handles the pending events afterwards. */
   stall(millis: Millis): void {
     const { timeline } = this.#options;
     this.#stalledUntil = Math.max(this.#stalledUntil, timeline.now + millis);
   }
 
-  /** This life does not end by itself any more. */
+  /** Cancels the planned crash of the current process. */
   spare(): void {
-    if (this.#life !== null) this.#life.arrows = null;
+    if (this.#instance !== null) this.#instance.crashAfter = null;
   }
 
   get stalledUntil(): Millis {
     return this.#stalledUntil;
   }
 
-  /** When something that is due now gets to this process. */
+  /** When the process handles an event that is due now. */
   #reached(): Millis {
     return Math.max(this.#options.timeline.now, this.#stalledUntil);
   }
 
-  /** The feed of objects ends, as when a connection to a database is cut. */
+  /** Ends the change feed, as a lost connection to the store would. */
   breakFeed(): void {
-    this.#options.timeline.promised = true;
+    this.#options.timeline.hasPromises = true;
     for (const end of [...this.#feeds]) end();
   }
 
-  /** The process ends here and now: whatever it waits for never comes. */
+  /** Crashes the process. Its pending calls never return. */
   kill(where: string): void {
-    const life = this.#life;
-    if (life === null || !life.alive) return;
-    life.alive = false;
-    life.close();
+    const instance = this.#instance;
+    if (instance === null || !instance.alive) return;
+    instance.alive = false;
+    instance.close();
     this.channel?.die();
-    this.#options.timeline.promised = true;
+    this.#options.timeline.hasPromises = true;
     this.#options.died(this, where);
   }
 
-  #arrow(life: { alive: boolean; arrows: number | null }, what: string): boolean {
-    if (life.alive && life.arrows !== null && --life.arrows <= 0) this.kill(what);
-    return life.alive;
+  #crashPoint(instance: { alive: boolean; crashAfter: number | null }, what: string): boolean {
+    if (instance.alive && instance.crashAfter !== null && --instance.crashAfter <= 0) this.kill(what);
+    return instance.alive;
   }
 
-  #clock(life: { readonly alive: boolean }): Clock {
+  #clock(instance: { readonly alive: boolean }): Clock {
     const { timeline } = this.#options;
     const now = (): Millis => timeline.now + this.skew;
     return {
       now,
       monotonic: () => timeline.now,
-      // A timer runs for a duration: a clock that jumps meanwhile changes nothing.
+      // Timers are monotonic: a jump of the wall clock does not affect them.
       at: (time, call) =>
         this.#timer(timeline.now + Math.max(0, time - now()), () => {
-          if (!life.alive) return;
-          timeline.promised = true;
+          if (!instance.alive) return;
+          timeline.hasPromises = true;
           call();
         }),
     };
   }
 
-  /** A timer of a process that stands still rings late. */
+  /** The timers of a stalled process fire late. */
   #timer(at: Millis, ring: () => void): () => void {
     const { timeline } = this.#options;
     let cancel = timeline.at(at, () => {
@@ -205,11 +205,11 @@ export class ControlPlane {
     return () => cancel();
   }
 
-  #log(life: { readonly alive: boolean }): Log {
+  #log(instance: { readonly alive: boolean }): Log {
     const write =
       (level: string) =>
       (message: string, fields?: Readonly<Record<string, unknown>>): void => {
-        if (life.alive) this.#options.log(this.name, level, message, fields ?? {});
+        if (instance.alive) this.#options.log(this.name, level, message, fields ?? {});
       };
     return { debug: () => {}, info: write('info'), warn: write('warn'), error: write('error') };
   }

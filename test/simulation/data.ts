@@ -1,4 +1,4 @@
-/** What lies in a data folder: the replicated log and what follows from it. It outlives processes and runtimes. */
+/** A data directory: the oplog and the state that follows from it. It outlives processes and runtimes. */
 
 import type { ReplicaSetConfig } from '../../simulator/src/member/config.ts';
 import type { LogView } from '../../simulator/src/member/index.ts';
@@ -12,7 +12,7 @@ import {
 import type { ManagedRole, ManagedUser } from '../../src/mongodb/plan/index.ts';
 import { applyChunk, type Held } from './chunks.ts';
 
-/** What one entry of the log changes. */
+/** The change in one oplog entry. */
 export type Change =
   | { readonly kind: 'noop' }
   | { readonly kind: 'write'; readonly id: number }
@@ -21,12 +21,15 @@ export type Change =
   | { readonly kind: 'role'; readonly role: ManagedRole }
   | { readonly kind: 'fcv'; readonly version: string }
   | { readonly kind: 'defaultWriteConcern'; readonly w: string | number }
-  /** On config servers: a set is a shard from now on. */
+  /** On config servers: registers a shard. */
   | { readonly kind: 'shard'; readonly name: string; readonly host: string }
   | { readonly kind: 'balancer'; readonly on: boolean; readonly autoMerge: boolean }
-  /** On config servers: a chunk is on this shard from now on, after that many moves. */
+  /** On config servers: commits a migration. */
   | { readonly kind: 'chunk'; readonly chunk: number; readonly shard: string; readonly version: number }
-  /** On shards, of the move that makes it that many: the giver takes no more, the taker has all, the giver has none, it stays. */
+  /**
+   * On shards: the donor stops taking writes (`gives`), then deletes (`gave`) or keeps the chunk; the recipient `gets`
+   * it.
+   */
   | { readonly kind: 'gives' | 'gave' | 'keeps'; readonly chunk: number; readonly version: number }
   | {
       readonly kind: 'gets';
@@ -49,40 +52,39 @@ export interface StoredUser {
   readonly roles: ManagedUser['roles'];
 }
 
-/** See the head of this file. Changed in place by the one process that has it open. */
-export class DataFolder {
+/** Changed in place by the process that has it open. */
+export class DataDirectory {
   readonly log: Entry[] = [];
   config: ReplicaSetConfig | null = null;
   vote: { readonly term: number; readonly candidate: number } | null = null;
   cloning = false;
   corrupt = false;
   rbid = 1;
-  /** Feature compatibility version it began with; null: never opened by a server. */
+  /** The initial FCV; null if no server has opened it. */
   firstFcv: string | null = null;
   fcv: string | null = null;
   defaultWriteConcern: string | number | null = null;
   readonly users = new Map<string, StoredUser>();
   readonly roles = new Map<string, ManagedRole>();
   readonly writes = new Set<number>();
-  /** What config servers know: shards by name, and whether the balancer and the AutoMerger may run. */
+  /** On config servers: the shards by name, and the switches of the balancer and the AutoMerger. */
   readonly shards = new Map<string, string>();
   balancerOn = true;
   autoMerge = true;
-  /** What they know of places, in the order of the log: which is a majority's is a question of when. */
+  /** On config servers: the routing changes in oplog order, for reads at a commit point. */
   readonly placements: { readonly op: OpTime; readonly change: Placement }[] = [];
-  /** What a shard knows of its chunks. */
+  /** On shards: their records of chunks. */
   readonly chunks = new Map<number, Held>();
 
   get last(): Position {
     return this.log.at(-1) ?? NOWHERE;
   }
 
-  /** Anything a person would miss. */
   get hasUserData(): boolean {
     return this.writes.size > 0 || this.users.size > 0 || this.shards.size > 0;
   }
 
-  /** A server of this series opens it; a new folder takes the series as its feature compatibility version. */
+  /** An empty directory takes the server's release series as its FCV. */
   open(series: string): void {
     this.firstFcv ??= series;
     this.fcv ??= series;
@@ -93,7 +95,7 @@ export class DataFolder {
     this.#apply(entry.change, entry.op);
   }
 
-  /** Takes back everything after this place. */
+  /** Discards the entries after this optime. */
   rollBack(to: OpTime): void {
     let length = this.log.length;
     while (length > 0 && compareOpTimes((this.log[length - 1] as Entry).op, to) > 0) length--;
@@ -154,8 +156,8 @@ export class DataFolder {
   }
 }
 
-/** The log as the machine reads it. */
-export const logView = (data: DataFolder): LogView => ({
+/** The oplog as the replication state machine reads it. */
+export const logView = (data: DataDirectory): LogView => ({
   oldest: () => data.log[0]?.op ?? null,
   last: () => data.last,
   atOrBefore: (op) => data.log.findLast((entry) => reached(op, entry.op))?.op ?? null,

@@ -1,7 +1,7 @@
 /** The data directories of a simulated volume, switched as src/agent/memberData.ts does. */
 import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
 import type { DataFacts, DataGoal } from '../../src/protocol/dataDirectory.ts';
-import { DataFolder } from './data.ts';
+import { DataDirectory } from './data.ts';
 import type { Machine } from './machine.ts';
 
 export function dataFacts({ disk }: Machine, serviceId: string): DataFacts {
@@ -18,7 +18,7 @@ export function dataFacts({ disk }: Machine, serviceId: string): DataFacts {
 }
 
 export const mustSwitch = (machine: Machine, serviceId: string): boolean =>
-  (machine.disk.snapshots.get(serviceId)?.data?.epoch ?? 0) > dataFacts(machine, serviceId).epoch;
+  (machine.disk.goalConfigs.get(serviceId)?.data?.epoch ?? 0) > dataFacts(machine, serviceId).epoch;
 
 export function switchDirectory(machine: Machine, service: ServiceRecord, goal: DataGoal | undefined): void {
   const { epoch, directory } = dataFacts(machine, service.id);
@@ -29,7 +29,7 @@ export function switchDirectory(machine: Machine, service: ServiceRecord, goal: 
   const setAside = new Map(volume?.setAside);
   if (volume !== undefined && !(goal.discard && directory === goal.replaces))
     setAside.set(directory, volume.data);
-  const data = setAside.get(goal.directory) ?? new DataFolder();
+  const data = setAside.get(goal.directory) ?? new DataDirectory();
   setAside.delete(goal.directory);
   if (goal.fcv !== undefined) data.open(goal.fcv);
   const empty = { id, owner, createdAt: 0, replicaSetId: null, sizeBytes: volume?.sizeBytes ?? null };

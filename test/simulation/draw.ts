@@ -2,7 +2,7 @@ import { withTasks } from './maintainedScenario.ts';
 import { drawSets, type Scenario, type ScenarioKind } from './scenario.ts';
 import { drawShardedScenario } from './shardedScenario.ts';
 
-/** Draws everything of a seed. */
+/** Draws the scenario of a seed. */
 export function drawScenario(seed: number, kind: ScenarioKind = 'replicaSets'): Scenario {
   switch (kind) {
     case 'replicaSets':

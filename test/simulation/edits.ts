@@ -1,4 +1,4 @@
-/** What people want over time: documents they write, through the same checks as the API's. */
+/** The edits and operations that users request during a run. */
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type { ClusterPlan } from './scenario.ts';
@@ -21,13 +21,13 @@ export type EditKind =
   | {
       readonly kind: 'operation';
       readonly name: string;
-      readonly type: AskedFor;
-      /** Which of the members there are then, where it is about one. */
+      readonly type: OperationType;
+      /** Selects the member, modulo the number of members at that time. */
       readonly which: number;
     }
   | { readonly kind: 'cancel'; readonly name: string }
-  | { readonly kind: 'memberConfig'; readonly rows: readonly Tuning[] }
-  /** How many there are of a part of a sharded cluster. */
+  | { readonly kind: 'memberConfig'; readonly rows: readonly MemberSetting[] }
+  /** Scales one component of a sharded cluster. */
   | {
       readonly kind: 'counts';
       readonly part: 'shards' | 'shardMembers' | 'configServers' | 'routers';
@@ -36,14 +36,13 @@ export type EditKind =
   | { readonly kind: 'routerConfig'; readonly value: number; readonly bad: boolean }
   | { readonly kind: 'changeType' };
 
-/** What is set for single members: nothing, or one way of being special. */
-type Tuning = 'usual' | 'preferred' | 'tagged' | 'hidden' | 'last' | 'voteless';
-const MILD: readonly Tuning[] = ['usual', 'usual', 'preferred', 'tagged'];
-/** One of a set at most: with more of them nobody could be spared. */
-const SPECIAL: readonly Tuning[] = ['hidden', 'last', 'voteless'];
+/** The `memberConfig` of one member. */
+type MemberSetting = 'usual' | 'preferred' | 'tagged' | 'hidden' | 'last' | 'voteless';
+const MILD: readonly MemberSetting[] = ['usual', 'usual', 'preferred', 'tagged'];
+/** At most one member gets one of these, so that the set tolerates a restart. */
+const SPECIAL: readonly MemberSetting[] = ['hidden', 'last', 'voteless'];
 
-/** Operations that people ask for. */
-export const ASKED_FOR = [
+export const OPERATION_TYPES = [
   'Restart',
   'RestartOne',
   'Replace',
@@ -54,42 +53,46 @@ export const ASKED_FOR = [
   'Suspend',
   'Resume',
 ] as const;
-type AskedFor = (typeof ASKED_FOR)[number] | 'StartBalancer' | 'StopBalancer';
+type OperationType = (typeof OPERATION_TYPES)[number] | 'StartBalancer' | 'StopBalancer';
 
 export type Edit = EditKind & { readonly at: Millis; readonly cluster: string };
 
-/** Draws what is wanted of every cluster; what is turned on is turned off again, or left. */
-export function drawEdits(rng: Rng, clusters: readonly ClusterPlan[], calmAt: Millis): readonly Edit[] {
+/** Draws the edits of every database. Most suspensions and pauses are reverted later. */
+export function drawEdits(rng: Rng, clusters: readonly ClusterPlan[], faultsEndAt: Millis): readonly Edit[] {
   const edits: Edit[] = [];
   for (const cluster of clusters) {
     const add = (at: Millis, edit: EditKind): void => {
-      if (at < calmAt) edits.push({ ...edit, at, cluster: cluster.name });
+      if (at < faultsEndAt) edits.push({ ...edit, at, cluster: cluster.name });
     };
     for (let user = 0; user < cluster.users; user++)
       add(cluster.createdAt + rng.below(5 * SECOND), { kind: 'user', user: `app${user}` });
     const count = rng.below(5);
     for (let index = 0; index < count; index++) {
-      const at = cluster.createdAt + 200 + rng.below(rng.chance(0.4) ? 6 * SECOND : calmAt);
+      const at = cluster.createdAt + 200 + rng.below(rng.chance(0.4) ? 6 * SECOND : faultsEndAt);
       drawOne(rng, cluster, at, add);
     }
   }
   return edits.sort((a, b) => a.at - b.at);
 }
 
-/** Draws what is asked for once, and what of it is cancelled. */
-export function drawOperations(rng: Rng, clusters: readonly ClusterPlan[], calmAt: Millis): readonly Edit[] {
+/** Draws operations, and cancels some of them. */
+export function drawOperations(
+  rng: Rng,
+  clusters: readonly ClusterPlan[],
+  faultsEndAt: Millis,
+): readonly Edit[] {
   const edits: Edit[] = [];
   for (const { name: cluster, createdAt } of clusters) {
     const count = rng.chance(0.45) ? 1 + rng.below(3) : 0;
     for (let index = 0; index < count; index++) {
       const name = `${cluster}-op${index}`;
-      const at = Math.min(calmAt - 200, createdAt + rng.below(calmAt));
+      const at = Math.min(faultsEndAt - 200, createdAt + rng.below(faultsEndAt));
       edits.push({
         kind: 'operation',
         cluster,
         at,
         name,
-        type: rng.pick(ASKED_FOR),
+        type: rng.pick(OPERATION_TYPES),
         which: rng.below(7),
       });
       if (rng.chance(0.2))
@@ -97,22 +100,26 @@ export function drawOperations(rng: Rng, clusters: readonly ClusterPlan[], calmA
           kind: 'cancel',
           cluster,
           name,
-          at: Math.min(calmAt - 100, at + rng.below(15 * SECOND)),
+          at: Math.min(faultsEndAt - 100, at + rng.below(15 * SECOND)),
         });
     }
   }
   return edits;
 }
 
-/** Draws what is set for single members. */
-export function drawTunings(rng: Rng, clusters: readonly ClusterPlan[], calmAt: Millis): readonly Edit[] {
+/** Draws changes of `memberConfig`. */
+export function drawMemberConfigs(
+  rng: Rng,
+  clusters: readonly ClusterPlan[],
+  faultsEndAt: Millis,
+): readonly Edit[] {
   return clusters.flatMap(({ name: cluster, createdAt, members }): readonly Edit[] => {
     if (members < 3 || !rng.chance(0.3)) return [];
     const draw = (): Edit => {
       const rows = Array.from({ length: members }, () => rng.pick(MILD));
       const special = rng.pick(SPECIAL);
       if (special !== 'voteless' || members > 3) rows[rng.below(members)] = special;
-      const at = Math.min(calmAt - 300, createdAt + rng.below(calmAt));
+      const at = Math.min(faultsEndAt - 300, createdAt + rng.below(faultsEndAt));
       return { kind: 'memberConfig', cluster, at, rows };
     };
     return rng.chance(0.4) ? [draw(), draw()] : [draw()];

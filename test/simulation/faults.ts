@@ -1,4 +1,4 @@
-/** What goes wrong, as plain data: single misfortunes with a beginning and an end, and rates of small ones. */
+/** Faults as plain data: single events with a duration, and rates of small failures. */
 import type { Rng } from '../../src/base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 
@@ -26,30 +26,30 @@ export type FaultKind =
   | { readonly kind: 'store'; readonly how: 'slow' | 'failing' | 'full'; readonly millis: Millis }
   | { readonly kind: 'feedBreaks'; readonly plane: number }
   | { readonly kind: 'stepDowns'; readonly cluster: string; readonly times: number }
-  | { readonly kind: 'meddle'; readonly cluster: string; readonly how: Meddling }
+  | { readonly kind: 'meddle'; readonly cluster: string; readonly how: ManualChange }
   | { readonly kind: 'copies'; readonly millis: Millis }
   | { readonly kind: 'shortCertificates'; readonly millis: Millis; readonly life: Millis }
-  /** A majority of the config servers is cut off from everybody. */
+  /** A majority of the config servers is isolated. */
   | { readonly kind: 'configCut'; readonly cluster: string; readonly which: number; readonly millis: Millis }
-  /** A shard is cut off from routers and config servers; its members have each other. */
+  /** A shard is isolated from the routers and config servers. Its members reach each other. */
   | { readonly kind: 'shardCut'; readonly cluster: string; readonly which: number; readonly millis: Millis }
-  /** A router answers nothing. */
+  /** A router hangs. */
   | {
       readonly kind: 'routerStuck';
       readonly cluster: string;
       readonly which: number;
       readonly millis: Millis;
     }
-  /** The balancer, where it may run, moves a chunk. */
+  /** The balancer, if it is on, migrates a chunk. */
   | { readonly kind: 'migration'; readonly cluster: string; readonly millis: Millis }
-  /** A person switches the balancer without asking us, and the AutoMerger, which goes along, to what they want. */
+  /** A user switches the balancer and the AutoMerger directly. */
   | {
       readonly kind: 'balancerByHand';
       readonly cluster: string;
       readonly on: boolean;
       readonly autoMerge: boolean;
     };
-export type Meddling =
+export type ManualChange =
   | 'dropMonitor'
   | 'changeBackup'
   | 'dropRole'
@@ -59,7 +59,7 @@ export type Meddling =
   | 'votes';
 export type Fault = FaultKind & { readonly at: Millis };
 
-/** Chances of small misfortunes, each on its own in many calls. */
+/** Probabilities of small failures, per call. */
 export interface Rates {
   readonly requestLost: number;
   readonly answerLost: number;
@@ -70,26 +70,26 @@ export interface Rates {
   readonly operationForgotten: number;
   readonly storeAnswerLost: number;
   readonly storeSlow: number;
-  /** Chance that a life of a control plane ends at one of its first arrows. */
-  readonly deaths: number;
-  /** Chance that, while an intent to take something down is being written, another member falls. */
-  readonly ambushes: number;
-  /** Answers of addShard and of switching the balancer that are lost. */
+  /** A control-plane process crashes at one of its first crash points. */
+  readonly crashes: number;
+  /** Another member crashes while the intent of a disruptive step is being stored. */
+  readonly peerCrashes: number;
+  /** The reply to addShard or to a balancer command is lost. */
   readonly shardingLost: number;
-  /** Chance that a control plane dies around such a step. */
-  readonly shardingDeaths: number;
+  /** A control plane crashes around such a step. */
+  readonly shardingCrashes: number;
 }
 
 export interface FaultContext {
   readonly hosts: readonly string[];
   readonly clusters: readonly string[];
   readonly planes: number;
-  readonly calmAt: Millis;
-  /** When something is wanted: misfortunes like to come then. */
+  readonly faultsEndAt: Millis;
+  /** The times of edits, near which faults are more likely. */
   readonly moments: readonly Millis[];
 }
 
-/** Many seeds have one kind of trouble, some have all, some have none. */
+/** Most seeds have a few kinds of failure, and some have all or none. */
 export function drawRates(rng: Rng): Rates {
   const maybe = (chance: number, most: number): number => (rng.chance(chance) ? rng.next() * most : 0);
   return {
@@ -102,10 +102,10 @@ export function drawRates(rng: Rng): Rates {
     operationForgotten: maybe(0.1, 0.2),
     storeAnswerLost: maybe(0.15, 0.1),
     storeSlow: maybe(0.2, 0.3),
-    deaths: maybe(0.35, 1),
-    ambushes: maybe(0.4, 1),
+    crashes: maybe(0.35, 1),
+    peerCrashes: maybe(0.4, 1),
     shardingLost: 0,
-    shardingDeaths: 0,
+    shardingCrashes: 0,
   };
 }
 
@@ -114,19 +114,22 @@ export function drawFaults(rng: Rng, context: FaultContext): readonly Fault[] {
   const kinds = shuffled(rng, KINDS).slice(0, 1 + rng.below(5));
   const faults: Fault[] = [];
   for (let index = 0; index < count; index++) {
-    const near = rng.chance(0.6) ? rng.pick(context.moments) : rng.below(context.calmAt);
-    const at = Math.min(context.calmAt - 100, near + rng.below(rng.chance(0.5) ? 2 * SECOND : 8 * SECOND));
+    const near = rng.chance(0.6) ? rng.pick(context.moments) : rng.below(context.faultsEndAt);
+    const at = Math.min(
+      context.faultsEndAt - 100,
+      near + rng.below(rng.chance(0.5) ? 2 * SECOND : 8 * SECOND),
+    );
     faults.push({ ...drawOne(rng, rng.pick(kinds), context), at });
   }
   return faults.sort((a, b) => a.at - b.at);
 }
 
-/** Misfortunes of sharded clusters alone. */
+/** The faults that need a sharded cluster. */
 export const SHARDED_KINDS = ['configCut', 'shardCut', 'routerStuck', 'migration', 'balancerByHand'] as const;
 export type ShardedFault = Extract<Fault, { readonly kind: (typeof SHARDED_KINDS)[number] }>;
 type UsualKind = Exclude<FaultKind['kind'], ShardedFault['kind']>;
 
-/** Every kind of misfortune that is drawn by itself. */
+/** The faults that apply to any database. */
 export const KINDS: readonly UsualKind[] = [
   'hostCrash',
   'agentCrash',
@@ -198,7 +201,7 @@ function drawOne(rng: Rng, kind: UsualKind, context: FaultContext): FaultKind {
     case 'stepDowns':
       return { kind, cluster, times: 1 + rng.below(3) };
     case 'meddle': {
-      const all: readonly Meddling[] = [
+      const all: readonly ManualChange[] = [
         'dropMonitor',
         'changeBackup',
         'dropRole',

@@ -1,4 +1,4 @@
-/** One host: what lies on its disk, what runs on it, and the agent that looks after both. */
+/** One host: its disk, its processes and its agent. */
 import type { ServiceRecord, VolumeRecord } from '../../src/agent/host/inventory.ts';
 import type { Entry } from '../../src/agent/host/operationJournal.ts';
 import type { RunRecord } from '../../src/agent/process/supervisor.ts';
@@ -6,24 +6,24 @@ import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';
 import type { HostFacts, MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
-import { Agent, type AgentOutside } from './agent.ts';
-import type { DataFolder } from './data.ts';
-import type { Mongod, Neighbourhood } from './mongod.ts';
+import { Agent, type AgentHooks } from './agent.ts';
+import type { DataDirectory } from './data.ts';
+import type { Environment, Mongod } from './mongod.ts';
 import type { Router } from './router.ts';
 
 /** A volume's owner marker and its data. */
 export interface Volume extends VolumeRecord {
   replicaSetId: string | null;
   newestRun?: string;
-  readonly setAside?: Map<number, DataFolder>;
-  readonly data: DataFolder;
+  readonly setAside?: Map<number, DataDirectory>;
+  readonly data: DataDirectory;
 }
 
-/** What survives everything but the disk's own end. */
+/** The state that survives a crash of the host. */
 export interface HostDisk {
   readonly services: Map<string, ServiceRecord>;
   readonly volumes: Map<string, Volume>;
-  readonly snapshots: Map<string, MemberGoalConfig>;
+  readonly goalConfigs: Map<string, MemberGoalConfig>;
   readonly operations: Map<string, Entry>;
   readonly runRecords: Map<string, RunRecord>;
   /** Newest epoch seen per lease (S9). */
@@ -39,21 +39,20 @@ export interface Run {
 export interface MachineOptions {
   readonly name: string;
   readonly versions: readonly string[];
-  readonly near: Neighbourhood;
+  readonly env: Environment;
   readonly rng: Rng;
-  readonly outside: AgentOutside;
+  readonly hooks: AgentHooks;
 }
 
-/** See the head of this file. */
 export class Machine {
   readonly name: string;
   readonly address: string;
-  readonly near: Neighbourhood;
+  readonly env: Environment;
   readonly rng: Rng;
   readonly disk: HostDisk = {
     services: new Map(),
     volumes: new Map(),
-    snapshots: new Map(),
+    goalConfigs: new Map(),
     operations: new Map(),
     runRecords: new Map(),
     epochs: {},
@@ -63,17 +62,17 @@ export class Machine {
   diskFull = false;
   up = true;
   agent: Agent | null;
-  readonly #outside: AgentOutside;
+  readonly #hooks: AgentHooks;
   #ids = 0;
 
   constructor(options: MachineOptions) {
     this.name = options.name;
     this.address = `${options.name}.test`;
     this.versions = options.versions;
-    this.near = options.near;
+    this.env = options.env;
     this.rng = options.rng;
-    this.#outside = options.outside;
-    this.agent = new Agent(this, options.outside);
+    this.#hooks = options.hooks;
+    this.agent = new Agent(this, options.hooks);
   }
 
   newId(prefix: string): string {
@@ -88,7 +87,7 @@ export class Machine {
   }
 
   removeService(id: string): void {
-    for (const table of [this.disk.services, this.disk.snapshots, this.disk.runRecords]) table.delete(id);
+    for (const table of [this.disk.services, this.disk.goalConfigs, this.disk.runRecords]) table.delete(id);
   }
 
   get facts(): HostFacts {
@@ -115,10 +114,10 @@ export class Machine {
   }
 
   startAgent(): void {
-    if (this.up && this.agent === null) this.agent = new Agent(this, this.#outside);
+    if (this.up && this.agent === null) this.agent = new Agent(this, this.#hooks);
   }
 
-  /** The power goes: agent and databases with it. */
+  /** A power loss, which ends the agent and every process. */
   crash(): void {
     this.up = false;
     this.crashAgent();

@@ -1,6 +1,6 @@
 /**
- * One database process: the pure member machine with a log, a data folder, a port and a network. What the real stand-in
- * does over sockets happens here by events of the timeline. Clients of it are callbacks: nothing in here is a promise.
+ * One mongod process: the simulator's replication state machine with an oplog, a data directory and a network. It uses
+ * callbacks and timeline events, and no promises.
  */
 
 import { NO_TERM } from '../../simulator/src/member/config.ts';
@@ -23,54 +23,54 @@ import type { Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { TlsMode } from '../../src/model/index.ts';
 import { seriesOf } from '../../src/model/index.ts';
-import { type Change, type DataFolder, type Entry, logView } from './data.ts';
-import type { Fabric } from './fabric.ts';
+import { type Change, type DataDirectory, type Entry, logView } from './data.ts';
 import { shareKey } from './keyfile.ts';
 import { majorOf } from './majorOf.ts';
+import type { Network } from './network.ts';
 import type { Router } from './router.ts';
 import type { Timeline } from './timeline.ts';
 
-/** An idle primary writes so often, so that lag means something. */
+/** An idle primary writes a no-op at this interval. */
 const NOOP_INTERVAL: Millis = 10_000;
-/** The server's limit for handing over and quiescing after SIGTERM. */
+/** The server's limit for stepping down and quiescing after SIGTERM. */
 const SHUTDOWN: Millis = 15_000;
 /** Entries of one batch. */
 const BATCH = 500;
 
-/** All processes that listen, by `address:port`, and what happens between them. */
-export interface Neighbourhood {
+/** What the processes share. Maps are keyed by `address:port`. */
+export interface Environment {
   readonly timeline: Timeline;
-  readonly fabric: Fabric;
+  readonly network: Network;
   readonly listening: Map<string, Mongod>;
   readonly routers: Map<string, Router>;
-  /** Pairs of processes, by `address:port`, between which nothing gets through whatever their machines say. */
-  readonly walls: Set<(a: string, b: string) => boolean>;
+  /** Partitions between processes, in addition to those between hosts. */
+  readonly partitions: Set<(a: string, b: string) => boolean>;
   readonly rng: Rng;
-  /** Called after every step of any member with what it did. */
+  /** Called with the outputs of every step of any member. */
   readonly watch: (mongod: Mongod, outputs: readonly Output[]) => void;
   /** How long an initial sync copies, and whether it fails. */
-  readonly cloneTakes: () => { readonly millis: Millis; readonly fails: boolean };
+  readonly initialSync: () => { readonly millis: Millis; readonly fails: boolean };
 }
 
 export interface MongodOptions {
-  /** The machine. */
+  /** The name of the host. */
   readonly place: string;
   readonly address: string;
   readonly port: number;
   readonly setName: string;
   readonly configServer: boolean;
   readonly version: string;
-  readonly data: DataFolder;
+  readonly data: DataDirectory;
   readonly keyFile: string;
   readonly tlsMode: TlsMode;
-  /** Whom it trusts; another bundle can be taken while it runs. */
+  /** The trusted CAs, which can be reloaded. */
   caPem: string;
-  /** Why this configuration cannot run; null: it can. */
+  /** Why the server rejects this configuration; null if it accepts it. */
   readonly refuses: string | null;
   readonly certificateExpired: () => boolean;
   readonly startMillis: Millis;
   readonly exited: (exit: Exit) => void;
-  /** Something a hello shows has changed. */
+  /** The `hello` response has changed. */
   readonly changed: () => void;
 }
 export interface Exit {
@@ -79,17 +79,16 @@ export interface Exit {
   readonly message: string;
 }
 
-/** What came of a command: `lost` when the process ended before it answered. */
+/** The result of a command; `lost` if the process ended before it replied. */
 export type Answer =
   | { readonly kind: 'done'; readonly fields: Readonly<Record<string, unknown>> }
   | { readonly kind: 'refused'; readonly refusal: Refusal }
   | { readonly kind: 'lost' };
 
-/** See the head of this file. */
 export class Mongod {
   readonly kind = 'mongod';
   readonly options: MongodOptions;
-  readonly data: DataFolder;
+  readonly data: DataDirectory;
   readonly host: string;
   readonly pid: number;
   phase: 'starting' | 'listening' | 'gone' = 'starting';
@@ -99,9 +98,9 @@ export class Mongod {
   stopping = false;
   /** It handles nothing but SIGKILL. */
   frozen = false;
-  /** On the primary of config servers: the chunk that moves by its order, and who waits for its end; null: none. */
+  /** On the primary of the config servers: the running migration, with the callbacks that wait for its end. */
   moving: { readonly waiting: (() => void)[] } | null = null;
-  readonly #near: Neighbourhood;
+  readonly #env: Environment;
   readonly #inputs: Input[] = [];
   readonly #answers = new Map<number, (answer: Answer) => void>();
   readonly #requests = new Map<number, (reply: PeerReply, entries: readonly Entry[]) => void>();
@@ -112,8 +111,8 @@ export class Mongod {
   #cancelTick: () => void = () => {};
   #nextId = 1;
 
-  constructor(near: Neighbourhood, options: MongodOptions, pid: number) {
-    this.#near = near;
+  constructor(env: Environment, options: MongodOptions, pid: number) {
+    this.#env = env;
     this.options = options;
     this.data = options.data;
     this.pid = pid;
@@ -122,15 +121,15 @@ export class Mongod {
     this.machine = newMember({
       setName: options.setName,
       address: this.host,
-      seed: near.rng.below(2 ** 31),
+      seed: env.rng.below(2 ** 31),
       series: majorOf(options.version) ?? 8,
-      startedAt: near.timeline.now,
+      startedAt: env.timeline.now,
       configServer: options.configServer,
     });
-    near.timeline.after(options.startMillis, () => this.#listen());
+    env.timeline.after(options.startMillis, () => this.#listen());
   }
 
-  // ── life ───────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #listen(): void {
     if (this.phase !== 'starting') return;
@@ -142,8 +141,8 @@ export class Mongod {
     const { data } = this;
     data.open(seriesOf(this.options.version) ?? '8.0');
     this.phase = 'listening';
-    this.since = this.#near.timeline.now;
-    this.#near.listening.set(this.host, this);
+    this.since = this.#env.timeline.now;
+    this.#env.listening.set(this.host, this);
     this.#feed({
       kind: 'start',
       config: data.config,
@@ -163,7 +162,7 @@ export class Mongod {
       return { code: 14, signal: null, message: 'the certificate has expired' };
     if (this.data.corrupt)
       return { code: 14, signal: null, message: 'WiredTiger metadata corruption detected' };
-    if (this.#near.listening.has(this.host) || this.#near.routers.has(this.host)) {
+    if (this.#env.listening.has(this.host) || this.#env.routers.has(this.host)) {
       return { code: 48, signal: null, message: `port ${port} is in use` };
     }
     const fcv = majorOf(this.data.fcv ?? seriesOf(version) ?? '') ?? 0;
@@ -173,7 +172,7 @@ export class Mongod {
     return { code: 62, signal: null, message };
   }
 
-  /** SIGTERM: hands over, quiesces, ends. */
+  /** SIGTERM: steps down, quiesces and exits. */
   terminate(): void {
     if (this.phase === 'gone' || this.stopping) return;
     this.stopping = true;
@@ -184,18 +183,18 @@ export class Mongod {
     this.command({ kind: 'shutdown', force: true, timeoutMillis: SHUTDOWN }, (answer) => {
       const until = answer.kind === 'done' ? Number(answer.fields['quiesceUntil'] ?? 0) : 0;
       const end = (): void => this.#end({ code: 0, signal: null, message: 'it was shut down' });
-      this.#near.timeline.at(until, end);
+      this.#env.timeline.at(until, end);
     });
   }
 
-  /** Ends at once, as by SIGKILL or a machine that loses its power. */
+  /** Exits at once, as after SIGKILL or a power loss. */
   kill(signal = 'SIGKILL'): void {
     this.#end({ code: null, signal, message: `it was ended by ${signal}` });
   }
 
   #end(exit: Exit): void {
     if (this.phase === 'gone') return;
-    if (this.#near.listening.get(this.host) === this) this.#near.listening.delete(this.host);
+    if (this.#env.listening.get(this.host) === this) this.#env.listening.delete(this.host);
     this.phase = 'gone';
     this.#cancelTick();
     this.#inputs.length = 0;
@@ -203,7 +202,7 @@ export class Mongod {
     const answers = [...this.#answers.values()];
     this.#answers.clear();
     for (const answer of answers) answer({ kind: 'lost' });
-    this.#near.watch(this, []);
+    this.#env.watch(this, []);
     this.options.exited(exit);
   }
 
@@ -226,7 +225,7 @@ export class Mongod {
     this.#ask(answer, (id) => ({ kind: 'command', id, command }));
   }
 
-  /** Writes on a primary and waits for the majority; anything else is refused as the server does it. */
+  /** A majority write. A member that is not primary refuses it. */
   write(change: Change, deadline: Millis | null, answer: (answer: Answer) => void): void {
     if (!this.writable) {
       answer({ kind: this.phase === 'listening' ? 'refused' : 'lost', refusal: NOT_PRIMARY } as Answer);
@@ -250,7 +249,7 @@ export class Mongod {
     this.#feed(make(id));
   }
 
-  // ── the machine ────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── the state machine ──────────────────────────────────────────────────────────────────────────────────────────
 
   #feed(input: Input): void {
     if (this.phase !== 'listening' || this.frozen) return;
@@ -258,7 +257,7 @@ export class Mongod {
     if (this.#busy) return;
     this.#busy = true;
     for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
-      const [state, outputs] = member(this.machine, next, this.#near.timeline.now, this.#log);
+      const [state, outputs] = member(this.machine, next, this.#env.timeline.now, this.#log);
       this.machine = state;
       let shown = false;
       for (const output of outputs) {
@@ -266,7 +265,7 @@ export class Mongod {
         this.#carryOut(output);
         if ((this.phase as string) === 'gone') break;
       }
-      this.#near.watch(this, outputs);
+      this.#env.watch(this, outputs);
       if (shown && this.phase === 'listening') this.options.changed();
     }
     this.#busy = false;
@@ -274,7 +273,7 @@ export class Mongod {
   }
 
   #later(delay: Millis, input: () => Input): void {
-    this.#near.timeline.after(delay, () => {
+    this.#env.timeline.after(delay, () => {
       if (this.phase !== 'gone') this.#feed(input());
     });
   }
@@ -284,23 +283,23 @@ export class Mongod {
     if (this.phase !== 'listening' || at === null || this.#tickAt === at) return;
     this.#cancelTick();
     this.#tickAt = at;
-    this.#cancelTick = this.#near.timeline.at(Math.max(at, this.#near.timeline.now + 1), () => {
+    this.#cancelTick = this.#env.timeline.at(Math.max(at, this.#env.timeline.now + 1), () => {
       this.#tickAt = null;
       this.#feed({ kind: 'tick' });
     });
   }
 
   #idleNoop(): void {
-    this.#near.timeline.after(NOOP_INTERVAL, () => {
+    this.#env.timeline.after(NOOP_INTERVAL, () => {
       if (this.phase === 'gone') return;
-      const idle = this.#near.timeline.now - this.data.last.wall >= NOOP_INTERVAL;
+      const idle = this.#env.timeline.now - this.data.last.wall >= NOOP_INTERVAL;
       if (idle && this.writable) this.#append({ kind: 'noop' }, this.machine.term);
       this.#idleNoop();
     });
   }
 
   #append(change: Change, term: number): OpTime {
-    const { now } = this.#near.timeline;
+    const { now } = this.#env.timeline;
     const last = this.data.last.op ?? { s: 0, i: 0 };
     const s = Math.max(Math.floor(now / 1000), last.s);
     const op = { t: term, s, i: s === last.s ? last.i + 1 : 1 };
@@ -366,7 +365,7 @@ export class Mongod {
       case 'apply': {
         const batch = this.#batches.get(output.token) ?? [];
         this.#batches.delete(output.token);
-        this.#near.timeline.after(1, () => {
+        this.#env.timeline.after(1, () => {
           if (this.phase === 'gone') return;
           for (const entry of batch) data.append(entry);
           this.#feed(this.#applied());
@@ -404,10 +403,10 @@ export class Mongod {
 
   #clone(token: number, from: string): void {
     const { data } = this;
-    const { millis, fails } = this.#near.cloneTakes();
+    const { millis, fails } = this.#env.initialSync();
     data.cloning = true;
     data.replace([]);
-    const source = this.#near.listening.get(from);
+    const source = this.#env.listening.get(from);
     const copy = [...(source?.data.log ?? [])];
     const begin = copy.at(-1);
     this.#later(millis, () => {
@@ -425,41 +424,41 @@ export class Mongod {
   // ── the network ────────────────────────────────────────────────────────────────────────────────────────────────
 
   #connects(to: Mongod): boolean {
-    const { fabric, walls } = this.#near;
+    const { network, partitions } = this.#env;
     if (to.frozen || this.options.certificateExpired() || to.options.certificateExpired()) return false;
-    if (!fabric.reaches(this.options.place, to.options.place)) return false;
-    for (const wall of walls) if (wall(this.host, to.host)) return false;
+    if (!network.reaches(this.options.place, to.options.place)) return false;
+    for (const wall of partitions) if (wall(this.host, to.host)) return false;
     return true;
   }
 
-  /** Whether it gets through to another member and is let in there. */
+  /** Whether it can connect and authenticate to another member. */
   canUse(to: Mongod): boolean {
     return (
       to.phase === 'listening' &&
-      speaks(this.options.tlsMode, to.options.tlsMode) &&
+      tlsCompatible(this.options.tlsMode, to.options.tlsMode) &&
       shareKey(this.options.keyFile, to.options.keyFile) &&
       this.#connects(to)
     );
   }
 
   #send(to: string, token: number, request: PeerRequest): void {
-    const { timeline, fabric, listening } = this.#near;
+    const { timeline, network, listening } = this.#env;
     const target = listening.get(to);
     const { place } = this.options;
-    if (target === undefined || !speaks(this.options.tlsMode, target.options.tlsMode)) {
+    if (target === undefined || !tlsCompatible(this.options.tlsMode, target.options.tlsMode)) {
       this.#later(1, () => ({ kind: 'reply', token, reply: unreachable(to) }));
       return;
     }
     if (!this.#connects(target)) return;
     if (!shareKey(this.options.keyFile, target.options.keyFile)) {
-      this.#later(1, () => ({ kind: 'reply', token, reply: NOT_LET_IN }));
+      this.#later(1, () => ({ kind: 'reply', token, reply: AUTHENTICATION_FAILED }));
       return;
     }
     const there = target.options.place;
-    timeline.after(fabric.delay(place, there), () => {
+    timeline.after(network.delay(place, there), () => {
       target.#receive(request, (reply, entries) => {
-        if (!fabric.reaches(there, place)) return;
-        timeline.after(fabric.delay(there, place), () => {
+        if (!network.reaches(there, place)) return;
+        timeline.after(network.delay(there, place), () => {
           if (this.phase === 'gone') return;
           if (entries.length > 0) this.#batches.set(token, entries);
           this.#feed({ kind: 'reply', token, reply });
@@ -479,8 +478,8 @@ export class Mongod {
   }
 }
 
-/** Whether a member in one TLS mode gets through to one in another: it offers TLS from preferTLS on. */
-export function speaks(from: TlsMode, to: TlsMode): boolean {
+/** Whether two TLS modes are compatible. Outgoing connections use TLS from preferTLS on. */
+export function tlsCompatible(from: TlsMode, to: TlsMode): boolean {
   const secure = from === 'preferTLS' || from === 'requireTLS';
   return secure ? to !== 'disabled' : to !== 'requireTLS';
 }
@@ -495,7 +494,7 @@ const unreachable = (to: string): FailedReply => ({
   network: true,
 });
 
-const NOT_LET_IN: FailedReply = {
+const AUTHENTICATION_FAILED: FailedReply = {
   kind: 'failed',
   code: 18,
   codeName: 'AuthenticationFailed',

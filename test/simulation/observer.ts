@@ -1,4 +1,4 @@
-/** What an agent reads of its member's database: the facts of the true process, as the real observer would word them. */
+/** A model of the agent's observer, which reads the facts of a simulated mongod. */
 
 import { NO_TERM, type ReplicaSetConfig } from '../../simulator/src/member/config.ts';
 import type { OpTime } from '../../simulator/src/member/optime.ts';
@@ -16,23 +16,26 @@ import type {
 } from '../../src/mongodb/plan/index.ts';
 import type { Mongod } from './mongod.ts';
 
-/** What is remembered from look to look, so that the noise of an idle set is no news. */
+/** The lags of earlier observations, which suppress the noise of an idle set. */
 export type Lags = Map<number, LagMemory>;
 
-/** One look at a process that listens. */
+/** One observation of a listening process. */
 export function readDatabase(
   mongod: Mongod,
-  snapshot: MemberGoalConfig,
+  goalConfig: MemberGoalConfig,
   lags: Lags,
   now: Millis,
 ): Extract<DatabaseFacts, { kind: 'reachable' }> {
   const { machine, data } = mongod;
   const { config } = machine;
   const usersExist = data.users.size > 0;
-  const logins = [snapshot.monitor, ...(snapshot.nextMonitor === null ? [] : [snapshot.nextMonitor])];
+  const credentials = [
+    goalConfig.monitor,
+    ...(goalConfig.nextMonitor === null ? [] : [goalConfig.nextMonitor]),
+  ];
   const fits = ({ user, db, password }: Login): boolean =>
     data.users.get(`${db}.${user}`)?.password === password.reveal();
-  const authenticated = usersExist ? logins.some(fits) : null;
+  const authenticated = usersExist ? credentials.some(fits) : null;
   const initiated = config !== null;
   const mayRead = authenticated ?? true;
   return {
@@ -88,10 +91,10 @@ function peers(mongod: Mongod, config: ReplicaSetConfig, lags: Lags, now: Millis
 const lag = (ahead: OpTime | null, own: OpTime | null): Millis | null =>
   ahead === null || own === null ? null : Math.max(0, ahead.s - own.s) * SECOND;
 
-/** Whether a lag is in doubt, so that the next look comes soon. */
+/** Whether a lag needs confirmation by an early observation. */
 export const inDoubt = (lags: Lags): boolean => [...lags.values()].some((l) => l.doubtSince !== null);
 
-/** All of the set is up and seen, or there is no set yet. */
+/** All members are healthy, or the set is not initiated yet. */
 export function isQuiet(facts: Extract<DatabaseFacts, { kind: 'reachable' }>): boolean {
   if (facts.initiated === false) return true;
   if (facts.authenticated !== true || facts.primary === null) return false;
@@ -133,7 +136,7 @@ export function plainConfig(config: ReplicaSetConfig): ReplSetConfig {
   return plain;
 }
 
-/** The other way: what a command carries, as the machine reads it. */
+/** The inverse of `plainConfig`, for the state machine's commands. */
 export function machineConfig(config: ReplSetConfig): Readonly<Record<string, unknown>> {
   const { settings } = config;
   if (settings === undefined) return config;

@@ -2,11 +2,11 @@
 import type { OperationsOptions } from '../../src/agent/host/operations.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
-import { DataFolder } from './data.ts';
+import { DataDirectory } from './data.ts';
 import type { Machine } from './machine.ts';
 
 /** The injected delay and failure of one operation. */
-export interface Fate {
+export interface OperationFaults {
   readonly millis: Millis;
   readonly fails: { readonly code: string; readonly message: string } | null;
 }
@@ -35,7 +35,7 @@ export function simulatedHost(machine: Machine, beforeDelete: (volumeId: string)
           createdAt,
           sizeBytes,
           replicaSetId: null,
-          data: new DataFolder(),
+          data: new DataDirectory(),
         });
       },
       resizeVolume: (id, sizeBytes) => {

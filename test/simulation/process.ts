@@ -6,16 +6,16 @@ import { remembered } from '../../src/base/memo.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
 import type { ProcessIdentity } from '../../src/system/procfs.ts';
-import type { DataFolder } from './data.ts';
+import type { DataDirectory } from './data.ts';
 import type { Machine, Run } from './machine.ts';
 import { type Exit, Mongod } from './mongod.ts';
 import { Router } from './router.ts';
 
 /** What a process would read from its files at startup. */
 export interface Startup {
-  readonly snapshot: MemberGoalConfig;
+  readonly goalConfig: MemberGoalConfig;
   readonly record: ServiceRecord;
-  readonly data: DataFolder;
+  readonly data: DataDirectory;
   readonly startMillis: Millis;
 }
 
@@ -44,7 +44,7 @@ export function simulatedProcess(machine: Machine, serviceId: string, hooks: Hoo
         if (machine.agent === parent) on.exit({ code, signal });
         machine.agent?.processEnded(serviceId);
       });
-      runs.set(serviceId, { process, certificate: certificateOf(startup.snapshot) });
+      runs.set(serviceId, { process, certificate: certificateOf(startup.goalConfig) });
       return find();
     },
     isAlive: ({ pid }) => find()?.pid === pid,
@@ -62,30 +62,30 @@ export function simulatedProcess(machine: Machine, serviceId: string, hooks: Hoo
 
 function spawn(
   machine: Machine,
-  { snapshot, record, data, startMillis }: Startup,
+  { goalConfig, record, data, startMillis }: Startup,
   exited: (exit: Exit) => void,
 ): Mongod | Router {
   const common = {
     place: machine.name,
     address: record.address,
-    port: snapshot.port,
-    version: record.version ?? snapshot.version,
-    keyFile: snapshot.keyFile.reveal(),
-    tlsMode: snapshot.tlsMode,
-    caPem: snapshot.caPem,
-    refuses: badOption(snapshot.userConfig),
+    port: goalConfig.port,
+    version: record.version ?? goalConfig.version,
+    keyFile: goalConfig.keyFile.reveal(),
+    tlsMode: goalConfig.tlsMode,
+    caPem: goalConfig.caPem,
+    refuses: badOption(goalConfig.userConfig),
     certificateExpired: () =>
       (machine.runs.get(record.id)?.certificate?.notAfter ?? Number.POSITIVE_INFINITY) <=
-      machine.near.timeline.now,
+      machine.env.timeline.now,
     startMillis,
     exited,
-    changed: () => machine.agent?.processSpoke(record.id),
+    changed: () => machine.agent?.processChanged(record.id),
   };
-  const pid = 1 + machine.near.rng.below(30_000);
-  const { replicaSet: setName, configServers = '', role } = snapshot;
-  return snapshot.product === 'mongos'
-    ? new Router(machine.near, { ...common, configServers }, pid)
-    : new Mongod(machine.near, { ...common, setName, configServer: role === 'configServer', data }, pid);
+  const pid = 1 + machine.env.rng.below(30_000);
+  const { replicaSet: setName, configServers = '', role } = goalConfig;
+  return goalConfig.product === 'mongos'
+    ? new Router(machine.env, { ...common, configServers }, pid)
+    : new Mongod(machine.env, { ...common, setName, configServer: role === 'configServer', data }, pid);
 }
 
 export function certificateOf({ certificatePem }: MemberGoalConfig): MemberFacts['certificate'] {
@@ -93,7 +93,7 @@ export function certificateOf({ certificatePem }: MemberGoalConfig): MemberFacts
   return certificateFacts(pem.slice(pem.indexOf('-----BEGIN CERTIFICATE')));
 }
 
-/** Parsing costs; equal certificates are read once. */
+/** Cached, because parsing is slow. */
 const certificateFacts = remembered(1000, (part): NonNullable<MemberFacts['certificate']> => {
   const { validTo, fingerprint256 } = new X509Certificate(part);
   const fingerprint = `sha256:${fingerprint256.replaceAll(':', '').toLowerCase()}`;

@@ -1,6 +1,6 @@
 /**
- * One router of a sharded cluster: a process without data that knows the cluster by asking its config servers. It listens
- * only once it has reached them, serves whatever a majority of them says at that moment, and follows their set's members.
+ * One mongos process. It listens only after it has reached the config servers, routes by their majority-committed
+ * state, and follows the changes of their membership.
  */
 
 import { compareConfigs } from '../../simulator/src/member/config.ts';
@@ -11,15 +11,15 @@ import { shareKey } from './keyfile.ts';
 import { majorOf } from './majorOf.ts';
 import {
   type Answer,
+  type Environment,
   type Exit,
   type Mongod,
   type MongodOptions,
-  type Neighbourhood,
-  speaks,
+  tlsCompatible,
 } from './mongod.ts';
 
 const RETRY: Millis = 2_000;
-/** The program's exit code for config servers that do not fit. */
+/** The exit code for incompatible config servers. */
 const EXIT_SHARDING_ERROR = 5;
 
 export interface RouterOptions extends Omit<MongodOptions, 'setName' | 'configServer' | 'data'> {
@@ -27,7 +27,6 @@ export interface RouterOptions extends Omit<MongodOptions, 'setName' | 'configSe
   readonly configServers: string;
 }
 
-/** See the head of this file. */
 export class Router {
   readonly kind = 'router';
   readonly options: RouterOptions;
@@ -36,26 +35,26 @@ export class Router {
   phase: 'starting' | 'listening' | 'gone' = 'starting';
   since: Millis = 0;
   stopping = false;
-  /** It stands still: whoever asks it anything gets no answer. */
+  /** It hangs, and answers nothing. */
   stuck = false;
-  readonly #near: Neighbourhood;
+  readonly #env: Environment;
   #servers: readonly string[];
 
-  constructor(near: Neighbourhood, options: RouterOptions, pid: number) {
-    this.#near = near;
+  constructor(env: Environment, options: RouterOptions, pid: number) {
+    this.#env = env;
     this.options = options;
     this.pid = pid;
     this.host = `${options.address}:${options.port}`;
     this.#servers = (options.configServers.split('/')[1] ?? '').split(',');
-    near.timeline.after(options.startMillis, () => this.#load());
+    env.timeline.after(options.startMillis, () => this.#load());
   }
 
-  // ── life ───────────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── lifecycle ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #load(): void {
     if (this.phase !== 'starting') return;
     const { refuses, port } = this.options;
-    const taken = this.#near.listening.has(this.host) || this.#near.routers.has(this.host);
+    const taken = this.#env.listening.has(this.host) || this.#env.routers.has(this.host);
     if (refuses !== null) this.#end({ code: 2, signal: null, message: refuses });
     else if (taken) this.#end({ code: 48, signal: null, message: `port ${port} is in use` });
     else this.#meet();
@@ -64,7 +63,7 @@ export class Router {
   #meet(): void {
     const primary = this.stuck ? null : this.configPrimary();
     if (primary === null) {
-      this.#near.timeline.after(RETRY, () => this.#load());
+      this.#env.timeline.after(RETRY, () => this.#load());
       return;
     }
     if (!this.#fits(primary)) {
@@ -73,8 +72,8 @@ export class Router {
       return;
     }
     this.phase = 'listening';
-    this.since = this.#near.timeline.now;
-    this.#near.routers.set(this.host, this);
+    this.since = this.#env.timeline.now;
+    this.#env.routers.set(this.host, this);
     this.options.changed();
   }
 
@@ -82,7 +81,7 @@ export class Router {
     return (majorOf(this.options.version) ?? 0) >= (majorOf(primary.data.fcv ?? '') ?? 0);
   }
 
-  /** SIGTERM: there is nothing to hand over. One that stands still cannot obey. */
+  /** SIGTERM. A process that hangs exits when it continues. */
   terminate(): void {
     if (this.phase === 'gone' || this.stopping) return;
     this.stopping = true;
@@ -93,7 +92,7 @@ export class Router {
     this.#end({ code: null, signal, message: `it was ended by ${signal}` });
   }
 
-  /** It goes on after it stood still. */
+  /** Ends a hang. */
   wake(): void {
     this.stuck = false;
     if (this.stopping) this.#end({ code: 0, signal: null, message: 'it was shut down' });
@@ -101,14 +100,14 @@ export class Router {
 
   #end(exit: Exit): void {
     if (this.phase === 'gone') return;
-    if (this.#near.routers.get(this.host) === this) this.#near.routers.delete(this.host);
+    if (this.#env.routers.get(this.host) === this) this.#env.routers.delete(this.host);
     this.phase = 'gone';
     this.options.exited(exit);
   }
 
-  // ── the cluster as it knows it ─────────────────────────────────────────────────────────────────────────────────
+  // ── routing ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** The primary of the config servers, when it gets through to it; its words are those of a majority. */
+  /** The primary of the config servers, if it is reachable. */
   configPrimary(): Mongod | null {
     const reached = this.#reachable(this.#servers);
     const configs = reached.flatMap(({ machine }) => machine.config ?? []);
@@ -117,40 +116,41 @@ export class Router {
     return primaryAmong(newest === undefined ? reached : this.#reachable(this.#servers));
   }
 
-  /** The primary of a shard, when it gets through to it. */
+  /** The primary of a shard, if it is reachable. */
   shardPrimary(name: string): Mongod | null {
     if (this.configPrimary()?.data.shards.has(name) !== true) return null;
-    // Config servers follow the changes of their shards' sets; the name stays.
-    const all = [...this.#near.listening.values()].filter((m) => m.options.setName === name);
+    // The config servers follow the membership of shards, so the name is enough.
+    const all = [...this.#env.listening.values()].filter((m) => m.options.setName === name);
     return primaryAmong(all.filter((member) => this.#uses(member)));
   }
 
   #reachable(hosts: readonly string[]): readonly Mongod[] {
     return hosts.flatMap((host) => {
-      const found = this.#near.listening.get(host);
+      const found = this.#env.listening.get(host);
       return found !== undefined && this.#uses(found) ? [found] : [];
     });
   }
 
   #uses(to: Mongod): boolean {
-    const { fabric, walls } = this.#near;
+    const { network, partitions } = this.#env;
     const { place, tlsMode, keyFile } = this.options;
     if (to.phase !== 'listening' || !shareKey(keyFile, to.options.keyFile)) return false;
-    if (!speaks(tlsMode, to.options.tlsMode) || !fabric.reaches(place, to.options.place)) return false;
-    for (const wall of walls) if (wall(this.host, to.host)) return false;
+    if (!tlsCompatible(tlsMode, to.options.tlsMode) || !network.reaches(place, to.options.place))
+      return false;
+    for (const wall of partitions) if (wall(this.host, to.host)) return false;
     return true;
   }
 
   // ── writes ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Writes on the config servers with their majority. */
+  /** A majority write on the config servers. */
   writeConfig(change: Change, deadline: Millis, answer: (answer: Answer) => void): void {
     const primary = this.configPrimary();
     if (primary === null) answer(NO_CONFIG_PRIMARY);
     else primary.write(change, deadline, (came) => answer(this.phase === 'gone' ? { kind: 'lost' } : came));
   }
 
-  /** A document of an application: it lands on the shard that has its chunk, and is acknowledged by that one's majority. */
+  /** A majority write on the shard that owns the document's chunk. */
   write(id: number, deadline: Millis, answer: (answer: Answer) => void): void {
     const config = this.configPrimary();
     const chunk = chunkOf(id);
@@ -165,7 +165,7 @@ export class Router {
   }
 }
 
-/** The writable one of the newest term. */
+/** The writable member with the newest term. */
 export const primaryAmong = (members: readonly Mongod[]): Mongod | null =>
   members
     .filter((member) => member.writable)

@@ -1,4 +1,4 @@
-/** What an agent does through its router, and what it reads there: as the real one, looking first and saying what it does not know. */
+/** Models of the agent's commands and observations on a mongos. */
 
 import { refused } from '../../src/agent/commands/refusals.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
@@ -17,20 +17,20 @@ import { majorOf } from './majorOf.ts';
 import type { Answer, Mongod } from './mongod.ts';
 import { primaryAmong, type Router } from './router.ts';
 
-/** How long config servers look for a set's primary. */
+/** How long the config servers look for a shard's primary. */
 const SELECT: Millis = 15 * SECOND;
 const SELECT_AGAIN: Millis = 500;
 const WRITE_LIMIT: Millis = 60 * SECOND;
 
 export interface RouterContext extends Omit<CommandContext, 'mongod'> {
   readonly router: Router;
-  /** All members that listen, by `address:port`. */
+  /** The listening members, by `address:port`. */
   readonly listening: ReadonlyMap<string, Mongod>;
 }
 type Done = (outcome: CommandOutcome) => void;
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
 
-/** Runs one command; calls at most once: a router that stands still gives no answer. */
+/** Runs one command. Calls `end` once, or never if the router hangs. */
 export function runRouterCommand(context: RouterContext, command: MemberCommand, end: Done): void {
   const { router } = context;
   if (router.stuck) return;
@@ -80,7 +80,7 @@ const written = (answer: Answer, then: () => void, end: Done): void => {
 
 // ── shards ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The config servers look for the set themselves; they go on with it when nobody waits any more. */
+/** The config servers continue even after the caller has timed out. */
 function addShard(context: RouterContext, config: Mongod, shard: string, end: Done): void {
   const { timeline, listening } = context;
   const [name = '', seeds = ''] = shard.split('/');
@@ -99,13 +99,13 @@ function addShard(context: RouterContext, config: Mongod, shard: string, end: Do
   tryOnce();
 }
 
-/** It is written down already: what is left is that a majority has it. */
+/** Waits until an existing registration is majority-committed. */
 const confirm = ({ timeline }: RouterContext, config: Mongod, end: Done): void =>
   config.write({ kind: 'noop' }, timeline.now + WRITE_LIMIT, (answer) =>
     written(answer, () => end(done({ already: true })), end),
   );
 
-/** The shard takes the cluster's compatibility version, then the config servers write it down. */
+/** The shard takes the cluster's FCV, and then the config servers register it. */
 function register(
   { timeline }: RouterContext,
   config: Mongod,
@@ -128,7 +128,7 @@ function register(
   else primary.write({ kind: 'fcv', version: fcv }, deadline, (answer) => written(answer, note, end));
 }
 
-/** All members of a set that are found through some of them. */
+/** The members that can be discovered from a seed list. */
 function setBehind(
   listening: ReadonlyMap<string, Mongod>,
   seeds: readonly string[],
@@ -155,11 +155,11 @@ function setBalancer(
 ): void {
   const { balancerOn: wasEnabled, autoMerge: autoMergeWas } = config.data;
   const was = { wasEnabled, autoMergeWas };
-  const rest = (): void => {
-    let told = false;
+  const awaitMigration = (): void => {
+    let routerFacts = false;
     const once = (outcome: CommandOutcome): void => {
-      if (!told) end(outcome);
-      told = true;
+      if (!routerFacts) end(outcome);
+      routerFacts = true;
     };
     const { moving } = config;
     if (enabled || moving === null) once(done(was));
@@ -170,7 +170,7 @@ function setBalancer(
       );
     }
   };
-  // The server switches the AutoMerger along; what it is to be instead is written after that.
+  // The server switches the AutoMerger with the balancer, so another value needs a second write.
   const write = (merges: boolean, then: () => void): void => {
     if (config.data.balancerOn === enabled && config.data.autoMerge === merges) then();
     else
@@ -180,12 +180,12 @@ function setBalancer(
         (answer) => written(answer, then, end),
       );
   };
-  write(enabled, () => write(autoMerge, rest));
+  write(enabled, () => write(autoMerge, awaitMigration));
 }
 
 // ── compatibility version ──────────────────────────────────────────────────────────────────────────────────────────
 
-/** Config servers first, then every shard; it may stop half way and is asked for again. */
+/** Config servers first, then every shard. It may be interrupted and repeated. */
 function setFcv({ router, timeline }: RouterContext, config: Mongod, version: string, end: Done): void {
   const shards = [...config.data.shards.keys()].map((name) => router.shardPrimary(name));
   if (shards.includes(null)) {
@@ -208,12 +208,15 @@ function setFcv({ router, timeline }: RouterContext, config: Mongod, version: st
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
-/** One look at a router that listens and answers. */
-export function readRouter(router: Router, snapshot: MemberGoalConfig): Reachable {
+/** One observation of a responsive router. */
+export function readRouter(router: Router, goalConfig: MemberGoalConfig): Reachable {
   const primary = router.configPrimary();
-  const logins = [snapshot.monitor, ...(snapshot.nextMonitor === null ? [] : [snapshot.nextMonitor])];
+  const credentials = [
+    goalConfig.monitor,
+    ...(goalConfig.nextMonitor === null ? [] : [goalConfig.nextMonitor]),
+  ];
   const fits = (as: Login): boolean => primary !== null && login(primary, as) === null;
-  const authenticated = primary === null ? null : logins.some(fits);
+  const authenticated = primary === null ? null : credentials.some(fits);
   return {
     kind: 'reachable',
     binaryVersion: router.options.version,
@@ -230,12 +233,12 @@ export function readRouter(router: Router, snapshot: MemberGoalConfig): Reachabl
     initialSyncPercent: null,
     authenticated,
     usersExist: null,
-    router: primary !== null && authenticated === true ? told(primary) : ROUTER_UNREACHED,
+    router: primary !== null && authenticated === true ? routerFacts(primary) : ROUTER_UNREACHED,
   };
 }
 
-/** `listShards` is read with majority: what may be rolled back with one config server is not told. */
-function told({ data, machine, moving }: Mongod): RouterFacts {
+/** `listShards` reads with majority read concern. */
+function routerFacts({ data, machine, moving }: Mongod): RouterFacts {
   const listed = shardsOf(data, machine.committed.op);
   const shards = [...listed].map(([name, host]) => ({ name, host, draining: false }));
   return {
@@ -247,6 +250,6 @@ function told({ data, machine, moving }: Mongod): RouterFacts {
   };
 }
 
-/** Nothing is going on that the next look should hurry for. */
+/** Nothing needs an early observation. */
 export const isRouterQuiet = ({ router }: Reachable): boolean =>
   router?.configReachable === true && !router.balancing;

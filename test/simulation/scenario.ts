@@ -1,8 +1,8 @@
-/** What a seed stands for: machines, clusters, what people want and when, and what goes wrong. Plain data, drawn once. */
+/** The scenario of a seed, as plain data: hosts, databases, edits and faults. */
 import type { Rng } from '../../src/base/rng.ts';
 import { makeRng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
-import { drawEdits, drawOperations, drawTunings, type Edit } from './edits.ts';
+import { drawEdits, drawMemberConfigs, drawOperations, type Edit } from './edits.ts';
 import { drawFaults, drawRates, type Fault, type Rates } from './faults.ts';
 import type { TaskPlan } from './tasks.ts';
 
@@ -16,14 +16,14 @@ export interface ClusterPlan {
   readonly members: number;
   readonly version: string;
   readonly tlsMode: 'disabled' | 'allowTLS' | 'preferTLS' | 'requireTLS';
-  /** Hosts it may be on; null: any. */
+  /** The permitted hosts; null for any. */
   readonly hosts: readonly string[] | null;
   readonly users: number;
-  /** Somebody else's service stands at one of its names already. */
-  readonly squatted: boolean;
-  /** Null: one replica set. */
+  /** A foreign service already has the name of its first member. */
+  readonly nameTaken: boolean;
+  /** Null for a replica set. */
   readonly sharded: ShardedPlan | null;
-  /** Members that cannot be spared may be interrupted all the same. */
+  /** The spec allows interruptions. */
   readonly interruption: boolean;
 }
 
@@ -34,7 +34,7 @@ export interface ShardedPlan {
   readonly routers: number;
 }
 
-/** What a seed is about. Each kind has a stream of its own: the same seed of another kind is another story. */
+/** The same seed gives an unrelated scenario for replica sets and for a sharded cluster. */
 export type ScenarioKind = 'replicaSets' | 'sharded' | 'maintained' | 'maintainedSharded';
 
 export type RunKind = ScenarioKind | 'damaged' | 'damagedSharded';
@@ -48,13 +48,13 @@ export interface Scenario {
   readonly edits: readonly Edit[];
   readonly faults: readonly Fault[];
   readonly rates: Rates;
-  /** Of people who work on machines; absent: nobody does. */
+  /** Maintenance tasks. */
   readonly tasks?: readonly TaskPlan[];
-  /** When faults and edits end; times are since the beginning. */
-  readonly calmAt: Millis;
+  /** When faults and edits end. All times are relative to the start. */
+  readonly faultsEndAt: Millis;
 }
 
-/** Worlds of replica sets. */
+/** Draws a scenario of up to three replica sets. */
 export function drawSets(seed: number): Scenario {
   const rng = makeRng(seed).fork('scenario');
   const hostCount = rng.pick([1, 2, 3, 3, 3, 4, 5]);
@@ -67,14 +67,14 @@ export function drawSets(seed: number): Scenario {
   const clusters = Array.from({ length: clusterCount }, (_, index) =>
     drawCluster(rng, index, clusterCount, names),
   );
-  const calmAt = 15 * SECOND + rng.below(40 * SECOND);
+  const faultsEndAt = 15 * SECOND + rng.below(40 * SECOND);
   const planes = rng.chance(0.3) ? 2 : 1;
-  const wanted = drawEdits(rng.fork('edits'), clusters, calmAt);
-  const asked = drawOperations(rng.fork('operations'), clusters, calmAt);
-  const tuned = drawTunings(rng.fork('tunings'), clusters, calmAt);
+  const wanted = drawEdits(rng.fork('edits'), clusters, faultsEndAt);
+  const asked = drawOperations(rng.fork('operations'), clusters, faultsEndAt);
+  const tuned = drawMemberConfigs(rng.fork('tunings'), clusters, faultsEndAt);
   const edits = [...wanted, ...asked, ...tuned].sort((a, b) => a.at - b.at);
   const moments = [...clusters.map((cluster) => cluster.createdAt), ...edits.map((edit) => edit.at)];
-  const context = { hosts: names, clusters: clusters.map((c) => c.name), planes, calmAt, moments };
+  const context = { hosts: names, clusters: clusters.map((c) => c.name), planes, faultsEndAt, moments };
   const faults = drawFaults(rng.fork('faults'), context);
   return {
     kind: 'replicaSets',
@@ -85,7 +85,7 @@ export function drawSets(seed: number): Scenario {
     edits,
     faults,
     rates: drawRates(rng.fork('rates')),
-    calmAt,
+    faultsEndAt,
   };
 }
 
@@ -100,7 +100,7 @@ function drawCluster(rng: Rng, index: number, count: number, hosts: readonly str
     tlsMode: rng.pick(['requireTLS', 'disabled', 'preferTLS', 'requireTLS']),
     hosts: rng.chance(0.3) && some.length > 0 ? some : null,
     users: rng.below(3),
-    squatted: rng.chance(0.03),
+    nameTaken: rng.chance(0.03),
     sharded: null,
     interruption: false,
   };

@@ -1,6 +1,6 @@
 /**
- * The sealed secrets of this world. Every secret text carries the canary, and a sealed row hides it: whoever finds the
- * canary anywhere else has found a leak (S8). Values are made from names, so that equal seeds have equal secrets.
+ * A deterministic secret store. Every secret contains the canary, which sealing hides, so a canary anywhere else is a
+ * leak (S8).
  */
 import { Buffer } from 'node:buffer';
 import { BelayError } from '../../src/base/error.ts';
@@ -16,23 +16,22 @@ const seal = (text: string): Uint8Array => Buffer.from(text, 'utf8').map((byte) 
 const unseal = (sealed: Uint8Array): string =>
   Buffer.from(sealed.map((byte) => byte ^ 0x5a)).toString('utf8');
 
-/** How often a value was made for each name: one made anew after its end is another one. */
-export type Makes = Map<string, number>;
+/** How often a value was generated for each name, so that a recreated secret differs. */
+export type Generations = Map<string, number>;
 
-function make(name: string, makes: Makes): string {
-  const count = (makes.get(name) ?? 0) + 1;
-  makes.set(name, count);
+function make(name: string, generations: Generations): string {
+  const count = (generations.get(name) ?? 0) + 1;
+  generations.set(name, count);
   return `${CANARY}${hash(`${name}#${count}`).toString(36)}`;
 }
 
-/** See the head of this file. */
-export class WorldSecrets implements Secrets {
+export class SimulatedSecrets implements Secrets {
   readonly #store: Store;
-  readonly #makes: Makes;
+  readonly #generations: Generations;
 
-  constructor(store: Store, makes: Makes) {
+  constructor(store: Store, generations: Generations) {
     this.#store = store;
-    this.#makes = makes;
+    this.#generations = generations;
   }
 
   async get(name: string): Promise<Secret<string> | null> {
@@ -40,11 +39,11 @@ export class WorldSecrets implements Secrets {
     return row === null ? null : secret(unseal(row.sealed));
   }
 
-  /** The maker's own value is not taken: real randomness would make every run another. */
+  /** Ignores the caller's generator, which is not deterministic. */
   async ensure(name: string): Promise<Secret<string>> {
     const there = await this.get(name);
     if (there !== null) return there;
-    const value = make(name, this.#makes);
+    const value = make(name, this.#generations);
     try {
       await this.#store.putSealed(name, seal(value), 0);
       return secret(value);

@@ -1,24 +1,21 @@
-/** Scenarios with a sharded cluster: drawn from a stream of their own, small enough that a seed stays cheap. */
+/** Scenarios with a small sharded cluster. */
 import { makeRng, type Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
-import { ASKED_FOR, type Edit, type EditKind } from './edits.ts';
+import { type Edit, type EditKind, OPERATION_TYPES } from './edits.ts';
 import { drawFaults, drawRates, type Fault, type FaultKind } from './faults.ts';
 import { type ClusterPlan, LAST_MAJOR, NEWEST, OLDER, type Scenario } from './scenario.ts';
 
-/** Seeds below this were kept before there were head starts: they stay what they were. */
+/** Lower seeds have no head start, which preserves the regression seeds among them. */
 const HEAD_STARTS_FROM = 2000;
 
-/** Draws everything of a seed with one sharded cluster and, at times, a small replica set beside it. */
+/** Draws one sharded cluster, sometimes with a small replica set beside it. */
 export function drawShardedScenario(seed: number): Scenario {
   const scenario = drawAll(seed);
   const rng = makeRng(seed).fork('head start');
   return seed >= HEAD_STARTS_FROM && rng.chance(0.75) ? withHeadStart(rng, scenario) : scenario;
 }
 
-/**
- * It takes long until a sharded cluster is there, longer than most wishes wait: here nothing goes wrong before it is, and what
- * people want comes to a cluster that runs.
- */
+/** Delays the edits and faults until the cluster runs. Otherwise most of them would hit its creation. */
 function withHeadStart(rng: Rng, scenario: Scenario): Scenario {
   const by = 16 * SECOND + rng.below(8 * SECOND);
   const begin = Math.max(...scenario.clusters.map(({ createdAt }) => createdAt)) + by;
@@ -29,14 +26,14 @@ function withHeadStart(rng: Rng, scenario: Scenario): Scenario {
     ...scenario,
     edits: later(scenario.edits),
     faults: later(scenario.faults),
-    calmAt: begin + scenario.calmAt,
-    // Of these one alone would hold up the whole making of it.
+    faultsEndAt: begin + scenario.faultsEndAt,
+    // Any of these would delay the creation beyond the head start.
     rates: {
       ...rates,
       operationSlow: 0,
       operationForgotten: 0,
       held: rates.held / 4,
-      deaths: rates.deaths / 2,
+      crashes: rates.crashes / 2,
     },
   };
 }
@@ -50,25 +47,25 @@ function drawAll(seed: number): Scenario {
   const names = hosts.map((host) => host.name);
   const cluster = drawCluster(rng);
   const clusters = rng.chance(0.12) ? [cluster, neighbour(rng)] : [cluster];
-  const calmAt = 20 * SECOND + rng.below(40 * SECOND);
+  const faultsEndAt = 20 * SECOND + rng.below(40 * SECOND);
   const planes = rng.chance(0.3) ? 2 : 1;
   const edits = [
-    ...drawUsers(rng.fork('users'), cluster, calmAt),
-    ...drawEdits(rng.fork('edits'), cluster, calmAt),
-    ...drawOperations(rng.fork('operations'), cluster, calmAt),
+    ...drawUsers(rng.fork('users'), cluster, faultsEndAt),
+    ...drawEdits(rng.fork('edits'), cluster, faultsEndAt),
+    ...drawOperations(rng.fork('operations'), cluster, faultsEndAt),
   ].sort((a, b) => a.at - b.at);
   const moments = [cluster.createdAt, ...edits.map((edit) => edit.at)];
-  const context = { hosts: names, clusters: clusters.map(({ name }) => name), planes, calmAt, moments };
+  const context = { hosts: names, clusters: clusters.map(({ name }) => name), planes, faultsEndAt, moments };
   const usual = rng.chance(0.6) ? drawFaults(rng.fork('faults'), context) : [];
-  const own = drawShardedFaults(rng.fork('own faults'), cluster.name, calmAt, moments);
+  const own = drawShardedFaults(rng.fork('own faults'), cluster.name, faultsEndAt, moments);
   const faults = [...usual, ...own].sort((a, b) => a.at - b.at);
   const often = (chance: number, most: number): number => (rng.chance(chance) ? rng.next() * most : 0);
   const rates = {
     ...drawRates(rng.fork('rates')),
     shardingLost: often(0.4, 0.8),
-    shardingDeaths: often(0.3, 0.8),
+    shardingCrashes: often(0.3, 0.8),
   };
-  return { kind: 'sharded', seed, hosts, planes, clusters, edits, faults, rates, calmAt };
+  return { kind: 'sharded', seed, hosts, planes, clusters, edits, faults, rates, faultsEndAt };
 }
 
 function drawCluster(rng: Rng): ClusterPlan {
@@ -85,7 +82,7 @@ function drawCluster(rng: Rng): ClusterPlan {
     tlsMode: rng.pick(['requireTLS', 'disabled', 'preferTLS', 'requireTLS']),
     hosts: null,
     users: rng.below(2),
-    squatted: false,
+    nameTaken: false,
     sharded: { shards, perShard, configServers, routers },
     interruption: configServers === 1 || rng.chance(alone ? 0.6 : 0.1),
   };
@@ -99,50 +96,50 @@ const neighbour = (rng: Rng): ClusterPlan => ({
   tlsMode: 'requireTLS',
   hosts: null,
   users: 0,
-  squatted: false,
+  nameTaken: false,
   sharded: null,
   interruption: false,
 });
 
-// ── what is wanted ─────────────────────────────────────────────────────────────────────────────────────────────────
+// ── edits ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 const drawUsers = (
   rng: Rng,
   { name: cluster, createdAt, users }: ClusterPlan,
-  calmAt: Millis,
+  faultsEndAt: Millis,
 ): readonly Edit[] =>
   Array.from({ length: users }, (_, index) => ({
     kind: 'user',
     cluster,
     user: `app${index}`,
-    at: Math.min(calmAt - 100, createdAt + rng.below(15 * SECOND)),
+    at: Math.min(faultsEndAt - 100, createdAt + rng.below(15 * SECOND)),
   }));
 
-function drawEdits(rng: Rng, cluster: ClusterPlan, calmAt: Millis): readonly Edit[] {
+function drawEdits(rng: Rng, cluster: ClusterPlan, faultsEndAt: Millis): readonly Edit[] {
   const edits: Edit[] = [];
   const count = rng.below(4);
   for (let index = 0; index < count; index++) {
-    const at = cluster.createdAt + 200 + rng.below(rng.chance(0.3) ? 8 * SECOND : calmAt);
+    const at = cluster.createdAt + 200 + rng.below(rng.chance(0.3) ? 8 * SECOND : faultsEndAt);
     for (const edit of drawOne(rng, cluster)) {
       const later = edits.length === 0 || edit.back !== true ? 0 : 500 + rng.below(20 * SECOND);
       const when = at + later;
-      if (when < calmAt) edits.push({ ...edit.kind, at: when, cluster: cluster.name });
+      if (when < faultsEndAt) edits.push({ ...edit.kind, at: when, cluster: cluster.name });
     }
   }
   return edits;
 }
 
-interface Wish {
+interface DrawnEdit {
   readonly kind: EditKind;
-  /** It takes the one before back, some time later. */
+  /** Reverts the previous edit after a delay. */
   readonly back?: true;
 }
 
-function drawOne(rng: Rng, { sharded, users }: ClusterPlan): readonly Wish[] {
+function drawOne(rng: Rng, { sharded, users }: ClusterPlan): readonly DrawnEdit[] {
   const { shards = 1, perShard = 1, routers = 1 } = sharded ?? {};
   const user = `app${rng.below(Math.max(1, users))}`;
   const value = 1 + rng.below(4);
-  const counts = (part: Extract<EditKind, { kind: 'counts' }>['part'], to: number): readonly Wish[] => [
+  const counts = (part: Extract<EditKind, { kind: 'counts' }>['part'], to: number): readonly DrawnEdit[] => [
     { kind: { kind: 'counts', part, to } },
   ];
   switch (rng.below(18)) {
@@ -156,7 +153,7 @@ function drawOne(rng: Rng, { sharded, users }: ClusterPlan): readonly Wish[] {
     case 4:
       return counts('routers', rng.pick([1, 2, 3, routers + 1]));
     case 5:
-      // Refused: a shard does not go, and a type does not change.
+      // Admission refuses to remove a shard or to change the type.
       return rng.chance(0.5) ? counts('shards', Math.max(1, shards - 1)) : [{ kind: { kind: 'changeType' } }];
     case 6:
     case 7:
@@ -165,12 +162,12 @@ function drawOne(rng: Rng, { sharded, users }: ClusterPlan): readonly Wish[] {
     case 9:
     case 10: {
       const bad = rng.chance(0.15);
-      const again: readonly Wish[] = [{ kind: { kind: 'config', value, bad: false }, back: true }];
+      const again: readonly DrawnEdit[] = [{ kind: { kind: 'config', value, bad: false }, back: true }];
       return [{ kind: { kind: 'config', value, bad } }, ...(bad || rng.chance(0.3) ? again : [])];
     }
     case 11: {
       const bad = rng.chance(0.3);
-      const again: readonly Wish[] = [{ kind: { kind: 'routerConfig', value, bad: false }, back: true }];
+      const again: readonly DrawnEdit[] = [{ kind: { kind: 'routerConfig', value, bad: false }, back: true }];
       return [{ kind: { kind: 'routerConfig', value, bad } }, ...(bad && rng.chance(0.7) ? again : [])];
     }
     case 12:
@@ -179,7 +176,7 @@ function drawOne(rng: Rng, { sharded, users }: ClusterPlan): readonly Wish[] {
     case 14:
       return [{ kind: { kind: 'memory', gib: value } }];
     case 15: {
-      const on: Wish = { kind: { kind: 'suspend', on: true } };
+      const on: DrawnEdit = { kind: { kind: 'suspend', on: true } };
       return rng.chance(0.8) ? [on, { kind: { kind: 'suspend', on: false }, back: true }] : [on];
     }
     case 16:
@@ -194,34 +191,39 @@ function drawOne(rng: Rng, { sharded, users }: ClusterPlan): readonly Wish[] {
 function drawOperations(
   rng: Rng,
   { name: cluster, createdAt }: ClusterPlan,
-  calmAt: Millis,
+  faultsEndAt: Millis,
 ): readonly Edit[] {
   const edits: Edit[] = [];
   const count = rng.chance(0.6) ? 1 + rng.below(3) : 0;
   for (let index = 0; index < count; index++) {
     const name = `${cluster}-op${index}`;
-    const at = Math.min(calmAt - 200, createdAt + rng.below(calmAt));
+    const at = Math.min(faultsEndAt - 200, createdAt + rng.below(faultsEndAt));
     const type = rng.chance(0.35)
       ? rng.pick(['StartBalancer', 'StopBalancer'] as const)
-      : rng.pick(ASKED_FOR);
+      : rng.pick(OPERATION_TYPES);
     edits.push({ kind: 'operation', cluster, at, name, type, which: rng.below(24) });
     if (!rng.chance(0.15)) continue;
-    edits.push({ kind: 'cancel', cluster, name, at: Math.min(calmAt - 100, at + rng.below(15 * SECOND)) });
+    edits.push({
+      kind: 'cancel',
+      cluster,
+      name,
+      at: Math.min(faultsEndAt - 100, at + rng.below(15 * SECOND)),
+    });
   }
   return edits;
 }
 
-// ── what goes wrong ────────────────────────────────────────────────────────────────────────────────────────────────
+// ── faults ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function drawShardedFaults(
   rng: Rng,
   cluster: string,
-  calmAt: Millis,
+  faultsEndAt: Millis,
   moments: readonly Millis[],
 ): readonly Fault[] {
   return Array.from({ length: rng.below(5) }, () => {
-    const near = rng.chance(0.6) ? rng.pick(moments) : rng.below(calmAt);
-    const at = Math.min(calmAt - 100, near + rng.below(10 * SECOND));
+    const near = rng.chance(0.6) ? rng.pick(moments) : rng.below(faultsEndAt);
+    const at = Math.min(faultsEndAt - 100, near + rng.below(10 * SECOND));
     return { ...drawFault(rng, cluster, at), at };
   });
 }
@@ -239,11 +241,11 @@ function drawFault(rng: Rng, cluster: string, at: Millis): FaultKind {
     case 3:
       return { kind: 'migration', cluster, millis };
     default:
-      return handAtBalancer(rng, cluster, at);
+      return drawBalancerChange(rng, cluster, at);
   }
 }
 
-function handAtBalancer(rng: Rng, cluster: string, at: Millis): FaultKind {
+function drawBalancerChange(rng: Rng, cluster: string, at: Millis): FaultKind {
   const on = rng.chance(0.4);
   return {
     kind: 'balancerByHand',

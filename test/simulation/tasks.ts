@@ -1,4 +1,4 @@
-/** What people want of machines over time: maintenance tasks, drawn once, beside everything else a seed stands for. */
+/** Draws the maintenance tasks of a scenario. */
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 
@@ -6,44 +6,43 @@ export interface TaskPlan {
   readonly name: string;
   readonly owner: string;
   readonly at: Millis;
-  /** Machines by name, or members by name. */
+  /** Whether `names` are hosts or members. */
   readonly scope: 'hosts' | 'members';
   readonly names: readonly string[];
   readonly mode: 'strong' | 'weak' | 'smart' | 'force';
-  /** The engine's own work has 100. */
+  /** Belay's own locks have 100. */
   readonly priority: number;
-  /** How long each is wanted. */
+  /** The duration of each lock. */
   readonly duration: Millis;
-  /** All of them or none. */
+  /** The locks form one group. */
   readonly together: boolean;
   readonly maxInFlight: number;
   readonly stepDown: boolean;
-  /** Somebody looks first what would be granted. */
+  /** A dry run precedes the request. */
   readonly dry: boolean;
-  /** What is done to what was granted, and how long that takes. */
+  /** What is done under each lock, and how long it takes. */
   readonly work: 'reboot' | 'kill' | 'look';
   readonly workMillis: Millis;
-  /** How what was granted ends; `expire`: nobody gives it back. */
+  /** How the locks end. With `expire`, they are never released. */
   readonly end: 'complete' | 'drop' | 'expire';
-  /** Whoever still waits after this gives up. */
+  /** A task that still waits after this time is deleted. */
   readonly patience: Millis;
 }
 
-/** What there is to be worked on. */
 export interface TaskContext {
   readonly hosts: readonly string[];
   readonly clusters: readonly { readonly name: string; readonly members: number }[];
-  readonly calmAt: Millis;
+  readonly faultsEndAt: Millis;
 }
 
-/** Draws tasks; the first ones come when databases have begun to be there. */
-export function drawTasks(rng: Rng, { hosts, clusters, calmAt }: TaskContext): readonly TaskPlan[] {
+/** Tasks begin after the first members exist. */
+export function drawTasks(rng: Rng, { hosts, clusters, faultsEndAt }: TaskContext): readonly TaskPlan[] {
   const count = 1 + rng.below(4);
   let last: Millis = 0;
   const tasks = Array.from({ length: count }, (_, index): TaskPlan => {
-    // Two that come at once, maybe to two control planes, are worth more than two that do not.
+    // Simultaneous tasks may reach two control planes.
     const alone = index === 0 || rng.chance(0.6);
-    last = Math.min(calmAt - 100, alone ? 4 * SECOND + rng.below(calmAt) : last + rng.below(10));
+    last = Math.min(faultsEndAt - 100, alone ? 4 * SECOND + rng.below(faultsEndAt) : last + rng.below(10));
     const scope = clusters.length === 0 || rng.chance(0.8) ? 'hosts' : 'members';
     const all =
       scope === 'hosts'

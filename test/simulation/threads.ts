@@ -6,7 +6,7 @@ export class Thread {
   readonly #worker: Worker;
 
   constructor() {
-    // Most of what a seed makes is short-lived.
+    // Most allocations are short-lived.
     const resourceLimits = { maxYoungGenerationSizeMb: 64 };
     this.#worker = new Worker(new URL('./worker.ts', import.meta.url), { resourceLimits });
   }

@@ -1,8 +1,8 @@
-/** Virtual time: one queue of things to happen, in one thread. Equal seeds meet equal events in equal order. */
+/** Virtual time: one event queue in one thread. The same seed gives the same events in the same order. */
 import { Heap } from '../../src/base/heap.ts';
 import type { Millis } from '../../src/base/units.ts';
 
-/** Where every world begins. */
+/** The start time of every run. */
 export const BEGIN: Millis = 1_700_000_000_000;
 
 interface Event {
@@ -11,18 +11,17 @@ interface Event {
   run: (() => void) | null;
 }
 
-/** See the head of this file. */
 export class Timeline {
   now: Millis = BEGIN;
-  /** Set by whoever started work that promises have to finish before time may pass. */
-  promised = false;
+  /** Set by an event that resolves promises, which must settle before time advances. */
+  hasPromises = false;
   /** Events run so far. */
   count = 0;
   skipped: Millis = 0;
   #order = 0;
   readonly #heap = new Heap(before);
 
-  /** Calls once at the given time, never in the past; gives a canceller. */
+  /** Schedules a call, never in the past, and returns the function that cancels it. */
   at(time: Millis, run: () => void): () => void {
     const event: Event = { at: Math.max(time, this.now), order: this.#order++, run };
     this.#heap.push(event);
@@ -50,27 +49,27 @@ export class Timeline {
     this.skipped += millis;
   }
 
-  /** Lets events happen until this time, as long as `going` says so. Between events all promises run dry. */
+  /** Runs events until this time, or until `going` returns false. Promises settle between events. */
   async run(until: Millis, going: () => boolean = () => true): Promise<void> {
-    await this.#dry();
+    await this.#drainPromises();
     for (let event = this.#heap.first; event !== undefined && event.at <= until; event = this.#heap.first) {
       this.#heap.shift();
       if (event.run === null) continue;
       this.now = event.at;
       this.count++;
       event.run();
-      if (this.promised) await this.#dry();
+      if (this.hasPromises) await this.#drainPromises();
       if (!going()) return;
     }
     this.now = Math.max(this.now, until);
   }
 
   /**
-   * Asked for by a promise, the next tick comes only when no promise has anything left to do. Nothing here waits for I/O, so
-   * the event loop, whose turn costs many times as much, is not needed.
+   * `nextTick` from within a promise runs after all pending promise jobs. Nothing here waits for I/O, so the much
+   * slower event loop is not needed.
    */
-  async #dry(): Promise<void> {
-    this.promised = false;
+  async #drainPromises(): Promise<void> {
+    this.hasPromises = false;
     await new Promise<void>((resolve) => process.nextTick(resolve));
   }
 }

@@ -33,15 +33,15 @@ const isChange = (step: string): boolean => /^(changeMembers|movePrimary|addSyst
 function expectSafe(run: AdoptionRun): void {
   expect({ violations: run.violations, lost: run.lostWrites }).toEqual({ violations: [], lost: [] });
   expect(run.primary?.data.users.get('admin.backup')?.password).toBe('own');
-  expect(run.world.narrator.lines.filter((line) => line.includes(CANARY))).toEqual([]);
+  expect(run.sim.trace.lines.filter((line) => line.includes(CANARY))).toEqual([]);
 }
 
-async function expectGivenBack(run: AdoptionRun, original: AdoptionRun['members']): Promise<void> {
+async function expectOriginalSet(run: AdoptionRun, original: AdoptionRun['members']): Promise<void> {
   await run.delete();
   await run.until(() => run.primary !== undefined);
   expect(run.members).toEqual(original);
   expect([...(run.primary?.data.users.keys() ?? [])]).toEqual(['admin.backup']);
-  expect([...run.world.listening.values()].filter((mongod) => !run.old.includes(mongod))).toEqual([]);
+  expect([...run.sim.listening.values()].filter((mongod) => !run.old.includes(mongod))).toEqual([]);
   expectSafe(run);
 }
 
@@ -70,7 +70,7 @@ test.each(Object.entries(TOPOLOGIES))(
     expect(run.status?.adoption?.externalMembers).toEqual([run.old[0]?.host]);
     await run.operate('AbortAdoption');
     await run.atStage('Aborted');
-    await expectGivenBack(run, original);
+    await expectOriginalSet(run, original);
     // An eighth vote is impossible, so one of seven leaves first.
     expect(run.fewestVotes).toBe(Math.min(old.filter((m) => !('votes' in m)).length, members, 6));
     expect(run.old.map(({ phase }) => phase)).not.toContain('gone');
@@ -92,13 +92,13 @@ test.each([...new Set([...SEEDS, 36, 70, 385])])(
     run.startFaults();
     await run.adopt({ members });
     await run.until(past(Math.min(dieAt, endAt)));
-    const victim = rng.pick([...run.world.listening.values()]);
+    const victim = rng.pick([...run.sim.listening.values()]);
     victim.kill();
     // Agents restart their own members. A replica set of three or more data members can do without an old one.
     const index = run.old.indexOf(victim);
     const redundant = old.filter((m) => !('arbiterOnly' in m)).length >= 3;
     const spare = redundant && rng.chance(0.5);
-    if (index >= 0 && !spare) run.world.timeline.after(rng.below(90 * SECOND), () => run.startOld(index));
+    if (index >= 0 && !spare) run.sim.timeline.after(rng.below(90 * SECOND), () => run.startOld(index));
     await run.until(past(endAt));
     // An abort is refused while the old members would have no majority.
     if (!redundant) await run.until(() => run.old.every(({ phase }) => phase === 'listening'));
@@ -110,7 +110,7 @@ test.each([...new Set([...SEEDS, 36, 70, 385])])(
       await run.until(() => /Aborted|AwaitingFinish/.test(run.status?.adoption?.stage ?? ''));
     }
     if (ending === 'delete' || run.status?.adoption?.stage === 'Aborted')
-      await expectGivenBack(run, original);
+      await expectOriginalSet(run, original);
     else await expectFinished(run, members);
   },
 );
@@ -139,7 +139,7 @@ test.each([1, 4, 5, 7])('a new host is lost after %i changes of the configuratio
   await run.adopt({ members: 3 });
   await run.until(() => run.steps.filter((step) => step === 'changeMembers').length >= count);
   const name = run.status?.members[0]?.hostName ?? '';
-  run.world.machines.get(name)?.crash();
+  run.sim.machines.get(name)?.crash();
   await run.idle(2 * MINUTE);
   await run.declareLost(name);
   await expectFinished(run, 3);

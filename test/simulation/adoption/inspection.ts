@@ -10,9 +10,9 @@ import { plainConfig, readDatabase } from '../observer.ts';
 
 const NO_MONITOR = { monitor: { user: '', db: '', password: secret('') }, nextMonitor: null };
 
-function connect({ near, name }: Machine, host: string): Mongod | null {
-  const mongod = near.listening.get(host);
-  return mongod?.responds && near.fabric.reaches(name, mongod.options.place) ? mongod : null;
+function connect({ env, name }: Machine, host: string): Mongod | null {
+  const mongod = env.listening.get(host);
+  return mongod?.responds && env.network.reaches(name, mongod.options.place) ? mongod : null;
 }
 
 function inspectMember(machine: Machine, host: string, login: Login): ExternalMemberFacts {
@@ -29,7 +29,7 @@ function inspectMember(machine: Machine, host: string, login: Login): ExternalMe
     privileged,
     NO_MONITOR as MemberGoalConfig,
     new Map(),
-    machine.near.timeline.now,
+    machine.env.timeline.now,
   );
   const config = mongod.state === 'REMOVED' ? null : member.config;
   return {
@@ -59,11 +59,11 @@ export function inspect(
 export function runExternal(machine: Machine, { host, command }: ExternalCommand): Promise<CommandOutcome> {
   const mongod = connect(machine, host);
   if (mongod === null) return Promise.resolve(noServer());
-  const { timeline } = machine.near;
+  const { timeline } = machine.env;
   const context = { mongod, timeline, alive: () => true, reaches: () => true, newSetId: () => '' };
   return new Promise((resolve) =>
     runCommand(context, command, (outcome) => {
-      timeline.promised = true;
+      timeline.hasPromises = true;
       resolve(outcome);
     }),
   );

@@ -7,26 +7,26 @@ import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { namedSecret } from '../../../src/mongodb/effects/core/names.ts';
 import type { ConfigMember } from '../../../src/protocol/facts.ts';
 import { taskOf } from '../../support/maintenance/tasks.ts';
-import { DataFolder } from '../data.ts';
+import { DataDirectory } from '../data.ts';
+import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
+import { clusterNamed } from '../groundTruth.ts';
 import type { Machine } from '../machine.ts';
 import { Mongod } from '../mongod.ts';
 import { plainConfig } from '../observer.ts';
 import { NEWEST } from '../scenario.ts';
-import { CANARY, WorldSecrets } from '../secrets.ts';
-import { Storm } from '../storm.ts';
-import { clusterNamed } from '../truth.ts';
-import { World } from '../world.ts';
+import { CANARY, SimulatedSecrets } from '../secrets.ts';
+import { Simulation } from '../simulation.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
 const KEY = `${CANARY}OldKey`;
 const DATABASE = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
-/** Belay cannot know of a failure sooner, or may have sent its command before. */
-const NEWS: Millis = 15 * SECOND;
+/** Within this time Belay cannot know of a failure, or may have sent its command before it. */
+const DETECTION_TIME: Millis = 15 * SECOND;
 
 export class AdoptionRun {
-  readonly world: World;
+  readonly sim: Simulation;
   /** The processes that Belay does not run. */
   readonly old: Mongod[] = [];
   readonly violations: string[] = [];
@@ -42,21 +42,21 @@ export class AdoptionRun {
 
   constructor(seed: number) {
     const hosts = ['h1', 'h2', 'h3'].map((name) => ({ name, versions: [NEWEST] }));
-    const weather = (world: World): Storm => {
-      const rng = world.rng.fork('faults');
+    const faultModel = (sim: Simulation): FaultInjector => {
+      const rng = sim.rng.fork('faults');
       const happens = (): boolean => this.#faulty && rng.chance(0.05);
-      return Object.assign(new Storm(world, drawRates(rng)), {
-        calm: true,
-        arrows: () => (this.#faulty ? 2 + rng.below(20) : null),
-        planeDied: () => world.timeline.after(100, () => world.planes[0]?.start()),
+      return Object.assign(new FaultInjector(sim, drawRates(rng)), {
+        faultsEnded: true,
+        crashAfter: () => (this.#faulty ? 2 + rng.below(20) : null),
+        planeDied: () => sim.timeline.after(100, () => sim.planes[0]?.start()),
         request: () => ({ requestLost: happens(), answerLost: happens(), doubled: happens(), heldMillis: 0 }),
       });
     };
-    this.world = new World({ seed, hosts, planes: 1, weather });
-    this.world.watch({
+    this.sim = new Simulation({ seed, hosts, planes: 1, faultModel });
+    this.sim.watch({
       committed: (_, { intents = [] }) => void this.steps.push(...intents.map(({ step }) => step)),
       member: (mongod, outputs) => {
-        if (mongod.phase === 'gone') this.#diedAt.set(mongod.host, this.world.timeline.now);
+        if (mongod.phase === 'gone') this.#diedAt.set(mongod.host, this.sim.timeline.now);
         for (const output of outputs) if (output.kind === 'saveConfig') this.#checkConfig(output.config);
       },
     });
@@ -70,10 +70,10 @@ export class AdoptionRun {
       string[],
       string[],
     ];
-    const { listening, timeline } = this.world;
+    const { listening, timeline } = this.sim;
     const works = (host: string): boolean =>
       /PRIMARY|SECONDARY|ARBITER/.test(listening.get(host)?.state ?? '') ||
-      timeline.now - (this.#diedAt.get(host) ?? 0) < NEWS;
+      timeline.now - (this.#diedAt.get(host) ?? 0) < DETECTION_TIME;
     const changed = [...was, ...is].filter((host) => was.includes(host) !== is.includes(host));
     const rejoins = (host: string): boolean => config.members.some((m) => m.host === host && m.arbiterOnly);
     const report = (problem: string): void =>
@@ -86,7 +86,7 @@ export class AdoptionRun {
   }
 
   get primary(): Mongod | undefined {
-    return [...this.world.listening.values()]
+    return [...this.sim.listening.values()]
       .filter((m) => m.writable)
       .sort((a, b) => b.machine.term - a.machine.term)[0];
   }
@@ -97,7 +97,7 @@ export class AdoptionRun {
   }
 
   get status(): MongoDBStatus | null {
-    return (clusterNamed(this.world, 'orders')?.status ?? null) as MongoDBStatus | null;
+    return (clusterNamed(this.sim, 'orders')?.status ?? null) as MongoDBStatus | null;
   }
 
   get lostWrites(): readonly number[] {
@@ -106,7 +106,7 @@ export class AdoptionRun {
 
   /** Starts the old member, or starts it again on its data. */
   startOld(index: number): void {
-    const { near } = this.world.machines.get('h1') as Machine;
+    const { env } = this.sim.machines.get('h1') as Machine;
     const options = {
       place: `old${index}`,
       address: `old${index}.test`,
@@ -114,7 +114,7 @@ export class AdoptionRun {
       setName: 'rs0',
       configServer: false,
       version: NEWEST,
-      data: this.old[index]?.data ?? new DataFolder(),
+      data: this.old[index]?.data ?? new DataDirectory(),
       keyFile: KEY,
       tlsMode: 'disabled',
       caPem: '',
@@ -124,7 +124,7 @@ export class AdoptionRun {
       exited: () => {},
       changed: () => {},
     } as const;
-    this.old[index] = new Mongod(near, options, index);
+    this.old[index] = new Mongod(env, options, index);
   }
 
   /** Builds the replica set with a user that has the name of a system user, and starts the writer and Belay. */
@@ -143,15 +143,15 @@ export class AdoptionRun {
       () => {},
     );
     this.#write(1);
-    const secrets = new WorldSecrets(this.world.people, new Map());
+    const secrets = new SimulatedSecrets(this.sim.userStore, new Map());
     await secrets.put(namedSecret('default', 'old-key', 'keyfile'), secret(KEY));
-    this.world.planes[0]?.start();
+    this.sim.planes[0]?.start();
     await this.idle(10 * SECOND);
     return this;
   }
 
   #write(id: number): void {
-    const { timeline } = this.world;
+    const { timeline } = this.sim;
     this.primary?.write({ kind: 'write', id }, timeline.now + 10 * SECOND, ({ kind }) => {
       if (kind === 'done') this.#acknowledged.push(id);
     });
@@ -185,34 +185,34 @@ export class AdoptionRun {
       metadata: { name },
       spec: { lost: true },
     });
-    const { people } = this.world;
+    const { userStore } = this.sim;
     const change = { spec: object?.spec };
-    await ((await people.get(key)) === null
-      ? people.create({ ...key, ...change })
-      : people.update(key, change));
+    await ((await userStore.get(key)) === null
+      ? userStore.create({ ...key, ...change })
+      : userStore.update(key, change));
   }
 
   async delete(): Promise<void> {
-    await this.world.people.update(DATABASE, { delete: true });
-    await this.until(() => clusterNamed(this.world, 'orders') === null);
+    await this.sim.userStore.update(DATABASE, { delete: true });
+    await this.until(() => clusterNamed(this.sim, 'orders') === null);
   }
 
   async #create(kind: string, name: string, spec: Fields): Promise<void> {
     const document = { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec };
     const { object, problems } = validate(document, { readOnlyKinds: true });
     if (object === undefined) throw new Error(JSON.stringify(problems));
-    await this.world.people.create({ kind, namespace: 'default', name, spec: object.spec });
+    await this.sim.userStore.create({ kind, namespace: 'default', name, spec: object.spec });
   }
 
   /** The control plane keeps crashing around its writes and commands, and messages are lost or duplicated. */
   startFaults(): void {
     this.#faulty = true;
-    this.world.planes[0]?.kill('before the adoption');
+    this.sim.planes[0]?.kill('before the adoption');
   }
 
   /** Asks for a strong lock on a host, and says whether it was granted. A refused task is dropped. */
   async lock(host: string): Promise<boolean> {
-    const gate = this.world.planes[0]?.gate;
+    const gate = this.sim.planes[0]?.gate;
     const action = { type: 'lock', scope: { kind: 'host', host }, duration: HOUR } as const;
     let granted: boolean | undefined;
     void gate?.create(taskOf(host, [[action]]), undefined).then(async () => {
@@ -220,19 +220,19 @@ export class AdoptionRun {
       if (!held) await gate.drop(host);
       granted = held;
     });
-    this.world.timeline.promised = true;
+    this.sim.timeline.hasPromises = true;
     await this.until(() => granted !== undefined);
     return granted === true;
   }
 
   async unlock(host: string): Promise<void> {
-    void this.world.planes[0]?.gate?.drop(host);
+    void this.sim.planes[0]?.gate?.drop(host);
     await this.idle(20 * SECOND);
   }
 
   change(fields: Fields): Promise<unknown> {
-    const spec = { ...(clusterNamed(this.world, 'orders')?.spec as Fields), ...fields };
-    return this.world.people.update(DATABASE, { spec });
+    const spec = { ...(clusterNamed(this.sim, 'orders')?.spec as Fields), ...fields };
+    return this.sim.userStore.update(DATABASE, { spec });
   }
 
   atStage(stage: string): Promise<void> {
@@ -240,15 +240,15 @@ export class AdoptionRun {
   }
 
   idle(millis: Millis): Promise<unknown> {
-    return this.world.timeline.run(this.world.timeline.now + millis);
+    return this.sim.timeline.run(this.sim.timeline.now + millis);
   }
 
   async until(reached: () => boolean): Promise<void> {
-    const { timeline, narrator } = this.world;
+    const { timeline, trace } = this.sim;
     await timeline.run(timeline.now + 40 * MINUTE, () => !reached());
     if (!reached())
       throw new Error(
-        `not reached: ${reached}: ${this.status?.message}\n${narrator.lines.slice(-25).join('\n')}`,
+        `not reached: ${reached}: ${this.status?.message}\n${trace.lines.slice(-25).join('\n')}`,
       );
   }
 }

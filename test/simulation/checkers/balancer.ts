@@ -1,20 +1,14 @@
 /**
- * S14: What we stop we start again (balancer, PITR, changed votes), also after failures.
+ * S14: Belay restarts a balancer that it has stopped, also after failures.
  *
- * Of the balancer the world sees three things. No voter of a sharded cluster is restarted while it may move chunks or still
- * does (A8.3), unless a person woke it so lately that whoever decided on the restart could not know. Once all is settled it is
- * as people last wanted it, whatever was stopped for our own changes in between. And what a person switched off by hand stays
- * off, as far as anybody could know: a switch that no majority had may be rolled back; while it rests because of us, a second
- * "off" by another hand cannot be told from our own; and an answer that was lost leaves open what it was before, also who had
- * switched it on when a stop without an answer stopped it.
+ * No voter is restarted while the balancer is on or a chunk is migrating, unless a user has only just started it. At
+ * the end the balancer is as users last set it. That is not checked if Belay could not know the setting: a manual
+ * change was rolled back, was made while Belay had stopped the balancer, or coincided with a lost reply.
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { Operation } from '../../../src/model/index.ts';
 import type { State } from '../../../src/mongodb/plan/index.ts';
-import type { Mongod } from '../mongod.ts';
-import type { Hand } from '../shardedStorm.ts';
-import { type Checker, type Stage, stopIsAskedFor } from '../stage.ts';
 import {
   clusterByUid,
   clusterNamed,
@@ -25,29 +19,32 @@ import {
   specOf,
   statusOf,
   userSetOf,
-} from '../truth.ts';
-import type { World } from '../world.ts';
+} from '../groundTruth.ts';
+import type { Mongod } from '../mongod.ts';
+import { type Checker, isStopAllowed, type RunContext } from '../runContext.ts';
+import type { BalancerChange } from '../shardedFaults.ts';
+import type { Simulation } from '../simulation.ts';
 
-/** What a router told may be that old when a change begins. */
-const READING: Millis = 45 * SECOND;
+/** The maximum age of a router's report when a change begins. */
+const REPORT_AGE: Millis = 45 * SECOND;
 
-/** One cluster's balancer as it ought to be. */
+/** The expected state of one balancer. */
 interface Wanted {
-  /** As people last wanted it; null: nobody can say. */
+  /** The users' last setting; null if it is ambiguous. */
   on: boolean | null;
-  /** What the AutoMerger ought to be where the balancer is on; null: nobody can say. */
+  /** The AutoMerger's setting while the balancer is on; null if it is ambiguous. */
   autoMerge: boolean | null;
-  /** The last rest was begun by one stop that was answered: what was before is known for certain. */
+  /** Belay's last stop was answered at the first attempt, so the previous setting is known. */
   sure: boolean;
-  /** It rests because of us since then; null: it does not. */
-  restsSince: Millis | null;
-  /** The last stop of this rest was answered. */
+  /** Since when Belay has kept it stopped; null if it has not. */
+  stoppedSince: Millis | null;
+  /** The last stop command was answered. */
   answered: boolean;
-  /** When a person last switched it by hand, how, and what is wanted since. */
-  handAt: Millis;
-  hand: Hand | null;
+  /** The last manual change: its time, the change, and the setting that is expected since. */
+  manualChangeAt: Millis;
+  manualChange: BalancerChange | null;
   byHand: boolean | null;
-  /** When a person's operation last reached a router. Its end may be told much later, after a hand that came in between. */
+  /** When the command of a user's operation last reached a router. The operation may end after a later manual change. */
   askedAt: Millis;
 }
 
@@ -55,138 +52,142 @@ const untouched = (): Wanted => ({
   on: true,
   autoMerge: true,
   sure: true,
-  restsSince: null,
+  stoppedSince: null,
   answered: true,
-  handAt: Number.NEGATIVE_INFINITY,
-  hand: null,
+  manualChangeAt: Number.NEGATIVE_INFINITY,
+  manualChange: null,
   byHand: null,
   askedAt: Number.NEGATIVE_INFINITY,
 });
 
-export const balancer: Checker = (stage) => {
-  const { world, storm } = stage;
+export const balancer: Checker = (ctx) => {
+  const { sim, injector } = ctx;
   const all = new Map<string, Wanted>();
-  const told = new Set<string>();
+  const handled = new Set<string>();
   /** When a restart of a member was last decided on. */
   const decided = new Map<string, Millis>();
-  let hands = 0;
+  let balancerChanges = 0;
   const of = (uid: string): Wanted => {
     const known = all.get(uid) ?? untouched();
     all.set(uid, known);
     return known;
   };
-  const listen = (): void => {
-    for (; hands < storm.hands.length; hands++) {
-      const hand = storm.hands[hands] as Hand;
-      const { uid, on, at, autoMerge } = hand;
+  const update = (): void => {
+    for (; balancerChanges < injector.balancerChanges.length; balancerChanges++) {
+      const manualChange = injector.balancerChanges[balancerChanges] as BalancerChange;
+      const { uid, on, at, autoMerge } = manualChange;
       const wanted = of(uid);
-      const isHeard = on ? wanted.answered || !losesAnswers(stage) : wanted.restsSince === null;
-      wanted.byHand = isHeard ? on : null;
+      const isDetectable = on ? wanted.answered || !losesAnswers(ctx) : wanted.stoppedSince === null;
+      wanted.byHand = isDetectable ? on : null;
       wanted.on = wanted.byHand;
-      wanted.autoMerge = wanted.restsSince === null ? autoMerge : null;
-      wanted.handAt = at;
-      wanted.hand = hand;
+      wanted.autoMerge = wanted.stoppedSince === null ? autoMerge : null;
+      wanted.manualChangeAt = at;
+      wanted.manualChange = manualChange;
     }
-    for (const operation of objectsOf(world, 'Operation')) hear(world, operation, told, of);
+    for (const operation of objectsOf(sim, 'Operation')) applyOperation(sim, operation, handled, of);
   };
   return {
     committed: (_, { state, intents = [] }) => {
-      for (const { clusterUid, target } of intents)
-        decided.set(`${clusterUid}/${target}`, world.timeline.now);
+      for (const { clusterUid, target } of intents) decided.set(`${clusterUid}/${target}`, sim.timeline.now);
       const record = state?.value as State | null | undefined;
       if (state === undefined || record == null) return;
-      listen();
+      update();
       const wanted = of(state.uid);
       if (record.balancer == null) {
         if (!wanted.sure) wanted.autoMerge = null;
-        wanted.restsSince = null;
-      } else if (wanted.restsSince === null) {
-        wanted.restsSince = world.timeline.now;
-        const fresh = world.timeline.now - wanted.handAt < READING;
-        if (fresh && losesAnswers(stage)) wanted.on = null;
+        wanted.stoppedSince = null;
+      } else if (wanted.stoppedSince === null) {
+        wanted.stoppedSince = sim.timeline.now;
+        const fresh = sim.timeline.now - wanted.manualChangeAt < REPORT_AGE;
+        if (fresh && losesAnswers(ctx)) wanted.on = null;
       }
       wanted.answered = record.balancer == null || record.balancer.confirmed;
-      // That a start is on its way says nothing of what was before the rest.
+      // A pending start says nothing about the previous setting.
       if (record.balancer?.waking === true) return;
       wanted.sure = record.balancer == null || (record.balancer.confirmed && record.balancer.again !== true);
     },
-    second: listen,
-    deed: (machine, deed) => {
-      const asked = deed.kind === 'run' ? /^(.*?)\/switchBalancer\//.exec(deed.stepId)?.[1] : undefined;
-      if (asked !== undefined) of(asked).askedAt = world.timeline.now;
-      if (deed.kind !== 'stop' || deed.why !== 'restart' || deed.record?.owner == null) return;
-      listen();
-      const { owner } = deed.record;
-      const object = clusterByUid(world, owner.clusterUid);
-      const config = object === null ? null : shardedConfig(world, object);
-      const { process } = deed.run;
+    second: update,
+    effect: (machine, effect) => {
+      const asked = effect.kind === 'run' ? /^(.*?)\/switchBalancer\//.exec(effect.stepId)?.[1] : undefined;
+      if (asked !== undefined) of(asked).askedAt = sim.timeline.now;
+      if (effect.kind !== 'stop' || effect.why !== 'restart' || effect.record?.owner == null) return;
+      update();
+      const { owner } = effect.record;
+      const object = clusterByUid(sim, owner.clusterUid);
+      const config = object === null ? null : shardedConfig(sim, object);
+      const { process } = effect.run;
       if (config === null || process.kind === 'router' || process.phase !== 'listening') return;
-      const row = configOf(world, partOf(owner))?.members.find(({ host }) => host === process.host);
-      if (row === undefined || row.votes === 0 || stopIsAskedForDown(stage, owner.clusterUid)) return;
-      const { handAt, restsSince } = of(owner.clusterUid);
-      const at = decided.get(`${owner.clusterUid}/${owner.member}`) ?? world.timeline.now;
-      // Whoever decided on it could not know yet, or what moves now would not.
-      if (handAt >= (restsSince ?? 0) && at < handAt + READING) return;
+      const row = configOf(sim, partOf(owner))?.members.find(({ host }) => host === process.host);
+      if (row === undefined || row.votes === 0 || isShuttingDown(ctx, owner.clusterUid)) return;
+      const { manualChangeAt, stoppedSince } = of(owner.clusterUid);
+      const at = decided.get(`${owner.clusterUid}/${owner.member}`) ?? sim.timeline.now;
+      // The restart was planned before the manual change could be known.
+      if (manualChangeAt >= (stoppedSince ?? 0) && at < manualChangeAt + REPORT_AGE) return;
       const moves = config.moving !== null;
       if (config.data.balancerOn || moves)
-        world.narrator.fail(
+        sim.trace.fail(
           'S14',
           `${machine.name} restarts ${owner.member} while ${moves ? 'a chunk moves' : 'the balancer runs'}`,
         );
     },
     end: () => {
-      listen();
-      for (const object of objectsOf(world, 'MongoDB')) judge(world, object, of(object.metadata.uid));
+      update();
+      for (const object of objectsOf(sim, 'MongoDB')) checkFinalState(sim, object, of(object.metadata.uid));
     },
   };
 };
 
-/** A deletion or suspension takes everything down, chunks on their way or not. */
-function stopIsAskedForDown(stage: Stage, uid: string): boolean {
-  const object = clusterByUid(stage.world, uid);
+/** A deletion or suspension does not wait for migrations. */
+function isShuttingDown(ctx: RunContext, uid: string): boolean {
+  const object = clusterByUid(ctx.sim, uid);
   if (object === null || object.metadata.deletionTimestamp !== null || specOf(object).suspend) return true;
-  return stage.downAsked.has(uid) && stopIsAskedFor(stage, uid);
+  return ctx.stopRequestedAt.has(uid) && isStopAllowed(ctx, uid);
 }
 
-/** Answers get lost here, or control planes die before they have written them down. */
-const losesAnswers = ({ scenario: { rates, faults } }: Stage): boolean =>
-  rates.answerLost + rates.requestLost + rates.shardingLost + rates.shardingDeaths + rates.deaths > 0 ||
+/** Replies may be lost, or a control plane may crash before it stores them. */
+const losesAnswers = ({ scenario: { rates, faults } }: RunContext): boolean =>
+  rates.answerLost + rates.requestLost + rates.shardingLost + rates.shardingCrashes + rates.crashes > 0 ||
   rates.storeAnswerLost > 0 ||
   faults.length > 0;
 
-/** What an operation that ended says about the balancer. */
-function hear(world: World, operation: StoredObject, told: Set<string>, of: (uid: string) => Wanted): void {
+/** Updates the expected state from an operation. */
+function applyOperation(
+  sim: Simulation,
+  operation: StoredObject,
+  handled: Set<string>,
+  of: (uid: string) => Wanted,
+): void {
   const { type, mongodbResourceRef } = operation.spec as Operation['spec'];
   if (type !== 'StartBalancer' && type !== 'StopBalancer') return;
   const state = (operation.status as Operation['status'])?.state;
-  const uid = clusterNamed(world, mongodbResourceRef.name)?.metadata.uid;
-  if (uid === undefined || state === undefined || told.has(operation.metadata.uid)) return;
+  const uid = clusterNamed(sim, mongodbResourceRef.name)?.metadata.uid;
+  if (uid === undefined || state === undefined || handled.has(operation.metadata.uid)) return;
   const wanted = of(uid);
   if (state === 'Succeeded') {
-    // A router that does not reach the config servers carries it out when it does: which of the two came last nobody can say.
-    if (wanted.handAt > wanted.askedAt) [wanted.on, wanted.autoMerge] = [null, null];
+    // A router may run a command late, so its order with the manual change is unknown.
+    if (wanted.manualChangeAt > wanted.askedAt) [wanted.on, wanted.autoMerge] = [null, null];
     else wanted.on = wanted.autoMerge = type === 'StartBalancer';
   }
-  // It may have been sent before it was called off.
+  // The command may have been sent before the cancellation.
   else if (state === 'Cancelled' || state === 'Running') [wanted.on, wanted.autoMerge] = [null, null];
-  if (state !== 'Running' && state !== 'Waiting') told.add(operation.metadata.uid);
+  if (state !== 'Running' && state !== 'Waiting') handled.add(operation.metadata.uid);
 }
 
-/** The primary of a sharded cluster's config servers; null: there is none, or no shard yet. */
-function shardedConfig(world: World, object: StoredObject): Mongod | null {
+/** The primary of the config servers; null if there is none, or no shard yet. */
+function shardedConfig(sim: Simulation, object: StoredObject): Mongod | null {
   if (specOf(object).type !== 'ShardedCluster') return null;
-  const config = primaryOf(world, userSetOf(object));
+  const config = primaryOf(sim, userSetOf(object));
   return config === null || config.data.shards.size === 0 ? null : config;
 }
 
-function judge(world: World, object: StoredObject, wanted: Wanted): void {
-  const config = shardedConfig(world, object);
+function checkFinalState(sim: Simulation, object: StoredObject, wanted: Wanted): void {
+  const config = shardedConfig(sim, object);
   if (config === null || statusOf(object)?.phase !== 'Ready') return;
-  // A switch that only one config server had is lost with it, and nobody wants it again.
-  if (wanted.hand?.kept === false && wanted.handAt > wanted.askedAt) return;
+  // A manual change that no majority had may have been rolled back.
+  if (wanted.manualChange?.kept === false && wanted.manualChangeAt > wanted.askedAt) return;
   const { balancerOn, autoMerge } = config.data;
   const say = (what: string, is: boolean): void =>
-    world.narrator.fail(
+    sim.trace.fail(
       'S14',
       `the ${what} of ${object.metadata.name} is ${is ? 'on' : 'off'} and was ${is ? 'off' : 'on'}`,
     );

@@ -1,45 +1,41 @@
-/**
- * S8: No secret bytes in logs, events, errors, state, metrics, API answers, argv or unencrypted rows (canary secrets are
- * searched for in every sink).
- */
+/** S8: No secret appears in logs, events, errors, state, reports or unencrypted rows. Every secret contains a canary. */
 import { Buffer } from 'node:buffer';
+import type { Checker } from '../runContext.ts';
 import { CANARY } from '../secrets.ts';
-import type { Checker } from '../stage.ts';
 
-export const canary: Checker = ({ world }) => {
-  const look = (where: string, value: unknown): void => {
+export const canary: Checker = ({ sim }) => {
+  const scan = (where: string, value: unknown): void => {
     if (!holds(value)) return;
     const text = JSON.stringify(value);
     const at = text.indexOf(CANARY);
-    if (at >= 0) world.narrator.fail('S8', `a secret in ${where}: …${text.slice(Math.max(0, at - 60), at)}`);
+    if (at >= 0) sim.trace.fail('S8', `a secret in ${where}: …${text.slice(Math.max(0, at - 60), at)}`);
   };
   return {
     committed: (plane, { state, ...batch }) => {
-      look(`a write of ${plane}`, batch);
-      const record = state === undefined ? undefined : world.installation.disk.states.get(state.uid);
-      if (record?.text.includes(CANARY)) world.narrator.fail('S8', `a secret in a record of ${plane}`);
+      scan(`a write of ${plane}`, batch);
+      const record = state === undefined ? undefined : sim.installation.disk.states.get(state.uid);
+      if (record?.text.includes(CANARY)) sim.trace.fail('S8', `a secret in a record of ${plane}`);
     },
-    logged: (plane, message, fields) => look(`the log of ${plane}`, [message, fields]),
+    logged: (plane, message, fields) => scan(`the log of ${plane}`, [message, fields]),
     end: () => {
-      const { disk } = world.installation;
-      look('objects', [...disk.objects.values()]);
-      look('records', [...disk.states.values()]);
-      look('the journal', [...disk.journal.values()]);
-      look('events', [...disk.events.values()]);
-      look('settings', [...disk.settings.values()]);
+      const { disk } = sim.installation;
+      scan('objects', [...disk.objects.values()]);
+      scan('records', [...disk.states.values()]);
+      scan('the journal', [...disk.journal.values()]);
+      scan('events', [...disk.events.values()]);
+      scan('settings', [...disk.settings.values()]);
       for (const row of disk.sealed.values()) {
-        if (Buffer.from(row.sealed).includes(CANARY))
-          world.narrator.fail('S8', `row ${row.name} is not sealed`);
+        if (Buffer.from(row.sealed).includes(CANARY)) sim.trace.fail('S8', `row ${row.name} is not sealed`);
       }
-      for (const machine of world.machines.values()) {
-        look(`facts of ${machine.name}`, [machine.facts, machine.agent?.items(), machine.agent?.services()]);
-        look(`operations of ${machine.name}`, [...machine.disk.operations.values()]);
+      for (const machine of sim.machines.values()) {
+        scan(`facts of ${machine.name}`, [machine.facts, machine.agent?.items(), machine.agent?.services()]);
+        scan(`operations of ${machine.name}`, [...machine.disk.operations.values()]);
       }
     },
   };
 };
 
-/** Whether a secret is anywhere in it; most values are looked at many thousand times and hold none. */
+/** Avoids serialization, because it is called very often. */
 function holds(value: unknown): boolean {
   if (typeof value === 'string') return value.includes(CANARY);
   if (typeof value !== 'object' || value === null) return false;

@@ -1,56 +1,53 @@
 /**
- * S12: During rotations every pair of members has a common accepted credential at every moment.
- *
- * Also: every pair speaks a common TLS mode, in both directions; and the agent of every member holds a password that its set
- * accepts, before, while and after passwords change (A13.4). In a sharded cluster a pair may be of two sets, or a router and
- * a member: all that belong to it by now.
+ * S12: Every pair of members always has a key in common and compatible TLS modes, and every agent has a password that
+ * its replica set accepts. In a sharded cluster, the pairs span the routers and all registered sets.
  */
 
 import type { StoredObject } from '../../../src/engine/store.ts';
-import { shareKey } from '../keyfile.ts';
-import { type Mongod, speaks } from '../mongod.ts';
-import type { Router } from '../router.ts';
-import type { Checker } from '../stage.ts';
 import {
-  belongingSets,
   configOf,
   membersOf,
   objectsOf,
   type Part,
   primaryOf,
+  registeredSets,
   routersOf,
   userSetOf,
-} from '../truth.ts';
-import type { World } from '../world.ts';
+} from '../groundTruth.ts';
+import { shareKey } from '../keyfile.ts';
+import { type Mongod, tlsCompatible } from '../mongod.ts';
+import type { Router } from '../router.ts';
+import type { Checker } from '../runContext.ts';
+import type { Simulation } from '../simulation.ts';
 
-export const credentials: Checker = ({ world }) => ({
+export const credentials: Checker = ({ sim }) => ({
   second: () => {
-    for (const object of objectsOf(world, 'MongoDB')) {
-      const sets = belongingSets(world, object);
-      for (const set of sets) agentsAreLetIn(world, set, membersInSet(world, set));
-      agentsAreLetIn(world, userSetOf(object), routersUp(world, object));
-      const running = sets.flatMap((set) => membersInSet(world, set));
-      everyPair(world, [...running, ...routersUp(world, object)]);
+    for (const object of objectsOf(sim, 'MongoDB')) {
+      const sets = registeredSets(sim, object);
+      for (const set of sets) checkAgentPasswords(sim, set, membersInSet(sim, set));
+      checkAgentPasswords(sim, userSetOf(object), routersUp(sim, object));
+      const running = sets.flatMap((set) => membersInSet(sim, set));
+      everyPair(sim, [...running, ...routersUp(sim, object)]);
     }
   },
 });
 
-function membersInSet(world: World, set: Part): readonly Mongod[] {
-  const config = configOf(world, set);
-  return membersOf(world, set).flatMap(({ mongod }) => {
+function membersInSet(sim: Simulation, set: Part): readonly Mongod[] {
+  const config = configOf(sim, set);
+  return membersOf(sim, set).flatMap(({ mongod }) => {
     const inSet = mongod?.phase === 'listening' && config?.members.some(({ host }) => host === mongod.host);
     return inSet ? [mongod] : [];
   });
 }
 
-function everyPair({ narrator }: World, running: readonly (Mongod | Router)[]): void {
+function everyPair({ trace }: Simulation, running: readonly (Mongod | Router)[]): void {
   for (const a of running) {
     for (const b of running) {
       if (a === b || b.kind === 'router') continue;
       if (!shareKey(a.options.keyFile, b.options.keyFile))
-        narrator.fail('S12', `${a.host} and ${b.host} have different keyfiles`);
-      if (!speaks(a.options.tlsMode, b.options.tlsMode))
-        narrator.fail(
+        trace.fail('S12', `${a.host} and ${b.host} have different keyfiles`);
+      if (!tlsCompatible(a.options.tlsMode, b.options.tlsMode))
+        trace.fail(
           'S12',
           `${a.host} (${a.options.tlsMode}) cannot speak to ${b.host} (${b.options.tlsMode})`,
         );
@@ -58,22 +55,20 @@ function everyPair({ narrator }: World, running: readonly (Mongod | Router)[]): 
   }
 }
 
-const routersUp = (world: World, object: StoredObject): readonly Router[] =>
-  membersOf(world, routersOf(object)).flatMap(({ router }) =>
-    router?.phase === 'listening' ? [router] : [],
-  );
+const routersUp = (sim: Simulation, object: StoredObject): readonly Router[] =>
+  membersOf(sim, routersOf(object)).flatMap(({ router }) => (router?.phase === 'listening' ? [router] : []));
 
-/** Agents log in with what the set accepts; those of routers with what the config servers accept. */
-function agentsAreLetIn(world: World, set: Part, processes: readonly (Mongod | Router)[]): void {
-  const accepted = primaryOf(world, set)?.data.users.get('admin.clusterMonitor')?.password ?? null;
+/** The agents of routers authenticate against the config servers. */
+function checkAgentPasswords(sim: Simulation, set: Part, processes: readonly (Mongod | Router)[]): void {
+  const accepted = primaryOf(sim, set)?.data.users.get('admin.clusterMonitor')?.password ?? null;
   if (accepted === null) return;
   const uid = set.split('/')[0] as string;
-  for (const { machine, record, mongod, router } of membersOf(world, uid)) {
+  for (const { machine, record, mongod, router } of membersOf(sim, uid)) {
     const process = mongod ?? router;
-    const snapshot = machine.disk.snapshots.get(record.id);
-    if (process === null || snapshot === undefined || !processes.includes(process)) continue;
-    const held = [snapshot.monitor, snapshot.nextMonitor].map((login) => login?.password.reveal());
+    const goalConfig = machine.disk.goalConfigs.get(record.id);
+    if (process === null || goalConfig === undefined || !processes.includes(process)) continue;
+    const held = [goalConfig.monitor, goalConfig.nextMonitor].map((login) => login?.password.reveal());
     if (held.includes(accepted)) continue;
-    world.narrator.fail('S12', `the agent of ${process.host} holds no password that its set accepts`);
+    sim.trace.fail('S12', `the agent of ${process.host} holds no password that its set accepts`);
   }
 }

@@ -1,24 +1,24 @@
-/** All invariants that are watched, each in a file of its own. */
-import type { Checker } from '../stage.ts';
+/** The checkers, by invariant. */
+import type { Checker } from '../runContext.ts';
 import { balancer } from './balancer.ts';
 import { canary } from './canary.ts';
 import { credentials } from './credentials.ts';
+import { duplicates } from './duplicates.ts';
 import { epochs } from './epochs.ts';
 import { grants } from './grants.ts';
-import { handsOff } from './handsOff.ts';
 import { initiation } from './initiation.ts';
 import { intents } from './intents.ts';
 import { lastRouter } from './lastRouter.ts';
 import { locks } from './locks.ts';
 import { majority } from './majority.ts';
-import { once } from './once.ts';
 import { oneAtATime } from './oneAtATime.ts';
 import { operations } from './operations.ts';
-import { order } from './order.ts';
+import { pausedAndForeign } from './pausedAndForeign.ts';
 import { primaryLast } from './primaryLast.ts';
 import { ready } from './ready.ts';
 import { reconfigs } from './reconfigs.ts';
 import { sharding } from './sharding.ts';
+import { upgradeOrder } from './upgradeOrder.ts';
 import { versions } from './versions.ts';
 import { volumes } from './volumes.ts';
 import { waits } from './waits.ts';
@@ -35,8 +35,8 @@ export const CHECKERS: Readonly<Record<string, Checker>> = {
   S7: versions,
   S8: canary,
   S9: epochs,
-  S10: once,
-  S11: handsOff,
+  S10: duplicates,
+  S11: pausedAndForeign,
   S12: credentials,
   S13: grants,
   S14: balancer,
@@ -45,7 +45,7 @@ export const CHECKERS: Readonly<Record<string, Checker>> = {
   L3: waits,
   C2: locks,
   'A5.3': sharding,
-  'A8.2': order,
+  'A8.2': upgradeOrder,
   A13: operations,
   WRITES: writes,
 };

@@ -1,23 +1,21 @@
-/**
- * S16: Every effect has exactly one earlier intent with reason.
- */
-import type { Deed } from '../agent.ts';
-import type { Checker } from '../stage.ts';
+/** S16: Every effect has an earlier intent with a reason. */
+import type { AgentEffect } from '../agent.ts';
+import type { Checker } from '../runContext.ts';
 
-export const intents: Checker = ({ world }) => ({
-  deed: (machine, deed) => {
-    const { journal } = world.installation.disk;
-    const id = stepId(deed);
+export const intents: Checker = ({ sim }) => ({
+  effect: (machine, effect) => {
+    const { journal } = sim.installation.disk;
+    const id = stepId(effect);
     const fail = (why: string): void =>
-      world.narrator.fail('S16', `${machine.name} does ${deed.kind} ${id ?? ''}: ${why}`);
+      sim.trace.fail('S16', `${machine.name} does ${effect.kind} ${id ?? ''}: ${why}`);
     if (id !== null) {
       const entry = journal.get(id)?.entry;
       if (entry === undefined) fail('no intent was written before');
       else if (entry.reason === '') fail('its intent has no reason');
       return;
     }
-    if (deed.kind !== 'publish') return;
-    const { clusterUid, member, configVersion } = deed.snapshot;
+    if (effect.kind !== 'publish') return;
+    const { clusterUid, member, configVersion } = effect.goalConfig;
     const found = [...journal.values()].some(({ entry }) => {
       const wanted = (entry.detail as { readonly configVersion?: unknown } | null)?.configVersion;
       return (
@@ -31,7 +29,7 @@ export const intents: Checker = ({ world }) => ({
   },
 });
 
-function stepId(deed: Deed): string | null {
-  if (deed.kind === 'run') return deed.stepId;
-  return deed.kind === 'operate' ? deed.operation.id : null;
+function stepId(effect: AgentEffect): string | null {
+  if (effect.kind === 'run') return effect.stepId;
+  return effect.kind === 'operate' ? effect.operation.id : null;
 }

@@ -1,16 +1,13 @@
 /**
- * The half of S13 that is about other people's tasks: whenever something is granted, to a person or to the engine, what is
- * granted of a set at that moment leaves what the mode promises, as the true world has it; a primary that was to hand over
- * has done so; and what is locked by a person is nobody else's, nor made anew elsewhere.
- *
- * What went down a moment ago by itself could not be known yet: such a member counts as it was.
+ * S13 for maintenance tasks: each granted lock leaves the replica set what its mode promises, a requested step-down
+ * precedes the lock, and a locked member is not recreated. A member that failed too recently for Belay to know counts
+ * as healthy.
  */
 
 import type { Batch } from '../../../src/engine/store.ts';
 import type { Entry } from '../../../src/maintenance/availability/index.ts';
 import { entryOf, isInternal } from '../../../src/maintenance/availability/index.ts';
 import type { MaintenanceTask } from '../../../src/model/index.ts';
-import { type Checker, type Stage, stopIsAskedFor } from '../stage.ts';
 import {
   clusterByUid,
   isInUse,
@@ -23,22 +20,23 @@ import {
   setsOf,
   specOf,
   statusOf,
-} from '../truth.ts';
-import type { World } from '../world.ts';
-import { Deaths, Leaders, Told, votesJustChanged } from './known.ts';
+} from '../groundTruth.ts';
+import { type Checker, isStopAllowed, type RunContext } from '../runContext.ts';
+import type { Simulation } from '../simulation.ts';
+import { Failures, Leaders, ReportedHealth, votesJustChanged } from './detection.ts';
 import { Partitions } from './partitions.ts';
 
-/** One grant that is in the store. */
+/** A stored lock. */
 interface Lock {
   readonly id: string;
   readonly entry: Entry;
-  /** Services it is about, as `machine/service`. */
+  /** The locked services, as `host/service`. */
   readonly services: ReadonlySet<string>;
 }
 
 interface SetNow {
   readonly part: Part;
-  /** Service by the address it has in the set's configuration; voters only. */
+  /** The service of each voter, by its address in the configuration. */
   readonly voters: ReadonlyMap<string, string | null>;
   readonly healthy: ReadonlySet<string>;
   /** Members whose process has ended, in fact or by the status. */
@@ -46,92 +44,88 @@ interface SetNow {
   readonly needed: number;
 }
 
-/** What everybody could know of members when something is granted. */
+/** What a control plane could have known when it granted a lock. */
 interface Known {
-  readonly deaths: Deaths;
-  readonly told: Told;
+  readonly failures: Failures;
+  readonly reported: ReportedHealth;
   readonly leaders: Leaders;
   readonly partitions: Partitions;
 }
 
-export const locks: Checker = (stage) => {
-  const { world } = stage;
+export const locks: Checker = (ctx) => {
+  const { sim } = ctx;
   const seen = new Set<string>();
   const known: Known = {
-    deaths: new Deaths(stage),
-    told: new Told(world),
-    leaders: new Leaders(world),
-    partitions: new Partitions(stage),
+    failures: new Failures(ctx),
+    reported: new ReportedHealth(sim),
+    leaders: new Leaders(sim),
+    partitions: new Partitions(ctx),
   };
-  const lookAtSets = (): void => {
-    for (const part of objectsOf(world, 'MongoDB').flatMap(setsOf)) {
-      known.deaths.look(part);
-      known.leaders.look(part);
+  const updateSets = (): void => {
+    for (const part of objectsOf(sim, 'MongoDB').flatMap(setsOf)) {
+      known.failures.update(part);
+      known.leaders.update(part);
       known.partitions.update(part);
     }
   };
-  const lookAtStatuses = (): void => {
-    for (const object of objectsOf(world, 'MongoDB')) known.told.look(object);
+  const updateStatuses = (): void => {
+    for (const object of objectsOf(sim, 'MongoDB')) known.reported.update(object);
   };
   return {
     second: () => {
-      lookAtStatuses();
-      lookAtSets();
-      const objects = objectsOf(world, 'MongoDB');
-      known.deaths.keepOnly(objects.flatMap(setsOf).flatMap((part) => quorumOf(world, part)?.voters ?? []));
-      const told = objects.flatMap((object) => statusOf(object)?.members ?? []);
-      known.told.keepOnly(told.map(({ host, port }) => `${host}:${port}`));
+      updateStatuses();
+      updateSets();
+      const objects = objectsOf(sim, 'MongoDB');
+      known.failures.keepOnly(objects.flatMap(setsOf).flatMap((part) => quorumOf(sim, part)?.voters ?? []));
+      const reported = objects.flatMap((object) => statusOf(object)?.members ?? []);
+      known.reported.keepOnly(reported.map(({ host, port }) => `${host}:${port}`));
     },
-    // A primary may live for less than a second: its followers were well meanwhile, and were told to be.
+    // A member may be primary for less than a second, during which its secondaries are healthy.
     member: (_, outputs) => {
-      if (outputs.some(({ kind }) => kind === 'stateChanged')) lookAtSets();
+      if (outputs.some(({ kind }) => kind === 'stateChanged')) updateSets();
     },
     committed: (plane, batch) => {
       if (!isDecision(batch)) return;
-      lookAtStatuses();
-      const all = locksNow(world);
+      updateStatuses();
+      const all = locksNow(sim);
       for (const lock of all) {
         if (seen.has(lock.id)) continue;
         seen.add(lock.id);
-        if (lock.entry.mode === 'force') forced(stage, lock);
-        judge(stage, known, plane, lock, all);
+        if (lock.entry.mode === 'force') forced(ctx, lock);
+        checkLock(ctx, known, plane, lock, all);
       }
     },
-    deed: (_, deed) => {
-      if (deed.kind !== 'operate' || deed.operation.kind !== 'import') return;
-      const { owner } = deed.operation.spec;
-      const place = owner === null ? undefined : lockedPlace(world, owner.clusterUid, owner.member);
+    effect: (_, effect) => {
+      if (effect.kind !== 'operate' || effect.operation.kind !== 'import') return;
+      const { owner } = effect.operation.spec;
+      const place = owner === null ? undefined : lockedPlace(sim, owner.clusterUid, owner.member);
       if (place !== undefined)
-        world.narrator.fail('S13', `${owner?.member} is made anew while ${place} is in maintenance`);
+        sim.trace.fail('S13', `${owner?.member} is made anew while ${place} is in maintenance`);
     },
   };
 };
 
-// ── a grant ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── one lock ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function judge(stage: Stage, known: Known, plane: string, lock: Lock, all: readonly Lock[]): void {
-  const { world } = stage;
+function checkLock(ctx: RunContext, known: Known, plane: string, lock: Lock, all: readonly Lock[]): void {
+  const { sim } = ctx;
   const { entry } = lock;
-  // The engine forces only what a person asked to be down.
+  // Belay forces its own locks only for a requested deletion or suspension.
   if (entry.mode === 'force' && !isInternal(entry)) return;
-  // Who took a vote a moment ago took it from a set that had one more as far as anybody could know.
-  if (votesJustChanged(stage)) return;
+  if (votesJustChanged(ctx)) return;
   const others = all.filter(({ id }) => id !== lock.id);
-  for (const part of partsOf(world, lock)) {
-    if (stopIsAskedFor(stage, part) || !isInUse(world, part)) continue;
-    const set = setNow(world, part);
+  for (const part of partsOf(sim, lock)) {
+    if (isStopAllowed(ctx, part) || !isInUse(sim, part)) continue;
+    const set = setNow(sim, part);
     if (set === null) continue;
     const why = exceeds(lock, others, set, known);
     if (why !== null)
-      world.narrator.fail(
-        'S13',
-        `${plane} grants ${nameOf(entry)} ${lock.id} (${entry.mode}) in ${part}: ${why}`,
-      );
-    if (entry.stepDown === true) judgeLeader(world, known, plane, lock, part);
+      sim.trace.fail('S13', `${plane} grants ${nameOf(entry)} ${lock.id} (${entry.mode}) in ${part}: ${why}`);
+    if (entry.stepDown === true) checkStepDown(sim, known, plane, lock, part);
   }
 }
 
-/** What is wrong with this grant for one set; null: nothing. */
+/** Why the lock violates its mode in this replica set; null if it does not. */
 function exceeds(lock: Lock, others: readonly Lock[], set: SetNow, known: Known): string | null {
   const isTaken = (service: string | null, by: readonly Lock[]): boolean =>
     service !== null && by.some(({ services }) => services.has(service));
@@ -141,7 +135,7 @@ function exceeds(lock: Lock, others: readonly Lock[], set: SetNow, known: Known)
   for (const [host, service] of set.voters) {
     if (isTaken(service, [lock])) own++;
     else if (isTaken(service, others)) taken.push(host);
-    else if (isOut(host, set, known)) out.push(host);
+    else if (isUnavailable(host, set, known)) out.push(host);
   }
   // Locking a stopped member takes nothing from its replica set.
   if ([...set.voters].every(([host, service]) => !isTaken(service, [lock]) || set.stopped.has(host)))
@@ -155,59 +149,60 @@ function exceeds(lock: Lock, others: readonly Lock[], set: SetNow, known: Known)
   return null;
 }
 
-function isOut(host: string, { part, healthy }: SetNow, { deaths, told, partitions }: Known): boolean {
+function isUnavailable(
+  host: string,
+  { part, healthy }: SetNow,
+  { failures, reported, partitions }: Known,
+): boolean {
   if (partitions.isIsolated(part, host)) return true;
-  // C5.3: what is told to be unknown or unwell counts as out, however it really is.
-  if (told.isOut(host)) return true;
-  return !healthy.has(host) && !told.isJustWell(host) && !deaths.isNews(host);
+  // A member that is reported as unknown or unhealthy counts as unavailable, whatever its actual state.
+  if (reported.isUnavailable(host)) return true;
+  return !healthy.has(host) && !reported.wasJustHealthy(host) && !failures.isUndetected(host);
 }
 
-function judgeLeader(world: World, { leaders }: Known, plane: string, lock: Lock, part: Part): void {
-  const primary = primaryOf(world, part);
-  if (primary === null || !leaders.isKnown(part, primary.host) || !canHandOver(world, part)) return;
-  const isLocked = membersOf(world, part).some(
+function checkStepDown(sim: Simulation, { leaders }: Known, plane: string, lock: Lock, part: Part): void {
+  const primary = primaryOf(sim, part);
+  if (primary === null || !leaders.isKnown(part, primary.host) || !hasElectableSecondary(sim, part)) return;
+  const isLocked = membersOf(sim, part).some(
     ({ machine, record, mongod }) => mongod === primary && lock.services.has(`${machine.name}/${record.id}`),
   );
   if (isLocked)
-    world.narrator.fail(
-      'S13',
-      `${plane} grants ${nameOf(lock.entry)} though ${primary.host} leads ${part} there`,
-    );
+    sim.trace.fail('S13', `${plane} grants ${nameOf(lock.entry)} though ${primary.host} leads ${part} there`);
 }
 
 const isDecision = (batch: Batch): boolean => batch.state?.uid === 'maintenance';
 
 const nameOf = (entry: Entry): string => entry.uid ?? entry.id;
 
-/** What a person forces goes wrong like a fault. */
-function forced(stage: Stage, { entry, services }: Lock): void {
+/** A user's forced lock counts as a fault. */
+function forced(ctx: RunContext, { entry, services }: Lock): void {
   if (isInternal(entry)) return;
   const longest = Math.max(0, ...entry.held.map(({ duration }) => duration));
   for (const service of services)
-    stage.troubled.set(service.split('/')[0] ?? '', stage.world.timeline.now + longest);
+    ctx.faultEndsAt.set(service.split('/')[0] ?? '', ctx.sim.timeline.now + longest);
 }
 
 // ── the store ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** All grants that are in the store now: people's from their tasks, the engine's from the maintenance service's own row. */
-function locksNow(world: World): readonly Lock[] {
-  const tasks = objectsOf(world, 'MaintenanceTask').flatMap(({ metadata, spec, status }) => {
+/** The stored locks: those of users' tasks, and Belay's own from the maintenance service's state. */
+function locksNow(sim: Simulation): readonly Lock[] {
+  const tasks = objectsOf(sim, 'MaintenanceTask').flatMap(({ metadata, spec, status }) => {
     const document = spec as MaintenanceTask['spec'];
     return entryOf(metadata.name, document, status as NonNullable<MaintenanceTask['status']> | null) ?? [];
   });
-  const head = JSON.parse(world.installation.disk.states.get('maintenance')?.text ?? '{"holds":[]}') as {
+  const head = JSON.parse(sim.installation.disk.states.get('maintenance')?.text ?? '{"holds":[]}') as {
     readonly holds: readonly Entry[];
   };
   return [...tasks, ...head.holds].flatMap((entry) =>
     entry.held
       .filter(({ action }) => action.type === 'lock')
-      .map(({ id, action: { scope } }) => ({ id, entry, services: servicesOf(world, scope) })),
+      .map(({ id, action: { scope } }) => ({ id, entry, services: servicesOf(sim, scope) })),
   );
 }
 
-function servicesOf(world: World, scope: Entry['held'][number]['action']['scope']): ReadonlySet<string> {
+function servicesOf(sim: Simulation, scope: Entry['held'][number]['action']['scope']): ReadonlySet<string> {
   const found = new Set<string>();
-  for (const machine of world.machines.values()) {
+  for (const machine of sim.machines.values()) {
     if (scope.kind === 'host' && scope.host !== machine.name) continue;
     for (const record of machine.disk.services.values()) {
       const isIt =
@@ -218,61 +213,61 @@ function servicesOf(world: World, scope: Entry['held'][number]['action']['scope'
   return found;
 }
 
-// ── the true world ─────────────────────────────────────────────────────────────────────────────────────────────────
+// ── the actual state ───────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Sets that have a member among what is locked. */
-function partsOf(world: World, { services }: Lock): ReadonlySet<Part> {
+/** The replica sets that have a locked member. */
+function partsOf(sim: Simulation, { services }: Lock): ReadonlySet<Part> {
   const parts = new Set<Part>();
-  for (const { name, disk } of world.machines.values())
+  for (const { name, disk } of sim.machines.values())
     for (const record of disk.services.values())
       if (record.owner !== null && services.has(`${name}/${record.id}`)) parts.add(partOf(record.owner));
   return parts;
 }
 
-function setNow(world: World, part: Part): SetNow | null {
-  const quorum = quorumOf(world, part);
+function setNow(sim: Simulation, part: Part): SetNow | null {
+  const quorum = quorumOf(sim, part);
   if (quorum === null) return null;
   const services = new Map(
-    membersOf(world, part).map(({ machine, record }) => [
+    membersOf(sim, part).map(({ machine, record }) => [
       `${record.address}:${record.port}`,
       `${machine.name}/${record.id}`,
     ]),
   );
   const voters = new Map(quorum.voters.map((host) => [host, services.get(host) ?? null]));
   const stopped = new Set([
-    ...membersOf(world, part).flatMap(({ record, mongod }) =>
+    ...membersOf(sim, part).flatMap(({ record, mongod }) =>
       mongod ? [] : `${record.address}:${record.port}`,
     ),
-    ...objectsOf(world, 'MongoDB')
+    ...objectsOf(sim, 'MongoDB')
       .flatMap((object) => statusOf(object)?.members ?? [])
       .flatMap(({ host, port, state }) => (state === 'DOWN' ? `${host}:${port}` : [])),
   ]);
   return { part, voters, stopped, healthy: new Set(quorum.healthy), needed: quorum.needed };
 }
 
-/** Somebody else could lead. */
-function canHandOver(world: World, part: Part): boolean {
-  const primary = primaryOf(world, part);
-  const quorum = quorumOf(world, part);
+/** There is an electable secondary. */
+function hasElectableSecondary(sim: Simulation, part: Part): boolean {
+  const primary = primaryOf(sim, part);
+  const quorum = quorumOf(sim, part);
   const rows = primary?.machine.config?.members ?? [];
   return rows.some(
     ({ host, priority }) => priority > 0 && host !== primary?.host && quorum?.healthy.includes(host) === true,
   );
 }
 
-/** The locked machine on which a member has its place; undefined: none, or it is to move. */
-function lockedPlace(world: World, uid: string, member: string): string | undefined {
-  const object = clusterByUid(world, uid);
+/** The locked host of a member; undefined if there is none, or if the member may be moving. */
+function lockedPlace(sim: Simulation, uid: string, member: string): string | undefined {
+  const object = clusterByUid(sim, uid);
   if (object === null || object.metadata.deletionTimestamp !== null || specOf(object).suspend)
     return undefined;
-  const places = membersOf(world, uid).filter(({ record }) => record.owner?.member === member);
+  const places = membersOf(sim, uid).filter(({ record }) => record.owner?.member === member);
   if (places.length === 0) return undefined;
-  const moved = objectsOf(world, 'Operation').some(({ spec }) => {
+  const moved = objectsOf(sim, 'Operation').some(({ spec }) => {
     const { type = '' } = spec as { readonly type?: string };
     return type === 'Replace' || type === 'Move';
   });
   if (moved) return undefined;
-  const held = locksNow(world).filter(({ entry }) => !isInternal(entry));
+  const held = locksNow(sim).filter(({ entry }) => !isInternal(entry));
   return places.find(({ machine, record }) =>
     held.some(({ services }) => services.has(`${machine.name}/${record.id}`)),
   )?.machine.name;

@@ -1,11 +1,6 @@
-/**
- * A13: what an operation says of itself is true. Once ended it stays as it ended; one that succeeded did in the true world
- * what it was asked for; one that was cancelled or failed before it began says so.
- */
+/** A13: The final state of an operation never changes, and an operation that succeeded has done its work. */
 import type { StoredObject } from '../../../src/engine/store.ts';
 import { type Operation, seriesOf } from '../../../src/model/index.ts';
-import type { Mongod } from '../mongod.ts';
-import type { Checker } from '../stage.ts';
 import {
   clusterNamed,
   configOf,
@@ -15,51 +10,56 @@ import {
   setsOf,
   type TrueMember,
   userSetOf,
-} from '../truth.ts';
-import type { World } from '../world.ts';
+} from '../groundTruth.ts';
+import type { Mongod } from '../mongod.ts';
+import type { Checker } from '../runContext.ts';
+import type { Simulation } from '../simulation.ts';
 
 type State = NonNullable<NonNullable<Operation['status']>['state']>;
 const ENDED: readonly State[] = ['Succeeded', 'Failed', 'Cancelled', 'Superseded'];
 
-/** What there was when it was asked for. */
+/** The state when the operation was requested. */
 interface Before {
   readonly processes: ReadonlyMap<string, unknown>;
   readonly places: ReadonlyMap<string, string>;
   readonly passwords: ReadonlyMap<string, string | null>;
 }
 
-export const operations: Checker = ({ world, storm }) => {
+export const operations: Checker = ({ sim, injector }) => {
   const before = new Map<string, Before>();
   const ended = new Map<string, State>();
-  const look = (): void => {
-    for (const operation of objectsOf(world, 'Operation')) {
+  const check = (): void => {
+    for (const operation of objectsOf(sim, 'Operation')) {
       const { uid, name } = operation.metadata;
-      const target = clusterOf(world, operation);
+      const target = clusterOf(sim, operation);
       if (target === null) continue;
-      if (!before.has(uid)) before.set(uid, remember(world, target));
+      if (!before.has(uid)) before.set(uid, remember(sim, target));
       const state = (operation.status as Operation['status'])?.state;
       const known = ended.get(uid);
       if (known !== undefined && state !== known)
-        world.narrator.fail('A13', `${name} had ended as ${known} and is ${state}`);
+        sim.trace.fail('A13', `${name} had ended as ${known} and is ${state}`);
       if (state === undefined || !ENDED.includes(state) || known !== undefined) continue;
       ended.set(uid, state);
       const then = before.get(uid) as Before;
-      const why = state === 'Succeeded' && storm.meddled.size === 0 ? untrue(world, operation, then) : null;
-      if (why !== null) world.narrator.fail('A13', `${name} is called Succeeded though ${why}`);
+      const why =
+        state === 'Succeeded' && injector.manualChanges.size === 0
+          ? unfinishedWork(sim, operation, then)
+          : null;
+      if (why !== null) sim.trace.fail('A13', `${name} is called Succeeded though ${why}`);
     }
   };
-  return { second: look, committed: look };
+  return { second: check, committed: check };
 };
 
-function clusterOf(world: World, operation: StoredObject): StoredObject | null {
-  return clusterNamed(world, (operation.spec as Operation['spec']).mongodbResourceRef.name);
+function clusterOf(sim: Simulation, operation: StoredObject): StoredObject | null {
+  return clusterNamed(sim, (operation.spec as Operation['spec']).mongodbResourceRef.name);
 }
 
-function remember(world: World, target: StoredObject): Before {
-  const members = membersOf(world, target.metadata.uid);
+function remember(sim: Simulation, target: StoredObject): Before {
+  const members = membersOf(sim, target.metadata.uid);
   const named = <T>(value: (member: TrueMember) => T): ReadonlyMap<string, T> =>
     new Map(members.map((member) => [member.record.owner?.member ?? '', value(member)]));
-  const users = primaryOf(world, userSetOf(target))?.data.users.values() ?? [];
+  const users = primaryOf(sim, userSetOf(target))?.data.users.values() ?? [];
   return {
     processes: named(({ mongod, router }) => mongod ?? router),
     places: named(({ machine }) => machine.name),
@@ -67,14 +67,14 @@ function remember(world: World, target: StoredObject): Before {
   };
 }
 
-const isOut = (mongod: Mongod | null): boolean => mongod?.state === 'REMOVED';
+const isRemoved = (mongod: Mongod | null): boolean => mongod?.state === 'REMOVED';
 
-/** Why an operation that is called Succeeded is not so; null: it is, as far as can be seen. */
-function untrue(world: World, operation: StoredObject, before: Before): string | null {
+/** Describes the work that a successful operation has not done; null if there is none. */
+function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before): string | null {
   const spec = operation.spec as Operation['spec'];
-  const target = clusterOf(world, operation);
+  const target = clusterOf(sim, operation);
   if (target === null) return null;
-  const members = membersOf(world, target.metadata.uid);
+  const members = membersOf(sim, target.metadata.uid);
   const sets = setsOf(target);
   switch (spec.type) {
     case 'Restart': {
@@ -91,12 +91,12 @@ function untrue(world: World, operation: StoredObject, before: Before): string |
       const place = before.places.get(spec.member);
       const old = members.find(({ record }) => record.owner?.member === spec.member);
       const address = old === undefined ? '' : `${old.record.address}:${old.record.port}`;
-      const inSet = sets.some((set) => configOf(world, set)?.members.some(({ host }) => host === address));
+      const inSet = sets.some((set) => configOf(sim, set)?.members.some(({ host }) => host === address));
       if (inSet) return `${spec.member} is still a member, on ${place}`;
       return null;
     }
     case 'RotateUsers': {
-      const users = primaryOf(world, userSetOf(target))?.data.users;
+      const users = primaryOf(sim, userSetOf(target))?.data.users;
       const same = [...before.passwords].find(
         ([name, password]) =>
           /^admin\.(userAdmin|clusterAdmin|clusterMonitor|backup)$/.test(name) &&
@@ -108,7 +108,7 @@ function untrue(world: World, operation: StoredObject, before: Before): string |
     }
     case 'RaiseFCV': {
       for (const set of sets) {
-        const primary = primaryOf(world, set);
+        const primary = primaryOf(sim, set);
         if (primary === null || spec.version !== undefined) continue;
         const own = seriesOf(primary.options.version);
         if (primary.data.fcv !== own)
@@ -117,8 +117,8 @@ function untrue(world: World, operation: StoredObject, before: Before): string |
       return null;
     }
     case 'Suspend':
-      // What is left of a replaced member on a host that was away is in nobody's way.
-      return members.some(({ mongod, router }) => (mongod ?? router) !== null && !isOut(mongod))
+      // A replaced member may still run on a host that was unreachable.
+      return members.some(({ mongod, router }) => (mongod ?? router) !== null && !isRemoved(mongod))
         ? 'members still run'
         : null;
     default:

@@ -1,19 +1,16 @@
 /**
- * L3: Every wait has a reason and a time.
- *
- * Every plan that is not converged says what it does, waits for or is blocked by; every wait ends at a time ahead; every
- * block says what is needed and how to get it.
+ * L3: A plan that has not converged has a step, a wait or a block. Every wait has a reason and a deadline, and every
+ * block has a fix.
  */
-import type { Checker } from '../stage.ts';
+import type { Checker } from '../runContext.ts';
 
-export const waits: Checker = ({ world }) => ({
-  born: (_, provider) => {
+export const waits: Checker = ({ sim }) => ({
+  started: (_, provider) => {
     const mutable = provider as { -readonly [K in keyof typeof provider]: (typeof provider)[K] };
     const { plan } = provider;
     mutable.plan = (subject, observed, now) => {
       const planned = plan(subject, observed, now);
-      const fail = (why: string): void =>
-        world.narrator.fail('L3', `${subject.object.metadata.name}: ${why}`);
+      const fail = (why: string): void => sim.trace.fail('L3', `${subject.object.metadata.name}: ${why}`);
       const { act, converged } = planned;
       const silent = act === null && planned.waits.length === 0 && planned.blocks.length === 0;
       if (silent !== converged)

@@ -1,17 +1,15 @@
-/**
- * No acknowledged write is lost: a client writes with majority concern and later looks for every acknowledged write
- * (house rules, section 4).
- */
-import type { Checker } from '../stage.ts';
-import { objectsOf } from '../truth.ts';
+/** No write that was acknowledged with majority write concern is lost. */
 
-export const writes: Checker = ({ world, clients }) => ({
+import { objectsOf } from '../groundTruth.ts';
+import type { Checker } from '../runContext.ts';
+
+export const writes: Checker = ({ sim, clients }) => ({
   end: () => {
-    for (const object of objectsOf(world, 'MongoDB')) {
+    for (const object of objectsOf(sim, 'MongoDB')) {
       if (object.metadata.deletionTimestamp !== null) continue;
       const lost = clients.get(object.metadata.name)?.lost(object) ?? [];
       if (lost.length > 0)
-        world.narrator.fail(
+        sim.trace.fail(
           'WRITES',
           `${object.metadata.name} lost ${lost.length} acknowledged writes, the first is ${lost[0]}`,
         );

@@ -9,7 +9,7 @@ import {
 } from '../../../src/mongodb/effects/core/names.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../../src/mongodb/plan/protection/backup/desired.ts';
 import { type AdvisedRemedy, nextRemedy } from '../../support/damage/follow.ts';
-import type { World } from '../world.ts';
+import type { Simulation } from '../simulation.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -23,16 +23,16 @@ const REPEAT_AFTER: Millis = MINUTE;
 
 export class Administrator {
   readonly followed: (AdvisedRemedy & { readonly at: Millis })[] = [];
-  readonly #world: World;
+  readonly #sim: Simulation;
   #requests = 0;
 
-  constructor(world: World) {
-    this.#world = world;
+  constructor(sim: Simulation) {
+    this.#sim = sim;
   }
 
   async create(kind: string, name: string, spec: Fields): Promise<void> {
     const labels = kind === 'Operation' ? { [OPERATION_TARGET_LABEL]: DATABASE } : {};
-    await this.#world.people.create({
+    await this.#sim.userStore.create({
       ...keyOf(kind, name),
       spec: admitted(kind, name, spec),
       labels,
@@ -48,21 +48,21 @@ export class Administrator {
   }
 
   async change(kind: string, name: string, fields: Fields): Promise<void> {
-    const { people } = this.#world;
-    const current = await people.get(keyOf(kind, name));
-    await people.update(keyOf(kind, name), {
+    const { userStore } = this.#sim;
+    const current = await userStore.get(keyOf(kind, name));
+    await userStore.update(keyOf(kind, name), {
       spec: admitted(kind, name, { ...(current?.spec as Fields), ...fields }),
     });
   }
 
   async deleteDatabase(): Promise<void> {
-    this.#world.tell('USER', 'deletes the database');
-    await this.#world.people.update(keyOf('MongoDB', DATABASE), { delete: true });
+    this.#sim.log('USER', 'deletes the database');
+    await this.#sim.userStore.update(keyOf('MongoDB', DATABASE), { delete: true });
   }
 
   /** Carries out the first possible remedy, unless it has just done so. */
   async follow(status: MongoDBStatus | null): Promise<void> {
-    const { now } = this.#world.timeline;
+    const { now } = this.#sim.timeline;
     const remedy = nextRemedy(status, (one) => this.#canDo(one));
     if (remedy === undefined) return;
     if (
@@ -71,17 +71,17 @@ export class Administrator {
       )
     )
       return;
-    this.#world.tell('USER', `${remedy.reason}: ${remedy.command ?? remedy.description}`);
+    this.#sim.log('USER', `${remedy.reason}: ${remedy.command ?? remedy.description}`);
     this.followed.push({ ...remedy, at: now });
     await this.#carryOut(remedy);
   }
 
   #canDo({ action, host }: AdvisedRemedy): boolean {
-    return host === undefined || this.#world.machines.get(host)?.up === (action !== 'DeclareHostLost');
+    return host === undefined || this.#sim.machines.get(host)?.up === (action !== 'DeclareHostLost');
   }
 
   #carryOut({ action, host = '', member, backup, restore, operation = '' }: AdvisedRemedy): unknown {
-    const machine = this.#world.machines.get(host);
+    const machine = this.#sim.machines.get(host);
     switch (action) {
       case 'StartAgent':
         return machine?.startAgent();
@@ -102,15 +102,15 @@ export class Administrator {
       case 'UndoRestore':
         return this.request('Restore', { undo: restore });
       case 'DeleteDatabase':
-        return this.#world.people.update(keyOf('MongoDB', DATABASE), {
+        return this.#sim.userStore.update(keyOf('MongoDB', DATABASE), {
           annotations: { [KEEP_BACKUPS_ANNOTATION]: 'true' },
         });
       case 'CancelOperation':
-        return this.#world.people.update(keyOf('Operation', operation), {
+        return this.#sim.userStore.update(keyOf('Operation', operation), {
           annotations: { [CANCEL_ANNOTATION]: 'administrator' },
         });
       default:
-        return this.#world.narrator.fail('ADVICE', `${action} cannot repair this damage`);
+        return this.#sim.trace.fail('ADVICE', `${action} cannot repair this damage`);
     }
   }
 }

@@ -16,10 +16,10 @@ import {
   storageLocation,
 } from '../../../src/protocol/pbm.ts';
 import { done, noServer } from '../commands.ts';
+import { mongodOf, objectsOf, primaryOf, setsOf } from '../groundTruth.ts';
 import type { Mongod } from '../mongod.ts';
 import { NEWEST } from '../scenario.ts';
-import { mongodOf, objectsOf, primaryOf, setsOf } from '../truth.ts';
-import type { World } from '../world.ts';
+import type { Simulation } from '../simulation.ts';
 
 export const TRANSFER_TIME: Millis = 8 * SECOND;
 
@@ -46,14 +46,14 @@ const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
 
 export class Backups {
   readonly stored = new Map<string, StoredBackup>();
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #sidecars = new Map<string, Sidecar>();
   /** PBM keeps its config in the database, so it is lost with the replica set. By replica set id. */
   readonly #storages = new Map<unknown, string>();
 
-  constructor(world: World) {
-    this.#world = world;
-    world.wrapAgents = (agents) => this.#wrap(agents);
+  constructor(sim: Simulation) {
+    this.#sim = sim;
+    sim.wrapAgents = (agents) => this.#wrap(agents);
   }
 
   #wrap(agents: Agents): Agents {
@@ -73,7 +73,7 @@ export class Backups {
       run: async (ref, command, options) => {
         if (!isPbmCommand(command) && !WITHOUT_EFFECT.has(command.kind))
           return agents.run(ref, command, options);
-        if (!this.#world.machines.get(ref.host)?.agent)
+        if (!this.#sim.machines.get(ref.host)?.agent)
           throw new BelayError('AgentNotConnected', `${ref.host} is not connected`);
         return this.#run(ref, command);
       },
@@ -87,11 +87,11 @@ export class Backups {
 
   /** An agent stops and forgets PBM when it switches data directories. */
   #sidecarKey({ host, serviceId }: MemberRef): string {
-    return `${serviceId}/${this.#world.machines.get(host)?.disk.snapshots.get(serviceId)?.data?.epoch}`;
+    return `${serviceId}/${this.#sim.machines.get(host)?.disk.goalConfigs.get(serviceId)?.data?.epoch}`;
   }
 
   #mongodAt({ host, serviceId }: MemberRef): Mongod | null {
-    return mongodOf(this.#world.machines.get(host)?.runs.get(serviceId));
+    return mongodOf(this.#sim.machines.get(host)?.runs.get(serviceId));
   }
 
   #facts(ref: MemberRef): PbmFacts | undefined {
@@ -116,7 +116,7 @@ export class Backups {
   }
 
   #run(ref: MemberRef, command: MemberCommand): CommandOutcome {
-    const machine = this.#world.machines.get(ref.host);
+    const machine = this.#sim.machines.get(ref.host);
     if (!isPbmCommand(command)) {
       const process = machine?.runs.get(ref.serviceId)?.process;
       return (process?.kind === 'router' ? process.configPrimary() : process)?.writable ? done() : noServer();
@@ -132,7 +132,7 @@ export class Backups {
       this.#sidecars.set(this.#sidecarKey(ref), { goal: command.goal, requests });
       return;
     }
-    const { timeline } = this.#world;
+    const { timeline } = this.#sim;
     const id = command.requestId;
     const request: PbmRequest = requests.get(id) ?? {
       id,
@@ -149,18 +149,18 @@ export class Backups {
     timeline.after(job.kind === 'backup' || job.kind === 'restore' ? TRANSFER_TIME : 500, () => {
       if (requests.get(id)?.state !== 'running') return;
       const result = finish();
-      this.#world.tell('PBM', `${job.kind} ${result.state}`);
+      this.#sim.log('PBM', `${job.kind} ${result.state}`);
       requests.set(id, { ...request, message: result.state, ...result });
     });
   }
 
   /** Returns the function that ends the job. An interrupted restore leaves half of the data. */
   #start(job: PbmJob): () => Result {
-    const world = this.#world;
-    const sets = setsOf(objectsOf(world, 'MongoDB')[0] as StoredObject);
-    const primaries = sets.flatMap((set) => primaryOf(world, set) ?? []);
+    const sim = this.#sim;
+    const sets = setsOf(objectsOf(sim, 'MongoDB')[0] as StoredObject);
+    const primaries = sets.flatMap((set) => primaryOf(sim, set) ?? []);
     if (primaries.length < sets.length) return () => ({ state: 'failed' });
-    const name = new Date(world.timeline.now).toISOString();
+    const name = new Date(sim.timeline.now).toISOString();
     const load = (half: number): void => {
       if (job.kind !== 'restore') return;
       for (const [i, primary] of primaries.entries())
@@ -168,7 +168,7 @@ export class Backups {
           if (id % 2 === half) primary.write({ kind: 'write', id }, null, () => {});
     };
     load(0);
-    world.timeline.after(TRANSFER_TIME / 2, () => load(1));
+    sim.timeline.after(TRANSFER_TIME / 2, () => load(1));
     const terms = primaries.map(({ machine }) => machine.term);
     return () => {
       if (job.kind === 'restore' && primaries.some(({ frozen }) => frozen)) return { state: 'unknown', name };
@@ -185,7 +185,7 @@ export class Backups {
   }
 
   #store(name: string, primaries: readonly Mongod[]): PbmBackup {
-    const { now } = this.#world.timeline;
+    const { now } = this.#sim.timeline;
     const metadata: PbmBackup = {
       name,
       type: 'logical',

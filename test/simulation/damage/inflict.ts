@@ -1,8 +1,8 @@
 /** Damage that lasts until it is repaired. */
 import { DAY } from '../../../src/base/units.ts';
 import { type Damage, type DamageCase, victimsOf } from '../../support/damage/cases.ts';
-import { membersOf, type TrueMember } from '../truth.ts';
-import type { World } from '../world.ts';
+import { membersOf, type TrueMember } from '../groundTruth.ts';
+import type { Simulation } from '../simulation.ts';
 
 const SHORT_LIFE = 100 * DAY;
 
@@ -10,22 +10,26 @@ export const destroysData = ({ kind }: Damage): boolean =>
   kind === 'hostLost' || kind === 'volumeWiped' || kind === 'volumeCorrupt';
 
 /** Gives the members whose certificates are to expire a shorter one than the others. */
-export function shortenCertificates(world: World, { damages }: DamageCase, members: readonly string[]): void {
+export function shortenCertificates(
+  sim: Simulation,
+  { damages }: DamageCase,
+  members: readonly string[],
+): void {
   const victims = damages.flatMap((damage) =>
     damage.kind === 'certificateExpired' ? victimsOf(damage, members) : [],
   );
-  world.installation.serials.lifeOf = ({ commonName }) =>
+  sim.installation.caState.lifeOf = ({ commonName }) =>
     victims.some((name) => commonName.includes(name)) ? SHORT_LIFE : undefined;
 }
 
-export function inflict(world: World, uid: string, damage: Damage, members: readonly string[]): void {
+export function inflict(sim: Simulation, uid: string, damage: Damage, members: readonly string[]): void {
   const victims = victimsOf(damage, members);
-  world.tell('DAMAGE', `${damage.kind}: ${victims.join(', ')}`);
+  sim.log('DAMAGE', `${damage.kind}: ${victims.join(', ')}`);
   // A running control plane would renew the certificates.
   if (damage.kind === 'belayKilled' || damage.kind === 'certificateExpired')
-    world.planes[0]?.kill(`for ${damage.kind}`);
-  if (damage.kind === 'certificateExpired') world.timeline.skip(SHORT_LIFE + DAY);
-  for (const member of membersOf(world, uid))
+    sim.planes[0]?.kill(`for ${damage.kind}`);
+  if (damage.kind === 'certificateExpired') sim.timeline.skip(SHORT_LIFE + DAY);
+  for (const member of membersOf(sim, uid))
     if (victims.includes(member.record.owner.member)) DAMAGE[damage.kind](member);
 }
 
@@ -40,7 +44,7 @@ const DAMAGE: Readonly<Record<Damage['kind'], (member: TrueMember) => void>> = {
     if (volume !== undefined) volume.data.corrupt = true;
     mongod?.kill();
   },
-  certificateExpired: ({ machine, record }) => machine.agent?.processSpoke(record.id),
+  certificateExpired: ({ machine, record }) => machine.agent?.processChanged(record.id),
   diskFull: ({ machine, mongod }) => {
     machine.diskFull = true;
     mongod?.kill('SIGABRT');

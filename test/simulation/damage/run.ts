@@ -6,14 +6,22 @@ import { textAt } from '../../../src/model/paths.ts';
 import { type DamageCase, describeCase, drawDamageCase, victimsOf } from '../../support/damage/cases.ts';
 import { CHECKERS } from '../checkers/index.ts';
 import { Client } from '../client.ts';
+import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
+import {
+  clusterNamed,
+  healthyIn,
+  membersOf,
+  membersWantedIn,
+  objectsOf,
+  partsOf,
+  setsOf,
+} from '../groundTruth.ts';
 import type { RunResult } from '../run.ts';
+import type { RunContext } from '../runContext.ts';
 import { NEWEST } from '../scenario.ts';
-import type { Stage } from '../stage.ts';
-import { Storm } from '../storm.ts';
+import { Simulation } from '../simulation.ts';
 import { BEGIN } from '../timeline.ts';
-import { clusterNamed, healthyIn, membersOf, membersWantedIn, objectsOf, partsOf, setsOf } from '../truth.ts';
-import { World } from '../world.ts';
 import { Administrator, DATABASE } from './administrator.ts';
 import { Backups, TRANSFER_TIME } from './backups.ts';
 import { destroysData, inflict, shortenCertificates } from './inflict.ts';
@@ -22,7 +30,7 @@ const HOSTS = ['h1', 'h2', 'h3', 'h4', 'h5', 'h6', 'h7', 'h8'];
 const RECOVERY_LIMIT: Millis = 25 * MINUTE;
 /** Longer than it takes to notice a silent host. */
 const STAYS_READY: Millis = MINUTE;
-/** The invariants that also bind repairs. They read only `world`. */
+/** The invariants that also bind repairs. They read only `sim`. */
 const INVARIANTS = ['S7', 'S8', 'S9', 'S10', 'L3'];
 const BUGS = ['Internal', 'InvariantBroken'];
 
@@ -31,26 +39,26 @@ export async function runDamage(seed: number, sharded: boolean): Promise<RunResu
   const recovery = new DamageRun(scenario);
   const took = await recovery.recover();
   const runs = [recovery];
-  if (recovery.world.narrator.violation === null) {
+  if (recovery.sim.trace.violation === null) {
     const deletion = new DamageRun(scenario);
     runs.push(deletion);
     await deletion.deleteWithin(took);
   }
-  const { narrator } = (runs.at(-1) as DamageRun).world;
-  narrator.mix(recovery.world.narrator.digest);
+  const { trace } = (runs.at(-1) as DamageRun).sim;
+  trace.mix(recovery.sim.trace.digest);
   return {
     seed,
     scenario,
-    digest: narrator.digest,
-    violation: narrator.violation,
-    lines: runs.flatMap(({ world }) => world.narrator.lines),
-    millis: runs.reduce((sum, { world: { timeline } }) => sum + timeline.now - timeline.skipped - BEGIN, 0),
+    digest: trace.digest,
+    violation: trace.violation,
+    lines: runs.flatMap(({ sim }) => sim.trace.lines),
+    millis: runs.reduce((sum, { sim: { timeline } }) => sum + timeline.now - timeline.skipped - BEGIN, 0),
     blocks: [],
   };
 }
 
 class DamageRun {
-  readonly world: World;
+  readonly sim: Simulation;
   readonly #case: DamageCase;
   readonly #backups: Backups;
   readonly #user: Administrator;
@@ -61,42 +69,42 @@ class DamageRun {
 
   constructor(damageCase: DamageCase) {
     const { seed, sharded, component } = damageCase;
-    const weather = (world: World): Storm =>
-      Object.assign(new Storm(world, drawRates(world.rng.fork('rates'))), { calm: true });
-    const world = new World({
+    const faultModel = (sim: Simulation): FaultInjector =>
+      Object.assign(new FaultInjector(sim, drawRates(sim.rng.fork('rates'))), { faultsEnded: true });
+    const sim = new Simulation({
       seed,
       hosts: HOSTS.map((name) => ({ name, versions: [NEWEST] })),
       planes: 1,
-      weather,
+      faultModel,
     });
-    this.world = world;
+    this.sim = sim;
     this.#case = damageCase;
-    this.#backups = new Backups(world);
-    this.#user = new Administrator(world);
+    this.#backups = new Backups(sim);
+    this.#user = new Administrator(sim);
     // A restore blocks application writes.
-    this.#client = new Client(world, DATABASE, () => !this.#any('Restore', 'Running') && !this.#isHeld());
+    this.#client = new Client(sim, DATABASE, () => !this.#any('Restore', 'Running') && !this.#isHeld());
     const set = sharded ? `${DATABASE}-${component === 'config' ? 'cfg' : 's0'}` : DATABASE;
-    const length = sharded ? 3 : world.rng.fork('size').pick([1, 3, 3, 3, 5]);
+    const length = sharded ? 3 : sim.rng.fork('size').pick([1, 3, 3, 3, 5]);
     this.#members = Array.from({ length }, (_, i) => `${set}-${i}`);
-    world.watch({
+    sim.watch({
       logged: (_, message, fields) => {
         if (message === 'reconcile failed' && BUGS.includes(textAt(fields, 'code') ?? ''))
           this.#fail('RECOVERY', `${message}: ${textAt(fields, 'error')}`);
       },
     });
-    for (const id of INVARIANTS) world.watch(CHECKERS[id]?.({ world } as Stage) ?? {});
+    for (const id of INVARIANTS) sim.watch(CHECKERS[id]?.({ sim } as RunContext) ?? {});
   }
 
   get #database(): StoredObject {
-    return clusterNamed(this.world, DATABASE) as StoredObject;
+    return clusterNamed(this.sim, DATABASE) as StoredObject;
   }
 
   get #status(): MongoDBStatus | null {
-    return (clusterNamed(this.world, DATABASE)?.status ?? null) as MongoDBStatus | null;
+    return (clusterNamed(this.sim, DATABASE)?.status ?? null) as MongoDBStatus | null;
   }
 
   #any(kind: string, state: string): boolean {
-    return objectsOf(this.world, kind).some(({ status }) => textAt(status, 'state') === state);
+    return objectsOf(this.sim, kind).some(({ status }) => textAt(status, 'state') === state);
   }
 
   #isHeld(): boolean {
@@ -108,24 +116,24 @@ class DamageRun {
   }
 
   #fail(invariant: string, detail: string): void {
-    this.world.narrator.fail(
+    this.sim.trace.fail(
       invariant,
       `${describeCase(this.#case)} (${this.#members.length} members): ${detail}`,
     );
   }
 
   #wait(millis: Millis, until: () => boolean = () => false): Promise<void> {
-    return this.world.timeline.run(this.world.timeline.now + millis, () => !until());
+    return this.sim.timeline.run(this.sim.timeline.now + millis, () => !until());
   }
 
   /** Creates the database, backs it up, starts the activity and runs until the damage is due. */
   async #prepare(): Promise<void> {
     const { sharded, during, progress } = this.#case;
     const user = this.#user;
-    shortenCertificates(this.world, this.#case, this.#members);
+    shortenCertificates(this.sim, this.#case, this.#members);
     for (const host of HOSTS) await user.create('Host', host, {});
     await user.create('BackupStorage', 'disk', { type: 'Filesystem', path: '/backups' });
-    this.world.planes[0]?.start();
+    this.sim.planes[0]?.start();
     await this.#wait(5 * SECOND);
     await user.create('MongoDB', DATABASE, {
       ...(sharded
@@ -164,19 +172,19 @@ class DamageRun {
 
   /** In some cases the later damage strikes while the earlier is being repaired. */
   async #damage(): Promise<void> {
-    const rng = this.world.rng.fork('intervals');
+    const rng = this.sim.rng.fork('intervals');
     const staggered = rng.chance(0.4);
     for (const [i, damage] of this.#case.damages.entries()) {
       if (staggered && i > 0) await this.#followAdvice(rng.below(MINUTE), () => false);
-      inflict(this.world, this.#uid, damage, this.#members);
+      inflict(this.sim, this.#uid, damage, this.#members);
     }
   }
 
   /** Returns false if the limit passed first. */
   async #followAdvice(limit: Millis, isDone: () => boolean): Promise<boolean> {
-    const { timeline, narrator } = this.world;
-    const pace = this.world.rng.fork('pace').pick([2, 5, 30]) * SECOND;
-    for (const end = timeline.now + limit; timeline.now < end && narrator.violation === null; ) {
+    const { timeline, trace } = this.sim;
+    const pace = this.sim.rng.fork('pace').pick([2, 5, 30]) * SECOND;
+    for (const end = timeline.now + limit; timeline.now < end && trace.violation === null; ) {
       await this.#wait(pace);
       if (isDone()) return true;
       await this.#user.follow(this.#status);
@@ -196,7 +204,7 @@ class DamageRun {
 
   /** Returns the time from the damage to Ready. */
   async recover(): Promise<Millis> {
-    const { timeline, machines } = this.world;
+    const { timeline, machines } = this.sim;
     await this.#prepare();
     const survived = this.#survivingWrites();
     await this.#damage();
@@ -210,13 +218,13 @@ class DamageRun {
     for (const machine of lost) machine.boot();
     await this.#reachReady();
     this.#checkWrites(survived, acknowledged);
-    this.world.end();
+    this.sim.end();
     return took;
   }
 
   /** Advice must work the first time, unless more damage follows it, or a restore begins while it is still queued. */
   #checkRemedies(damagedAt: Millis): void {
-    const restores = objectsOf(this.world, 'Restore');
+    const restores = objectsOf(this.sim, 'Restore');
     const createdAt = ({ metadata }: StoredObject): Millis => Date.parse(metadata.creationTimestamp);
     const isOvertaken = (operation: StoredObject): boolean =>
       restores
@@ -225,7 +233,7 @@ class DamageRun {
           (at) => createdAt(operation) < at && at < Date.parse(textAt(operation.status, 'finishedAt') ?? ''),
         );
     for (const request of [
-      ...objectsOf(this.world, 'Operation').filter((one) => !isOvertaken(one)),
+      ...objectsOf(this.sim, 'Operation').filter((one) => !isOvertaken(one)),
       ...restores,
     ])
       if (createdAt(request) > damagedAt && textAt(request.status, 'state') === 'Failed')
@@ -233,7 +241,7 @@ class DamageRun {
   }
 
   async #reachReady(): Promise<void> {
-    const { timeline } = this.world;
+    const { timeline } = this.sim;
     let since = timeline.now;
     const ready = await this.#followAdvice(RECOVERY_LIMIT, () => {
       const busy = ['Operation', 'Backup', 'Restore'].some(
@@ -245,7 +253,7 @@ class DamageRun {
     if (!ready) this.#deadEnd('RECOVERY');
     for (const part of partsOf(this.#database)) {
       const wanted = membersWantedIn(this.#database, part);
-      const healthy = healthyIn(this.world, part);
+      const healthy = healthyIn(this.sim, part);
       if (healthy !== wanted) this.#fail('S15', `Ready with ${healthy} of ${wanted} members of ${part}`);
     }
   }
@@ -259,11 +267,11 @@ class DamageRun {
       hit(damages.filter(destroysData)),
       hit(damages.filter(({ kind }) => kind === 'hostLost')),
     ];
-    const lost = membersOf(this.world, this.#uid)
+    const lost = membersOf(this.sim, this.#uid)
       .filter(({ record }) => onLostHosts.includes(record.owner.member))
       .map(({ machine }) => machine);
     const intact = setsOf(this.#database).map((set) =>
-      membersOf(this.world, set).filter(
+      membersOf(this.sim, set).filter(
         ({ machine, record }) => !lost.includes(machine) && !destroyed.includes(record.owner.member),
       ),
     );
@@ -275,7 +283,7 @@ class DamageRun {
   }
 
   #backedUp(): readonly number[] {
-    return objectsOf(this.world, 'Backup')
+    return objectsOf(this.sim, 'Backup')
       .filter(({ status }) => textAt(status, 'state') === 'Succeeded')
       .flatMap(
         ({ status }) => this.#backups.stored.get(textAt(status, 'pbmName') ?? '')?.writes.flat() ?? [],
@@ -285,7 +293,7 @@ class DamageRun {
   #checkWrites(survived: 'all' | readonly number[], beforeReady: ReadonlySet<number>): void {
     if (this.#client.acknowledged.get(this.#uid)?.size === beforeReady.size)
       this.#fail('WRITES', 'Ready, but no write succeeds');
-    const [first] = objectsOf(this.world, 'Restore');
+    const [first] = objectsOf(this.sim, 'Restore');
     const restoredOnRequest =
       this.#case.during === 'restore' && textAt(first?.status, 'state') === 'Succeeded';
     const backedUp = this.#backedUp();
@@ -307,13 +315,13 @@ class DamageRun {
   async deleteWithin(recovery: Millis): Promise<void> {
     await this.#prepare();
     await this.#damage();
-    const rng = this.world.rng.fork('deletion');
+    const rng = this.sim.rng.fork('deletion');
     if (rng.chance(0.5)) await this.#wait(rng.below(2 * MINUTE));
     else await this.#followAdvice(rng.next() * recovery, () => false);
     await this.#user.deleteDatabase();
-    if (!(await this.#followAdvice(RECOVERY_LIMIT, () => clusterNamed(this.world, DATABASE) === null)))
+    if (!(await this.#followAdvice(RECOVERY_LIMIT, () => clusterNamed(this.sim, DATABASE) === null)))
       this.#deadEnd('DELETION');
-    for (const { name, up, disk, runs } of this.world.machines.values())
+    for (const { name, up, disk, runs } of this.sim.machines.values())
       if (up && disk.services.size + disk.volumes.size + runs.size > 0)
         this.#fail('DELETION', `services or volumes remain on ${name}`);
   }

@@ -10,8 +10,8 @@ import {
   type PbmRequest,
   storageLocation,
 } from '../../../src/protocol/pbm.ts';
-import { groupOf } from '../truth.ts';
-import type { World } from '../world.ts';
+import { groupOf } from '../groundTruth.ts';
+import type { Simulation } from '../simulation.ts';
 
 interface Node {
   readonly ref: MemberRef;
@@ -49,20 +49,20 @@ export class PbmModel {
   readonly violations: string[] = [];
   readonly #generations = new Map<number, Generation>([[0, generation('current')]]);
   readonly #nodes = new Map<string, Node>();
-  readonly #world: World;
+  readonly #sim: Simulation;
   readonly #rng: Rng;
   #listeners: ((change: AgentChange) => void)[] = [];
 
-  constructor(world: World) {
-    this.#world = world;
-    this.#rng = world.rng.fork('pbm');
-    world.wrapAgents = (agents) => this.#wrap(agents);
+  constructor(sim: Simulation) {
+    this.#sim = sim;
+    this.#rng = sim.rng.fork('pbm');
+    sim.wrapAgents = (agents) => this.#wrap(agents);
   }
 
   /** The data of the latest switch. */
   get live(): Generation {
-    const goals = [...this.#world.machines.values()].flatMap(({ disk }) =>
-      [...disk.snapshots.values()].flatMap(({ data }) => data ?? []),
+    const goals = [...this.#sim.machines.values()].flatMap(({ disk }) =>
+      [...disk.goalConfigs.values()].flatMap(({ data }) => data ?? []),
     );
     const number = goals.sort((a, b) => b.epoch - a.epoch)[0]?.generation ?? 0;
     const found = this.#generations.get(number) ?? generation('dropped');
@@ -78,7 +78,7 @@ export class PbmModel {
   }
 
   #epochAt({ host, serviceId }: MemberRef): number {
-    return this.#world.machines.get(host)?.disk.snapshots.get(serviceId)?.data?.epoch ?? 0;
+    return this.#sim.machines.get(host)?.disk.goalConfigs.get(serviceId)?.data?.epoch ?? 0;
   }
 
   #wrap(agents: Agents): Agents {
@@ -139,7 +139,7 @@ export class PbmModel {
   }
 
   #memberAt({ host, serviceId }: MemberRef): string {
-    return this.#world.machines.get(host)?.disk.services.get(serviceId)?.owner?.member ?? '';
+    return this.#sim.machines.get(host)?.disk.services.get(serviceId)?.owner?.member ?? '';
   }
 
   #require(condition: boolean, violation: string): void {
@@ -147,9 +147,9 @@ export class PbmModel {
   }
 
   #after(millis: number, { ref }: Node, change: () => void): void {
-    this.#world.timeline.after(millis, () => {
+    this.#sim.timeline.after(millis, () => {
       change();
-      this.#world.timeline.promised = true;
+      this.#sim.timeline.hasPromises = true;
       for (const listener of this.#listeners) listener({ kind: 'member', ...ref, clusterUid: null });
     });
   }
@@ -240,7 +240,7 @@ export class PbmModel {
 
   #start(node: Node, id: string, job: PbmJob): void {
     if (node.requests.has(id)) return;
-    const request: PbmRequest = { id, state: 'running', startedAt: this.#world.timeline.now, message: '' };
+    const request: PbmRequest = { id, state: 'running', startedAt: this.#sim.timeline.now, message: '' };
     node.requests.set(id, request);
     if (job.kind !== 'restore') {
       this.#after(500, node, () => {
@@ -256,7 +256,7 @@ export class PbmModel {
     const { live } = this;
     this.#after(this.duration, node, () => {
       if (this.live !== live) return;
-      this.#require(this.#world.routers.size === 0, 'a router ran during the restore');
+      this.#require(this.#sim.routers.size === 0, 'a router ran during the restore');
       this.live.restoring = false;
       if (this.result === 'succeeded') this.live.data = 'restored';
       if (job.namespaces === undefined)
@@ -267,10 +267,10 @@ export class PbmModel {
 
   #checkPrepared(node: Node, { physical, time }: Extract<PbmJob, { kind: 'restore' }>): void {
     const goals = [...this.nodes.values()]
-      .filter(({ ref }) => this.#world.machines.get(ref.host)?.up)
+      .filter(({ ref }) => this.#sim.machines.get(ref.host)?.up)
       .map(({ running }) => running);
     this.#require(this.live.storage !== null, 'no storage');
-    this.#require(this.#world.routers.size === 0, 'a router is running');
+    this.#require(this.#sim.routers.size === 0, 'a router is running');
     if (physical !== undefined) {
       this.#require(
         goals.every((goal) => goal?.physicalRestore),

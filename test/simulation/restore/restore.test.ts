@@ -45,7 +45,7 @@ test.each(SEEDS)(
     expect(run.status?.phase).toBe(clone ? expected.clonePhase : 'Ready');
     expect([...pbm.live.foreignUsers]).toEqual([]);
     expect(pbm.live.recoveryUsers.size > 0).toBe(clone && toTime && ending === 'unknown');
-    expect(run.world.routers.size).toBe(sharded ? 2 : 0);
+    expect(run.sim.routers.size).toBe(sharded ? 2 : 0);
     if (ending === 'succeeded')
       expect(run.steps.slice(run.steps.indexOf('resetUsers'))).toContain('applyUser');
     if (clone || ending !== 'succeeded') return;
@@ -121,10 +121,10 @@ test('A12.4 BKP-04 silent agents end in the hold, the locks are released, and on
   const run = await new RestoreRun(4).setUp({ spec: { members: 1 } });
   await run.restore({ previousData: 'Discard' });
   await run.until(() => run.pbm.restoresStarted === 1);
-  for (const machine of run.world.machines.values()) machine.crashAgent();
+  for (const machine of run.sim.machines.values()) machine.crashAgent();
   await run.until(() => run.status?.phase === 'Degraded');
   await run.until(() => run.restores[0]?.state === 'Unknown' && run.locks.length === 0, 1.1 * MINUTE);
-  for (const machine of run.world.machines.values()) machine.startAgent();
+  for (const machine of run.sim.machines.values()) machine.startAgent();
   await run.finish();
   expect(readyReason(run)).toBe('RestoreOutcomeUnknown');
   expect(run.pbm.restoresStarted).toBe(1);
@@ -136,7 +136,7 @@ test('a long restore keeps its locks and does not time out', async () => {
   const run = await new RestoreRun(5).setUp({ spec: { members: 1 } });
   run.pbm.duration = 18 * MINUTE;
   await run.restore();
-  await run.world.timeline.run(run.world.timeline.now + 17 * MINUTE);
+  await run.sim.timeline.run(run.sim.timeline.now + 17 * MINUTE);
   expect(run.locks).toHaveLength(1);
   await run.finish();
   expect(run.status?.phase).toBe('Ready');

@@ -3,12 +3,12 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import type { Restore } from '../../../src/model/kinds/backup.ts';
+import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
+import { clusterNamed, objectsOf } from '../groundTruth.ts';
 import { NEWEST } from '../scenario.ts';
-import { Storm } from '../storm.ts';
+import { Simulation } from '../simulation.ts';
 import { BEGIN } from '../timeline.ts';
-import { clusterNamed, objectsOf } from '../truth.ts';
-import { World } from '../world.ts';
 import { PbmModel } from './pbm.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -24,7 +24,7 @@ const SHARDED = {
 };
 
 export class RestoreRun {
-  readonly world: World;
+  readonly sim: Simulation;
   readonly pbm: PbmModel;
   /** The kinds of the steps whose intents were stored, in order. */
   readonly steps: string[] = [];
@@ -32,17 +32,17 @@ export class RestoreRun {
 
   constructor(seed: number) {
     const hosts = ['h1', 'h2', 'h3'].map((name) => ({ name, versions: [NEWEST] }));
-    const weather = (world: World): Storm => {
-      const rng = world.rng.fork('crashes');
-      return Object.assign(new Storm(world, drawRates(rng)), {
-        calm: true,
-        arrows: () => (this.#crashing ? 1 + rng.below(20) : null),
-        planeDied: () => world.timeline.after(100, () => world.planes[0]?.start()),
+    const faultModel = (sim: Simulation): FaultInjector => {
+      const rng = sim.rng.fork('crashes');
+      return Object.assign(new FaultInjector(sim, drawRates(rng)), {
+        faultsEnded: true,
+        crashAfter: () => (this.#crashing ? 1 + rng.below(20) : null),
+        planeDied: () => sim.timeline.after(100, () => sim.planes[0]?.start()),
       });
     };
-    this.world = new World({ seed, hosts, planes: 1, weather });
-    this.pbm = new PbmModel(this.world);
-    this.world.watch({
+    this.sim = new Simulation({ seed, hosts, planes: 1, faultModel });
+    this.pbm = new PbmModel(this.sim);
+    this.sim.watch({
       committed: (_, { intents = [] }) => {
         this.steps.push(...intents.map(({ step }) => step));
         this.#checkReady();
@@ -70,26 +70,26 @@ export class RestoreRun {
   }
 
   get database(): StoredObject {
-    return clusterNamed(this.world, 'orders') as StoredObject;
+    return clusterNamed(this.sim, 'orders') as StoredObject;
   }
 
   get status(): MongoDBStatus | null {
-    return (clusterNamed(this.world, 'orders')?.status ?? null) as MongoDBStatus | null;
+    return (clusterNamed(this.sim, 'orders')?.status ?? null) as MongoDBStatus | null;
   }
 
   get restores(): readonly Restore['status'][] {
-    return objectsOf(this.world, 'Restore').map(({ status }) => status as Restore['status']);
+    return objectsOf(this.sim, 'Restore').map(({ status }) => status as Restore['status']);
   }
 
   /** How many directories are set aside on all hosts. */
   get setAside(): number {
-    return [...this.world.machines.values()].flatMap(({ disk }) =>
+    return [...this.sim.machines.values()].flatMap(({ disk }) =>
       [...disk.volumes.values()].flatMap(({ setAside = [] }) => [...setAside]),
     ).length;
   }
 
   async idle(millis: Millis): Promise<void> {
-    await this.world.timeline.run(this.world.timeline.now + millis);
+    await this.sim.timeline.run(this.sim.timeline.now + millis);
   }
 
   /** Restores, and returns the status as soon as it has ended. */
@@ -108,7 +108,7 @@ export class RestoreRun {
   }
 
   get locks(): readonly string[] {
-    return this.world.planes[0]?.gate?.holds('') ?? [];
+    return this.sim.planes[0]?.gate?.holds('') ?? [];
   }
 
   create(kind: string, name: string, spec: Fields): Promise<StoredObject> {
@@ -117,12 +117,12 @@ export class RestoreRun {
       { readOnlyKinds: true },
     );
     if (object === undefined) throw new Error(JSON.stringify(problems));
-    return this.world.people.create({ kind, namespace: 'default', name, spec: object.spec });
+    return this.sim.userStore.create({ kind, namespace: 'default', name, spec: object.spec });
   }
 
   async change(fields: Fields): Promise<void> {
     const spec = { ...(this.database.spec as Fields), ...fields };
-    await this.world.people.update({ kind: 'MongoDB', namespace: 'default', name: 'orders' }, { spec });
+    await this.sim.userStore.update({ kind: 'MongoDB', namespace: 'default', name: 'orders' }, { spec });
   }
 
   /** Creates the Backup `nightly` of a database that no longer exists, and the database `orders`. */
@@ -150,10 +150,10 @@ export class RestoreRun {
       mongodbVersion: NEWEST,
       featureCompatibilityVersion: '8.0',
     };
-    await this.world.people.commit({
+    await this.sim.userStore.commit({
       status: [{ key: { kind: 'Backup', namespace: 'default', name: 'nightly' }, uid: metadata.uid, value }],
     });
-    this.world.planes[0]?.start();
+    this.sim.planes[0]?.start();
     // Members are spread over the hosts that have connected.
     await this.idle(10 * SECOND);
     await this.create('MongoDB', 'orders', { ...shape, version: NEWEST, ...spec });
@@ -176,8 +176,8 @@ export class RestoreRun {
 
   /** Until `finish`: the control plane keeps crashing, messages are lost, and an agent and a mongod are killed once each. */
   startFaults(): void {
-    const { planes, timeline, machines, listening } = this.world;
-    const rng = this.world.rng.fork('faults');
+    const { planes, timeline, machines, listening } = this.sim;
+    const rng = this.sim.rng.fork('faults');
     this.#crashing = true;
     this.pbm.lossRate = 0.1;
     planes[0]?.kill('before the restore');
@@ -192,7 +192,7 @@ export class RestoreRun {
   async finish(): Promise<void> {
     await this.until(() => this.restores.length > 0 && this.restores.every((status) => status?.finishedAt));
     this.#crashing = false;
-    this.world.planes[0]?.spare();
+    this.sim.planes[0]?.spare();
     await this.until(
       () =>
         this.status?.conditions.some((c) => c.type === 'Progressing' && c.status === 'False') === true &&
@@ -201,8 +201,8 @@ export class RestoreRun {
   }
 
   async until(reached: () => boolean, limit: Millis = 20 * MINUTE): Promise<void> {
-    const { timeline, narrator } = this.world;
+    const { timeline, trace } = this.sim;
     await timeline.run(timeline.now + limit, () => !reached());
-    if (!reached()) throw new Error(`not reached: ${reached}\n${narrator.lines.slice(-25).join('\n')}`);
+    if (!reached()) throw new Error(`not reached: ${reached}\n${trace.lines.slice(-25).join('\n')}`);
   }
 }

@@ -2,21 +2,21 @@ import { expect, test } from 'vitest';
 import { MINUTE } from '../../../src/base/units.ts';
 import type { State } from '../../../src/mongodb/plan/index.ts';
 import { markRestored } from '../../../src/mongodb/plan/repair/restoredState.ts';
+import { objectsOf } from '../groundTruth.ts';
 import { BAD_OPTION } from '../process.ts';
-import { objectsOf } from '../truth.ts';
 import { RestoreRun } from './run.ts';
 
 const SUCCEEDED = { state: 'Succeeded' };
 const failed = (text: string) => ({ state: 'Failed', message: expect.stringContaining(text) });
-const machines = (run: RestoreRun) => [...run.world.machines.values()];
+const machines = (run: RestoreRun) => [...run.sim.machines.values()];
 
-const storedState = async ({ world, database }: RestoreRun) =>
-  (await world.people.loadState(database.metadata.uid))!;
+const storedState = async ({ sim, database }: RestoreRun) =>
+  (await sim.userStore.loadState(database.metadata.uid))!;
 
 async function replaceState(run: RestoreRun, change: (state: State) => unknown): Promise<void> {
-  run.world.planes[0]?.kill('to replace the state');
+  run.sim.planes[0]?.kill('to replace the state');
   const { value, version } = await storedState(run);
-  await run.world.people.commit({
+  await run.sim.userStore.commit({
     state: { uid: run.database.metadata.uid, version, value: change(value as State) },
   });
 }
@@ -38,7 +38,7 @@ test('kept data expires with its Restore or in time, but not while the database 
   await run.restored();
   await run.restored({ keepFor: '5m' });
   expect(run.setAside).toBe(6);
-  await run.world.people.update(
+  await run.sim.userStore.update(
     { kind: 'Restore', namespace: 'default', name: 'restore-0' },
     { delete: true },
   );
@@ -136,7 +136,7 @@ test('a state from before a restore follows the members, and deletes nothing', a
   const run = await new RestoreRun(10).setUp();
   const before = (await storedState(run)).value as State;
   await run.restored();
-  await replaceState(run, () => markRestored(before, run.world.timeline.now));
+  await replaceState(run, () => markRestored(before, run.sim.timeline.now));
   await run.change({ members: 5 });
   await run.ready();
   expect([run.status?.readyMembers, run.pbm.live.data, run.setAside]).toEqual([5, 'restored', 3]);
@@ -144,26 +144,25 @@ test('a state from before a restore follows the members, and deletes nothing', a
 
 /** Replaces the state by a recovered one, in a store without Restores. */
 async function recover(run: RestoreRun, state: unknown): Promise<void> {
-  await replaceState(run, () => markRestored(state as State, run.world.timeline.now));
-  for (const { kind, metadata } of objectsOf(run.world, 'Restore'))
-    await run.world.people.update({ ...metadata, kind }, { delete: true });
+  await replaceState(run, () => markRestored(state as State, run.sim.timeline.now));
+  for (const { kind, metadata } of objectsOf(run.sim, 'Restore'))
+    await run.sim.userStore.update({ ...metadata, kind }, { delete: true });
 }
 
-const restoreNames = ({ world }: RestoreRun) =>
-  objectsOf(world, 'Restore').map(({ metadata }) => metadata.name);
+const restoreNames = ({ sim }: RestoreRun) => objectsOf(sim, 'Restore').map(({ metadata }) => metadata.name);
 
 test.each(['after', 'before'])(
   'with a state from %s two restores, both keep their data for as long as they promised, and the first is undone',
   async (when) => {
     const run = await new RestoreRun(12).setUp();
     const before = (await storedState(run)).value;
-    const promised = [await run.restored({ keepFor: '3d' }), await run.restored({ keepFor: '30h' })];
+    const hasPromises = [await run.restored({ keepFor: '3d' }), await run.restored({ keepFor: '30h' })];
     await run.ready();
     await recover(run, when === 'before' ? before : (await storedState(run)).value);
     await run.idle(5 * MINUTE);
     expect([run.setAside, restoreNames(run)]).toEqual([6, ['restore-0', 'restore-1']]);
     for (const [i, status] of run.restores.entries()) {
-      const extension = Date.parse(status?.undoUntil ?? '') - Date.parse(promised[i]?.undoUntil ?? '');
+      const extension = Date.parse(status?.undoUntil ?? '') - Date.parse(hasPromises[i]?.undoUntil ?? '');
       expect(Math.floor(extension / (10 * MINUTE))).toBe(0);
     }
     expect(await run.restored({ undo: 'restore-0' })).toMatchObject(SUCCEEDED);
@@ -185,7 +184,7 @@ test('data that members keep without a note gets a Restore, whose deletion frees
   await run.idle(5 * MINUTE);
   expect([run.setAside, restoreNames(run)]).toEqual([3, ['orders-kept-0']]);
   expect(run.status?.warnings.join()).toContain('belay restore undo orders-kept-0');
-  await run.world.people.update(
+  await run.sim.userStore.update(
     { kind: 'Restore', namespace: 'default', name: 'orders-kept-0' },
     { delete: true },
   );

@@ -26,12 +26,12 @@ import type {
   OperationFacts,
   ServiceFacts,
 } from '../../../src/mongodb/plan/index.ts';
-import type { Agent, AgentOutside, MemberItem } from '../../simulation/agent.ts';
+import type { Agent, AgentHooks, MemberItem } from '../../simulation/agent.ts';
 import type { StoredUser } from '../../simulation/data.ts';
-import { Fabric } from '../../simulation/fabric.ts';
 import { Machine, type Volume } from '../../simulation/machine.ts';
-import type { Neighbourhood } from '../../simulation/mongod.ts';
-import type { Fate } from '../../simulation/operations.ts';
+import type { Environment } from '../../simulation/mongod.ts';
+import { Network } from '../../simulation/network.ts';
+import type { OperationFaults } from '../../simulation/operations.ts';
 import { Timeline } from '../../simulation/timeline.ts';
 import type { ManualClock } from './clock.ts';
 
@@ -49,7 +49,7 @@ interface FleetHooks {
   readonly before?: (what: string) => Promise<void> | void;
   /** Called after it has run; throw to lose the response. */
   readonly after?: (what: string) => Promise<void> | void;
-  readonly fail?: (operation: HostOperation) => Fate['fails'];
+  readonly fail?: (operation: HostOperation) => OperationFaults['fails'];
   readonly refuse?: (command: MemberCommand) => CommandOutcome | null;
 }
 
@@ -67,27 +67,27 @@ export class FakeFleet implements Agents {
   readonly #unsent: (() => AgentChange)[] = [];
   readonly #listeners = new Set<(change: AgentChange) => void>();
   #busy: Promise<unknown> = Promise.resolve();
-  readonly #near: Neighbourhood = {
+  readonly #env: Environment = {
     timeline: new Timeline(),
-    fabric: new Fabric(makeRng(1)),
+    network: new Network(makeRng(1)),
     rng: makeRng(2),
     listening: new Map(),
     routers: new Map(),
-    walls: new Set(),
+    partitions: new Set(),
     watch: () => {},
-    cloneTakes: () => ({ millis: 1, fails: false }),
+    initialSync: () => ({ millis: 1, fails: false }),
   };
-  readonly #outside: AgentOutside = {
-    fate: (_, operation) => {
+  readonly #hooks: AgentHooks = {
+    faults: (_, operation) => {
       this.operationIds.push(operation.id);
       return { millis: 2, fails: this.hooks.fail?.(operation) ?? null };
     },
     startMillis: () => 1,
-    lookMillis: () => 1,
-    newSetId: () => String(this.#near.timeline.count).padStart(24, '0'),
+    observeMillis: () => 1,
+    newSetId: () => String(this.#env.timeline.count).padStart(24, '0'),
     started: () => {},
     died: () => {},
-    did: () => {},
+    onEffect: () => {},
     report: (machine, ids) => this.#unsent.push(...ids.map((id) => () => this.#report(machine, id))),
     operationChanged: ({ name: host }, operation) =>
       this.#unsent.push(() => ({
@@ -101,18 +101,18 @@ export class FakeFleet implements Agents {
   constructor(clock: ManualClock, hosts: readonly string[]) {
     this.#clock = clock;
     // Keeps the times that hosts report in the test's past.
-    this.#near.timeline.now = clock.now() - 30 * DAY;
+    this.#env.timeline.now = clock.now() - 30 * DAY;
     for (const host of hosts) this.addHost(host);
   }
 
   addHost(name: string): void {
-    const near = this.#near;
+    const env = this.#env;
     const machine = new Machine({
       name,
       versions: ['8.0.32-14'],
-      near,
-      rng: near.rng,
-      outside: this.#outside,
+      env,
+      rng: env.rng,
+      hooks: this.#hooks,
     });
     this.#hosts.set(name, { machine, facts: { ...machine.facts, address: name }, connected: true });
     // Lets the agent start before its first request.
@@ -131,7 +131,8 @@ export class FakeFleet implements Agents {
   power(hostname: string, up: boolean): void {
     void this.#settled(() => {
       const { machine, id, snapshot } = this.#runtime(hostname);
-      if (snapshot !== null) machine.disk.snapshots.set(id, { ...snapshot, run: up ? 'running' : 'stopped' });
+      if (snapshot !== null)
+        machine.disk.goalConfigs.set(id, { ...snapshot, run: up ? 'running' : 'stopped' });
       machine.agent?.serviceChanged(id);
     });
   }
@@ -154,7 +155,7 @@ export class FakeFleet implements Agents {
         ...record,
         machine,
         volume: machine.disk.volumes.get(record.volumeId) as Volume,
-        snapshot: machine.disk.snapshots.get(record.id) ?? null,
+        snapshot: machine.disk.goalConfigs.get(record.id) ?? null,
       })),
     );
   }
@@ -235,7 +236,7 @@ export class FakeFleet implements Agents {
 
   /** Runs the action and lets the hosts settle, then reports what changed. */
   #settled<T>(action: () => T | Promise<T>): Promise<T> {
-    const { timeline } = this.#near;
+    const { timeline } = this.#env;
     const work = this.#busy.then(async () => {
       let pending = true;
       const result = Promise.resolve(action());

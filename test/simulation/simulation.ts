@@ -1,4 +1,4 @@
-/** Everything there is in one run: machines, network, control planes, the store's disk, people's own door to it. */
+/** The state of one run: hosts, network, control planes and the store. */
 
 import type { Output } from '../../simulator/src/member/index.ts';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
@@ -8,150 +8,147 @@ import type { Batch, Store } from '../../src/engine/store.ts';
 import type { RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import { openMemoryStore } from '../support/store/memory.ts';
 import { memoryDisk } from '../support/store/memoryTables.ts';
-import type { AgentOutside, Deed } from './agent.ts';
-import { newSerials } from './authority.ts';
+import type { AgentEffect, AgentHooks } from './agent.ts';
 import type { Balancer } from './balancer.ts';
+import { newCaState } from './certificateAuthority.ts';
 import { ControlPlane, type Installation } from './controlPlane.ts';
-import { Fabric } from './fabric.ts';
+import type { FaultModel } from './faultModel.ts';
+import { QueryCache } from './groundTruth.ts';
 import { Machine } from './machine.ts';
-import type { Mongod, Neighbourhood } from './mongod.ts';
-import { Narrator } from './narrator.ts';
+import type { Environment, Mongod } from './mongod.ts';
+import { Network } from './network.ts';
 import type { Router } from './router.ts';
 import { Timeline } from './timeline.ts';
-import { Looked } from './truth.ts';
-import type { Weather } from './weather.ts';
+import { Trace } from './trace.ts';
 
-/** Those who watch the true world: each may look at what it needs. */
+/** Callbacks by which a checker follows the simulation. */
 export interface Watcher {
-  /** An agent really did something it was told to. */
-  deed?(machine: Machine, deed: Deed): void;
-  /** A control plane's write is in the store. */
+  /** An agent carried out an effect. */
+  effect?(machine: Machine, effect: AgentEffect): void;
+  /** A control plane committed a batch. */
   committed?(plane: string, batch: Batch): void;
   logged?(plane: string, message: string, fields: unknown): void;
-  /** A member made a step. */
+  /** A member's state machine took a step. */
   member?(mongod: Mongod, outputs: readonly Output[]): void;
-  /** A new life of a control plane; its provider may be listened to. */
-  born?(plane: ControlPlane, provider: RunningProvider['provider']): void;
+  /** A control-plane process started. Its provider may be wrapped. */
+  started?(plane: ControlPlane, provider: RunningProvider['provider']): void;
   /** Every virtual second. */
   second?(): void;
-  /** The run is over and was good so far. */
+  /** The run ended without a violation. */
   end?(): void;
 }
 
-export interface WorldOptions {
+export interface SimulationOptions {
   readonly seed: number;
   readonly hosts: readonly { readonly name: string; readonly versions: readonly string[] }[];
   readonly planes: number;
-  readonly weather: (world: World) => Weather;
+  readonly faultModel: (sim: Simulation) => FaultModel;
 }
 
-/** See the head of this file. */
-export class World {
+export class Simulation {
   readonly seed: number;
   readonly timeline = new Timeline();
-  readonly narrator: Narrator;
+  readonly trace: Trace;
   readonly rng: Rng;
-  readonly fabric: Fabric;
+  readonly network: Network;
   readonly machines = new Map<string, Machine>();
   readonly planes: ControlPlane[] = [];
   readonly installation: Installation;
-  /** People's and the API server's door: nothing of the weather reaches it. */
-  readonly people: Store;
+  /** The store as users reach it, without faults. */
+  readonly userStore: Store;
   readonly #watchers: { readonly [K in keyof Watcher]-?: Watcher[] } = {
-    deed: [],
+    effect: [],
     committed: [],
     logged: [],
     member: [],
-    born: [],
+    started: [],
     second: [],
     end: [],
   };
-  readonly weather: Weather;
+  readonly faultModel: FaultModel;
   readonly listening: Map<string, Mongod> = new Map();
   readonly routers: Map<string, Router> = new Map();
-  readonly walls: Set<(a: string, b: string) => boolean> = new Set();
-  /** Of sharded clusters, by name. */
+  readonly partitions: Set<(a: string, b: string) => boolean> = new Set();
+  /** By database name. */
   readonly balancers = new Map<string, Balancer>();
-  /** The cluster whose members answer nothing (L4). */
+  /** The uid of the database whose members hang (L4). */
   hanging: string | null = null;
-  /** What was found in this second's look; null: none is under way. */
-  looked: Looked | null = null;
+  /** Null except while the `second` callbacks run. */
+  queryCache: QueryCache | null = null;
   /** Adds behaviour to the agents of control planes that start from now on. */
   wrapAgents = (agents: Agents): Agents => agents;
   #sets = 0;
 
-  constructor(options: WorldOptions) {
+  constructor(options: SimulationOptions) {
     const { seed, hosts, planes } = options;
     this.seed = seed;
     this.rng = makeRng(seed);
-    this.narrator = new Narrator(this.timeline);
-    this.fabric = new Fabric(this.rng.fork('network'));
+    this.trace = new Trace(this.timeline);
+    this.network = new Network(this.rng.fork('network'));
     const uids = this.rng.fork('uids');
     const makeUid = (): string =>
       uids
         .below(2 ** 31)
         .toString(16)
         .padStart(8, '0') + uids.below(2 ** 31).toString(16);
-    this.installation = { disk: memoryDisk(), serials: newSerials(), makes: new Map(), makeUid };
+    this.installation = { disk: memoryDisk(), caState: newCaState(), generations: new Map(), makeUid };
     const clock = {
       now: () => this.timeline.now,
       at: (at: Millis, call: () => void) => this.timeline.at(at, call),
     };
-    this.people = openMemoryStore({ clock, disk: this.installation.disk, makeUid });
-    this.weather = options.weather(this);
-    const near = this.#neighbourhood();
+    this.userStore = openMemoryStore({ clock, disk: this.installation.disk, makeUid });
+    this.faultModel = options.faultModel(this);
+    const env = this.#environment();
     for (const { name, versions } of hosts) {
       const rng = this.rng.fork(`host ${name}`);
-      this.machines.set(name, new Machine({ name, versions, near, rng, outside: this.#outside() }));
+      this.machines.set(name, new Machine({ name, versions, env, rng, hooks: this.#hooks() }));
     }
     for (let index = 0; index < planes; index++) this.planes.push(this.#plane(`plane${index + 1}`));
     this.#eachSecond();
   }
 
-  tell(who: string, what: string): void {
-    this.narrator.tell(who, what);
+  log(who: string, what: string): void {
+    this.trace.log(who, what);
   }
 
-  /** From now on it is told what it can hear. */
   watch(watcher: Watcher): void {
-    for (const [what, hearers] of Object.entries(this.#watchers)) {
-      if (watcher[what as keyof Watcher] !== undefined) hearers.push(watcher);
+    for (const [what, watchers] of Object.entries(this.#watchers)) {
+      if (watcher[what as keyof Watcher] !== undefined) watchers.push(watcher);
     }
   }
 
-  /** The run is over. */
   end(): void {
     for (const watcher of this.#watchers.end) watcher.end?.();
   }
 
   #eachSecond(): void {
     this.timeline.after(1000, () => {
-      this.looked = new Looked();
+      this.queryCache = new QueryCache();
       for (const watcher of this.#watchers.second) watcher.second?.();
-      this.looked = null;
+      this.queryCache = null;
       this.#eachSecond();
     });
   }
 
-  #neighbourhood(): Neighbourhood {
+  #environment(): Environment {
     return {
       timeline: this.timeline,
-      fabric: this.fabric,
+      network: this.network,
       listening: this.listening,
       routers: this.routers,
-      walls: this.walls,
+      partitions: this.partitions,
       rng: this.rng.fork('members'),
       watch: (mongod, outputs) => this.#memberStep(mongod, outputs),
-      cloneTakes: () => this.weather.clone(),
+      initialSync: () => this.faultModel.clone(),
     };
   }
 
   #memberStep(mongod: Mongod, outputs: readonly Output[]): void {
     for (const output of outputs) {
-      if (output.kind === 'stateChanged') this.tell(mongod.host, `${output.from} → ${output.to}`);
+      if (output.kind === 'stateChanged') this.log(mongod.host, `${output.from} → ${output.to}`);
       else if (output.kind === 'saveConfig') {
         const { version, term, members } = output.config;
-        this.tell(
+        this.log(
           mongod.host,
           `configuration ${version}/${term} with ${members.map((m) => m.host).join(' ')}`,
         );
@@ -160,14 +157,14 @@ export class World {
     for (const watcher of this.#watchers.member) watcher.member?.(mongod, outputs);
   }
 
-  #outside(): AgentOutside {
+  #hooks(): AgentHooks {
     const each = (act: (plane: ControlPlane) => void): void => {
       for (const plane of this.planes) act(plane);
     };
     return {
-      fate: (machine, operation) => this.weather.operation(machine, operation),
-      startMillis: () => this.weather.startMillis(),
-      lookMillis: (machine) => this.weather.lookMillis(machine),
+      faults: (machine, operation) => this.faultModel.operation(machine, operation),
+      startMillis: () => this.faultModel.startMillis(),
+      observeMillis: (machine) => this.faultModel.observeMillis(machine),
       newSetId: () => {
         this.#sets++;
         return this.#sets.toString(16).padStart(24, '0');
@@ -181,20 +178,20 @@ export class World {
         each((plane) => plane.channel?.report(machine.name, agent, ids, items));
       },
       operationChanged: (machine, operation, facts) => {
-        this.tell(
+        this.log(
           machine.name,
           `${operation.kind} ${operation.id}: ${facts.kind}${'code' in facts ? ` ${facts.code}` : ''}`,
         );
         const { agent } = machine;
         if (agent !== null) each((plane) => plane.channel?.operationChanged(machine.name, agent, operation));
       },
-      did: (machine, deed) => this.#deed(machine, deed),
+      onEffect: (machine, effect) => this.#effect(machine, effect),
     };
   }
 
-  #deed(machine: Machine, deed: Deed): void {
-    this.tell(machine.name, deedText(deed));
-    for (const watcher of this.#watchers.deed) watcher.deed?.(machine, deed);
+  #effect(machine: Machine, effect: AgentEffect): void {
+    this.log(machine.name, effectText(effect));
+    for (const watcher of this.#watchers.effect) watcher.effect?.(machine, effect);
   }
 
   #plane(name: string): ControlPlane {
@@ -202,22 +199,22 @@ export class World {
       wrapAgents: (channel) => this.wrapAgents(channel),
       name,
       timeline: this.timeline,
-      fabric: this.fabric,
+      network: this.network,
       rng: this.rng.fork(name),
       installation: this.installation,
       machines: this.machines,
-      requestFate: (host, what) => this.weather.request(host, what),
-      storeFate: (write, batch) => this.weather.store(write, batch),
+      requestFaults: (host, what) => this.faultModel.request(host, what),
+      storeFaults: (write, batch) => this.faultModel.store(write, batch),
       hangs: ({ serviceId, clusterUid }) => this.#hangs(serviceId, clusterUid),
-      arrows: () => this.weather.arrows(),
+      crashAfter: () => this.faultModel.crashAfter(),
       died: (plane, where) => {
-        this.tell(plane.name, `dies ${where}`);
-        this.weather.planeDied(plane);
+        this.log(plane.name, `dies ${where}`);
+        this.faultModel.planeDied(plane);
       },
       log: (plane, level, message, fields) => this.#logged(plane, level, message, fields),
       committed: (plane, batch) => this.#committed(plane, batch),
-      born: (plane, provider) => {
-        for (const watcher of this.#watchers.born) watcher.born?.(plane, provider);
+      started: (plane, provider) => {
+        for (const watcher of this.#watchers.started) watcher.started?.(plane, provider);
       },
     });
   }
@@ -233,34 +230,34 @@ export class World {
 
   #logged(plane: string, level: string, message: string, fields: unknown): void {
     if (level !== 'info' || message !== 'step done')
-      this.tell(plane, `${level} ${message} ${JSON.stringify(fields)}`);
+      this.log(plane, `${level} ${message} ${JSON.stringify(fields)}`);
     for (const watcher of this.#watchers.logged) watcher.logged?.(plane, message, fields);
   }
 
   #committed(plane: string, batch: Batch): void {
     for (const { id, step, target, reason } of batch.intents ?? [])
-      this.tell(plane, `intends ${step} ${target} because ${reason} (${id})`);
-    for (const { id, kind, message } of batch.outcomes ?? []) this.tell(plane, `${kind} ${id} ${message}`);
+      this.log(plane, `intends ${step} ${target} because ${reason} (${id})`);
+    for (const { id, kind, message } of batch.outcomes ?? []) this.log(plane, `${kind} ${id} ${message}`);
     for (const { key, value } of batch.status ?? []) {
       const status = value as { phase?: unknown; message?: unknown } | null;
-      this.tell(plane, `status of ${key.kind} ${key.name}: ${status?.phase ?? ''} ${status?.message ?? ''}`);
+      this.log(plane, `status of ${key.kind} ${key.name}: ${status?.phase ?? ''} ${status?.message ?? ''}`);
     }
-    for (const { reason, message } of batch.events ?? []) this.tell(plane, `event ${reason}: ${message}`);
+    for (const { reason, message } of batch.events ?? []) this.log(plane, `event ${reason}: ${message}`);
     for (const watcher of this.#watchers.committed) watcher.committed?.(plane, batch);
   }
 }
 
-function deedText(deed: Deed): string {
-  switch (deed.kind) {
+function effectText(effect: AgentEffect): string {
+  switch (effect.kind) {
     case 'publish':
-      return `publish ${deed.snapshot.member} ${deed.snapshot.configVersion} (epoch ${deed.fence.epoch})`;
+      return `publish ${effect.goalConfig.member} ${effect.goalConfig.configVersion} (epoch ${effect.fence.epoch})`;
     case 'run':
-      return `run ${deed.command.kind} on ${deed.serviceId} (epoch ${deed.fence.epoch})`;
+      return `run ${effect.command.kind} on ${effect.serviceId} (epoch ${effect.fence.epoch})`;
     case 'operate':
-      return `${deed.operation.kind} ${deed.operation.id} (epoch ${deed.fence.epoch})`;
+      return `${effect.operation.kind} ${effect.operation.id} (epoch ${effect.fence.epoch})`;
     case 'stop':
-      return `stops ${deed.run.process.host} for ${deed.why}`;
+      return `stops ${effect.run.process.host} for ${effect.why}`;
     case 'deleteVolume':
-      return `deletes volume ${deed.operation.volumeId}`;
+      return `deletes volume ${effect.operation.volumeId}`;
   }
 }

@@ -1,7 +1,4 @@
-/**
- * An authority whose certificates are real enough to be parsed and cost next to nothing: nobody in this world checks a
- * signature. Equal histories give equal certificates.
- */
+/** A cheap, deterministic CA. Its certificates can be parsed, but their signatures are invalid; nothing checks them. */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../src/base/clock.ts';
@@ -17,31 +14,30 @@ import { CANARY } from './secrets.ts';
 
 const LIFE: Millis = 365 * DAY;
 
-/** Numbers of certificates are the installation's, not a process's. */
-export interface Serials {
+/** The CA's state, which survives restarts of the control plane. */
+export interface CaState {
   next: number;
-  /** Certificates that are issued now are renewed after this time already; null: they live as long as was asked for. */
+  /** New certificates are due for renewal after this time. Null gives them the requested validity. */
   shortLife: Millis | null;
   /** Overrides the requested validity. */
   lifeOf?: (request: CertificateRequest) => Millis | undefined;
-  /** End of life by fingerprint, for agents. */
+  /** Expiry times by fingerprint. */
   readonly ends: Map<string, Millis>;
 }
-export const newSerials = (): Serials => ({ next: 1, shortLife: null, ends: new Map() });
+export const newCaState = (): CaState => ({ next: 1, shortLife: null, ends: new Map() });
 
-/** See the head of this file. */
-export function worldAuthority(clock: Clock, serials: Serials): CertificateAuthority {
+export function simulatedCa(clock: Clock, caState: CaState): CertificateAuthority {
   const issue = async (request: CertificateRequest): Promise<IssuedCertificate> => {
-    const { shortLife } = serials;
+    const { shortLife } = caState;
     const life =
       shortLife === null
-        ? (serials.lifeOf?.(request) ?? request.validForMillis ?? LIFE)
+        ? (caState.lifeOf?.(request) ?? request.validForMillis ?? LIFE)
         : CERTIFICATE_RENEWAL + shortLife;
     const notAfter = Math.floor((clock.now() + life) / 1000) * 1000;
-    const der = certificate(request, serials.next++, clock.now() - 300_000, notAfter);
+    const der = certificate(request, caState.next++, clock.now() - 300_000, notAfter);
     const certificatePem = pem('CERTIFICATE', der);
     const fingerprint = createHash('sha256').update(der).digest('hex');
-    serials.ends.set(fingerprint, notAfter);
+    caState.ends.set(fingerprint, notAfter);
     const key = `-----BEGIN PRIVATE KEY-----\n${CANARY}${fingerprint}\n-----END PRIVATE KEY-----\n`;
     return { combinedPem: secret(`${key}${certificatePem}`), certificatePem, fingerprint, notAfter };
   };

@@ -1,22 +1,22 @@
-/** The weather of a scenario: its faults when they are due, its small misfortunes while they last; then calm. */
+/** Injects the faults of a scenario, and its small failures at their rates, until `end`. */
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type { HostOperation } from '../../src/channel/agents.ts';
 import type { Batch, JournalIntent } from '../../src/engine/store.ts';
 import type { ReplSetConfig } from '../../src/mongodb/plan/index.ts';
-import type { Fate as RequestFate } from './channel.ts';
+import type { RequestFaults } from './channel.ts';
 import type { ControlPlane } from './controlPlane.ts';
-import { type Fault, type Meddling, type Rates, SHARDED_KINDS, type ShardedFault } from './faults.ts';
+import type { FaultModel } from './faultModel.ts';
+import { type Fault, type ManualChange, type Rates, SHARDED_KINDS, type ShardedFault } from './faults.ts';
+import type { StoreFaults } from './faultyStore.ts';
 import { foreignVolume } from './foreign.ts';
+import { clusterNamed, groupOf, membersOf, primaryOf, setsOf, userSetOf } from './groundTruth.ts';
 import type { Machine } from './machine.ts';
 import type { Mongod } from './mongod.ts';
 import { plainConfig } from './observer.ts';
-import type { Fate as OperationFate } from './operations.ts';
-import { beginSharded, type Hand } from './shardedStorm.ts';
-import type { StoreFate } from './storeDoor.ts';
-import { clusterNamed, groupOf, membersOf, primaryOf, setsOf, userSetOf } from './truth.ts';
-import type { Weather } from './weather.ts';
-import type { World } from './world.ts';
+import type { OperationFaults } from './operations.ts';
+import { type BalancerChange, beginSharded } from './shardedFaults.ts';
+import type { Simulation } from './simulation.ts';
 
 const SHARDING: ReadonlySet<string> = new Set(['run addShard', 'run setBalancer']);
 const SHARDING_STEPS: ReadonlySet<string> = new Set([
@@ -28,39 +28,38 @@ const SHARDING_STEPS: ReadonlySet<string> = new Set([
 
 const isSharded = (fault: Fault): fault is ShardedFault => SHARDED_KINDS.some((kind) => kind === fault.kind);
 
-/** Steps whose intent is worth an ambush. */
+/** The steps during whose intent another member may crash. */
 const TAKES_DOWN = new Set(['reload', 'upgrade', 'stepDown', 'deleteRuntime', 'reconfig']);
 
-/** See the head of this file. */
-export class Storm implements Weather {
-  /** What was done by people to databases: it excuses some blocks. */
-  readonly meddled = new Set<Meddling>();
-  /** When a person last changed who votes in some set. */
+export class FaultInjector implements FaultModel {
+  /** The manual changes so far, which justify some blocks. */
+  readonly manualChanges = new Set<ManualChange>();
+  /** When a user last changed the votes of a replica set. */
   votesChangedAt: Millis = Number.NEGATIVE_INFINITY;
-  /** Every time a person switched a balancer behind our back. */
-  readonly hands: Hand[] = [];
-  calm = false;
-  readonly #world: World;
+  /** The manual changes of balancers. */
+  readonly balancerChanges: BalancerChange[] = [];
+  faultsEnded = false;
+  readonly #sim: Simulation;
   readonly #rng: Rng;
   readonly #rates: Rates;
   readonly #undo = new Set<() => void>();
   readonly #stale = new Map<string, Millis>();
-  #storeMood: 'good' | 'slow' | 'failing' | 'full' = 'good';
-  #copiesFail = false;
+  #storeState: 'good' | 'slow' | 'failing' | 'full' = 'good';
+  #initialSyncFails = false;
 
-  constructor(world: World, rates: Rates) {
-    this.#world = world;
-    this.#rng = world.rng.fork('storm');
+  constructor(sim: Simulation, rates: Rates) {
+    this.#sim = sim;
+    this.#rng = sim.rng.fork('storm');
     this.#rates = rates;
   }
 
-  // ── small misfortunes ──────────────────────────────────────────────────────────────────────────────────────────
+  // ── small failures ─────────────────────────────────────────────────────────────────────────────────────────────
 
   #happens(rate: number): boolean {
-    return !this.calm && rate > 0 && this.#rng.chance(rate);
+    return !this.faultsEnded && rate > 0 && this.#rng.chance(rate);
   }
 
-  request(_host: string, what: string): RequestFate {
+  request(_host: string, what: string): RequestFaults {
     const { requestLost, answerLost, doubled, held, shardingLost } = this.#rates;
     const lost = SHARDING.has(what) && this.#happens(shardingLost);
     return {
@@ -71,54 +70,54 @@ export class Storm implements Weather {
     };
   }
 
-  store(write: boolean, batch: Batch | null): StoreFate {
-    const { storeAnswerLost, storeSlow, ambushes } = this.#rates;
+  store(write: boolean, batch: Batch | null): StoreFaults {
+    const { storeAnswerLost, storeSlow, peerCrashes } = this.#rates;
     const intent = batch?.intents?.find(({ step }) => TAKES_DOWN.has(step));
-    if (intent !== undefined && this.#happens(ambushes)) return this.#ambush(intent);
-    const slow = this.#storeMood === 'slow' || this.#happens(storeSlow);
-    const failing = this.#storeMood === 'failing' ? 'before' : 'no';
+    if (intent !== undefined && this.#happens(peerCrashes)) return this.#crashPeer(intent);
+    const slow = this.#storeState === 'slow' || this.#happens(storeSlow);
+    const failing = this.#storeState === 'failing' ? 'before' : 'no';
     return {
-      millis: slow ? 1 + this.#rng.below(this.#storeMood === 'slow' ? 3 * SECOND : 50) : 0,
+      millis: slow ? 1 + this.#rng.below(this.#storeState === 'slow' ? 3 * SECOND : 50) : 0,
       fails: write && this.#happens(storeAnswerLost) ? (this.#rng.chance(0.5) ? 'before' : 'after') : failing,
-      full: this.#storeMood === 'full',
+      full: this.#storeState === 'full',
     };
   }
 
-  /** A control plane that has written down what it is going to do to shards or balancer may die any moment after. */
+  /** May crash a control plane just after it has stored an intent about shards or the balancer. */
   intended(name: string, { intents = [] }: Batch): void {
     if (!intents.some(({ step }) => SHARDING_STEPS.has(step))) return;
-    if (!this.#happens(this.#rates.shardingDeaths)) return;
-    const plane = this.#world.planes.find((one) => one.name === name);
-    this.#world.timeline.after(this.#rng.below(200), () => plane?.kill('in the middle of it'));
+    if (!this.#happens(this.#rates.shardingCrashes)) return;
+    const plane = this.#sim.planes.find((one) => one.name === name);
+    this.#sim.timeline.after(this.#rng.below(200), () => plane?.kill('in the middle of it'));
   }
 
-  /** Another member than the one that is to go down dies first; the write takes so long that this can be known. */
-  #ambush({ clusterUid, target, step }: JournalIntent): StoreFate {
+  /** Crashes a peer of the step's member, and delays the write until the crash can be known. */
+  #crashPeer({ clusterUid, target, step }: JournalIntent): StoreFaults {
     const set = step === 'stepDown' || step === 'reconfig' ? target : groupOf(target);
-    const others = membersOf(this.#world, `${clusterUid}/${set}`).filter(
+    const others = membersOf(this.#sim, `${clusterUid}/${set}`).filter(
       ({ record, mongod }) => record.owner?.member !== target && mongod?.phase === 'listening',
     );
     const victim = others[this.#rng.below(Math.max(1, others.length))]?.mongod;
     if (victim != null) {
-      this.#world.tell('FAULT', `ambush: ${victim.host} dies`);
+      this.#sim.log('FAULT', `ambush: ${victim.host} dies`);
       victim.kill();
     }
     return { millis: 30 + this.#rng.below(300), fails: 'no', full: false };
   }
 
-  operation(machine: Machine, operation: HostOperation): OperationFate {
+  operation(machine: Machine, operation: HostOperation): OperationFaults {
     const { operationFails, operationSlow, operationForgotten } = this.#rates;
     if (machine.diskFull)
       return { millis: 20, fails: { code: 'DiskFull', message: 'no space left on device' } };
     const millis = this.#happens(operationSlow) ? this.#rng.below(60 * SECOND) : 20 + this.#rng.below(300);
     if (this.#happens(operationForgotten)) {
-      // What runs is not forgotten; its outcome may be, with the disk's last writes.
+      // Only the record of a finished operation is lost, as with the disk's last writes.
       const forget = (): void => {
         if (machine.disk.operations.get(operation.id)?.facts.kind !== 'running')
           machine.disk.operations.delete(operation.id);
-        else this.#world.timeline.after(SECOND, forget);
+        else this.#sim.timeline.after(SECOND, forget);
       };
-      this.#world.timeline.after(millis + 1, forget);
+      this.#sim.timeline.after(millis + 1, forget);
     }
     const fails = this.#happens(operationFails)
       ? { code: 'OperationFailed', message: 'the machine said no' }
@@ -127,55 +126,55 @@ export class Storm implements Weather {
   }
 
   clone(): { readonly millis: Millis; readonly fails: boolean } {
-    const fails = this.#copiesFail && this.#rng.chance(0.7);
-    return { millis: 100 + this.#rng.below(this.calm ? 1000 : 4000), fails };
+    const fails = this.#initialSyncFails && this.#rng.chance(0.7);
+    return { millis: 100 + this.#rng.below(this.faultsEnded ? 1000 : 4000), fails };
   }
 
   startMillis(): Millis {
-    return 100 + this.#rng.below(this.calm || this.#rng.chance(0.8) ? 900 : 10 * SECOND);
+    return 100 + this.#rng.below(this.faultsEnded || this.#rng.chance(0.8) ? 900 : 10 * SECOND);
   }
 
-  lookMillis(machine: Machine): Millis {
+  observeMillis(machine: Machine): Millis {
     return 3 + (this.#stale.get(machine.name) ?? 0);
   }
 
-  arrows(): number | null {
-    return this.#happens(this.#rates.deaths) ? 1 + this.#rng.below(60) : null;
+  crashAfter(): number | null {
+    return this.#happens(this.#rates.crashes) ? 1 + this.#rng.below(60) : null;
   }
 
   planeDied(plane: ControlPlane): void {
-    this.#world.timeline.after(100 + this.#rng.below(this.calm ? 500 : 8000), () => plane.start());
+    this.#sim.timeline.after(100 + this.#rng.below(this.faultsEnded ? 500 : 8000), () => plane.start());
   }
 
   // ── faults ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
   begin(fault: Fault): void {
-    this.#world.tell('FAULT', JSON.stringify(fault));
+    this.#sim.log('FAULT', JSON.stringify(fault));
     this.#begin(fault);
   }
 
-  /** Everything that went wrong is repaired; nothing goes wrong any more. */
+  /** Undoes all faults, and injects no more. */
   end(): void {
-    this.calm = true;
+    this.faultsEnded = true;
     for (const undo of [...this.#undo]) undo();
-    for (const plane of this.#world.planes) {
+    for (const plane of this.#sim.planes) {
       plane.spare();
       plane.start();
     }
-    this.#world.tell('CALM', 'faults are over');
+    this.#sim.log('CALM', 'faults are over');
   }
 
-  /** Repairs after this time, or when calm comes. */
+  /** Undoes a fault after this time, or at `end`. */
   #for(millis: Millis, undo: () => void): void {
     const once = (): void => {
       if (this.#undo.delete(once)) undo();
     };
     this.#undo.add(once);
-    this.#world.timeline.after(millis, once);
+    this.#sim.timeline.after(millis, once);
   }
 
   #begin(fault: Fault): void {
-    const world = this.#world;
+    const sim = this.#sim;
     switch (fault.kind) {
       case 'hostCrash':
       case 'agentCrash':
@@ -185,42 +184,43 @@ export class Storm implements Weather {
       case 'processKill':
       case 'runtimeGone':
       case 'foreignVolume':
-        this.#onHost(fault, world.machines.get(fault.host) as Machine);
+        this.#onHost(fault, sim.machines.get(fault.host) as Machine);
         return;
       case 'cutAgent':
-        this.#cutAgent(world.planes[fault.plane], fault.host, fault.millis, fault.silently);
+        this.#cutAgent(sim.planes[fault.plane], fault.host, fault.millis, fault.silently);
         return;
       case 'cutHosts':
-        this.#for(fault.millis, world.fabric.cut(fault.a, fault.b));
+        this.#for(fault.millis, sim.network.cut(fault.a, fault.b));
         return;
       case 'isolate':
-        for (const plane of world.planes) this.#cutAgent(plane, fault.host, fault.millis, fault.silently);
-        for (const other of world.machines.keys()) {
-          if (other !== fault.host) this.#for(fault.millis, world.fabric.cut(fault.host, other));
+        for (const plane of sim.planes) this.#cutAgent(plane, fault.host, fault.millis, fault.silently);
+        for (const other of sim.machines.keys()) {
+          if (other !== fault.host) this.#for(fault.millis, sim.network.cut(fault.host, other));
         }
         return;
       case 'planeKill':
-        world.planes[fault.plane]?.kill('by force');
+        sim.planes[fault.plane]?.kill('by force');
         return;
       case 'planeStall':
-        world.planes[fault.plane]?.stall(fault.millis);
+        sim.planes[fault.plane]?.stall(fault.millis);
         return;
       case 'clockJump': {
-        const plane = world.planes[fault.plane];
+        const plane = sim.planes[fault.plane];
         if (plane !== undefined) plane.skew += fault.by;
         return;
       }
       case 'shortCertificates':
-        world.installation.serials.shortLife = fault.life;
+        sim.installation.caState.shortLife = fault.life;
         this.#for(fault.millis, () => {
-          world.installation.serials.shortLife = null;
+          sim.installation.caState.shortLife = null;
         });
         return;
       case 'feedBreaks':
-        world.planes[fault.plane]?.breakFeed();
+        sim.planes[fault.plane]?.breakFeed();
         return;
       default:
-        if (isSharded(fault)) beginSharded(world, fault, (...words) => this.#for(...words), this.hands);
+        if (isSharded(fault))
+          beginSharded(sim, fault, (...words) => this.#for(...words), this.balancerChanges);
         else this.#onCluster(fault);
     }
   }
@@ -243,7 +243,7 @@ export class Storm implements Weather {
         });
         return;
       case 'slowHost':
-        this.#for(fault.millis, this.#world.fabric.slow(machine.name, fault.by));
+        this.#for(fault.millis, this.#sim.network.slow(machine.name, fault.by));
         return;
       case 'staleLooks':
         this.#stale.set(machine.name, fault.by);
@@ -265,7 +265,7 @@ export class Storm implements Weather {
     }
   }
 
-  /** Somebody removes a service by hand; its volume stays. */
+  /** A user removes a service and leaves its volume. */
   #removeRuntime(machine: Machine, which: number): void {
     const ids = [...machine.disk.services.keys()];
     const id = ids[which % Math.max(1, ids.length)];
@@ -275,31 +275,34 @@ export class Storm implements Weather {
 
   #cutAgent(plane: ControlPlane | undefined, host: string, millis: Millis, silently: boolean): void {
     if (plane === undefined) return;
-    const heal = this.#world.fabric.cut(plane.name, host);
+    const heal = this.#sim.network.cut(plane.name, host);
     this.#for(millis, () => {
       heal();
-      plane.channel?.wayHealed(host);
+      plane.channel?.healed(host);
     });
-    plane.channel?.wayCut(host, silently);
+    plane.channel?.partitioned(host, silently);
   }
 
   #onCluster(fault: Fault): void {
     switch (fault.kind) {
       case 'store':
-        this.#storeMood = fault.how;
+        this.#storeState = fault.how;
         this.#for(fault.millis, () => {
-          this.#storeMood = 'good';
+          this.#storeState = 'good';
         });
         return;
       case 'copies':
-        this.#copiesFail = true;
+        this.#initialSyncFails = true;
         this.#for(fault.millis, () => {
-          this.#copiesFail = false;
+          this.#initialSyncFails = false;
         });
         return;
       case 'stepDowns':
         for (let time = 0; time < fault.times; time++) {
-          this.#world.timeline.after(time * 3 * SECOND, () => !this.calm && this.#stepDown(fault.cluster));
+          this.#sim.timeline.after(
+            time * 3 * SECOND,
+            () => !this.faultsEnded && this.#stepDown(fault.cluster),
+          );
         }
         return;
       case 'meddle':
@@ -309,18 +312,18 @@ export class Storm implements Weather {
     }
   }
 
-  /** What its members' names begin with. */
+  /** The prefixes of its members' names. */
   #groupsOf(cluster: string): readonly string[] {
-    const object = clusterNamed(this.#world, cluster);
+    const object = clusterNamed(this.#sim, cluster);
     return object === null ? [cluster] : setsOf(object).map((set) => set.split('/')[1] as string);
   }
 
-  /** A primary of the cluster: one of several where there are several sets. */
+  /** The primary of a random replica set of the database. */
   #somePrimary(cluster: string): Mongod | null {
-    const object = clusterNamed(this.#world, cluster);
+    const object = clusterNamed(this.#sim, cluster);
     const sets = object === null ? [] : setsOf(object);
     const set = sets[sets.length > 1 ? this.#rng.below(sets.length) : 0];
-    return set === undefined ? null : primaryOf(this.#world, set);
+    return set === undefined ? null : primaryOf(this.#sim, set);
   }
 
   #stepDown(cluster: string): void {
@@ -328,18 +331,18 @@ export class Storm implements Weather {
     primary?.command({ kind: 'stepDown', secs: 10, catchUpSecs: 1, force: true }, () => {});
   }
 
-  /** A person with a password of their own changes what is ours. */
-  #meddle(cluster: string, how: Meddling): void {
-    const object = clusterNamed(this.#world, cluster);
+  /** A user changes managed users, roles or the replica set configuration directly. */
+  #meddle(cluster: string, how: ManualChange): void {
+    const object = clusterNamed(this.#sim, cluster);
     const app = how === 'dropAppUser' && object !== null;
-    const primary = app ? primaryOf(this.#world, userSetOf(object)) : this.#somePrimary(cluster);
+    const primary = app ? primaryOf(this.#sim, userSetOf(object)) : this.#somePrimary(cluster);
     if (primary === null || primary.data.users.size < 5) return;
     const { users } = primary.data;
     const write = (change: Parameters<typeof primary.write>[0]): void =>
       primary.write(change, null, () => {});
-    this.#world.tell('person', `${how} in ${cluster}`);
-    this.meddled.add(how);
-    if (how === 'votes') this.votesChangedAt = this.#world.timeline.now;
+    this.#sim.log('person', `${how} in ${cluster}`);
+    this.manualChanges.add(how);
+    if (how === 'votes') this.votesChangedAt = this.#sim.timeline.now;
     const changed = (name: string): void => {
       const user = users.get(name);
       if (user !== undefined) write({ kind: 'user', user: { ...user, password: 'changed by a person' } });
@@ -369,7 +372,7 @@ export class Storm implements Weather {
   }
 }
 
-/** A person changes the set's configuration by hand. */
+/** A manual reconfiguration. */
 function reconfigure(
   primary: Mongod,
   change: (row: ReplSetConfig['members'][number], index: number) => ReplSetConfig['members'][number],

@@ -1,77 +1,76 @@
 /**
- * Those who work on machines (C1): they ask the maintenance service, take down what they are granted and nothing else, bring it back,
- * and give it back, or let it expire. Like everybody who asks over a network they ask again when no answer comes.
+ * Clients of the maintenance service. They request locks, take down only what is granted, bring it back, and release
+ * the locks or let them expire. A request without a reply is repeated.
  */
 
 import type { Rng } from '../../src/base/rng.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import type { Action, ActionView, TaskReply, TaskSpec } from '../../src/maintenance/availability/index.ts';
 import type { MaintenanceService } from '../../src/maintenance/service/index.ts';
+import { objectsOf } from './groundTruth.ts';
 import type { Machine } from './machine.ts';
+import type { Simulation } from './simulation.ts';
 import type { TaskPlan } from './tasks.ts';
-import { objectsOf } from './truth.ts';
-import type { World } from './world.ts';
 
-/** How often somebody looks for what was left behind. */
-const CLEANS_EVERY: Millis = 5 * SECOND;
-/** No answer within this: another control plane is asked. */
-const NO_ANSWER: Millis = 8 * SECOND;
-/** Work that would not end so long before its deadline is not begun. */
+/** How often leftover tasks are deleted. */
+const CLEANUP_INTERVAL: Millis = 5 * SECOND;
+/** After this time, a request is repeated. */
+const REQUEST_TIMEOUT: Millis = 8 * SECOND;
+/** Work must end this long before its lock expires, or it does not begin. */
 const MARGIN: Millis = 5 * SECOND;
-/** What is on a host is waited for no longer than this before it is given back all the same. */
-const COMES_BACK: Millis = 60 * SECOND;
+/** After this time a lock is released even if its members are still down. */
+const RETURN_LIMIT: Millis = 60 * SECOND;
 
 interface Task {
   readonly plan: TaskPlan;
   readonly begunAt: Millis;
-  /** Permissions that were seen, and those that are worked on. */
+  /** The ids of the granted actions, and of those in progress. */
   readonly seen: Set<string>;
   readonly working: Set<string>;
   waiting: boolean;
   over: boolean;
 }
 
-/** See the head of this file. */
-export class Maintainers {
-  readonly #world: World;
+export class MaintenanceClients {
+  readonly #sim: Simulation;
   readonly #rng: Rng;
   readonly #tasks: Task[] = [];
   #leaving = false;
 
-  constructor(world: World, plans: readonly TaskPlan[]) {
-    this.#world = world;
-    this.#rng = world.rng.fork('maintainers');
-    for (const plan of plans) world.timeline.after(plan.at, () => this.#begin(plan));
+  constructor(sim: Simulation, plans: readonly TaskPlan[]) {
+    this.#sim = sim;
+    this.#rng = sim.rng.fork('maintainers');
+    for (const plan of plans) sim.timeline.after(plan.at, () => this.#begin(plan));
   }
 
-  /** Nobody begins anything any more; what waits is given up, and what was begun is brought to its end. */
+  /** No task begins any more. Waiting tasks are deleted, and work in progress is finished. */
   end(): void {
     this.#leaving = true;
     this.#cleanUp();
   }
 
-  /** A request that was held up on its way may make a task once more that its owner has dropped already. */
+  /** A delayed request may recreate a task that its owner has deleted. */
   #cleanUp(): void {
-    const there = new Set(objectsOf(this.#world, 'MaintenanceTask').map(({ metadata }) => metadata.name));
+    const there = new Set(objectsOf(this.#sim, 'MaintenanceTask').map(({ metadata }) => metadata.name));
     for (const task of this.#tasks) if (task.over && there.has(task.plan.name)) this.#drop(task);
-    this.#world.timeline.after(CLEANS_EVERY, () => this.#cleanUp());
+    this.#sim.timeline.after(CLEANUP_INTERVAL, () => this.#cleanUp());
   }
 
-  /** What is still under way or left behind; null: nothing. */
+  /** Describes an unfinished or leftover task; null if there is none. */
   get left(): string | null {
     const task = this.#tasks.find(({ over }) => !over);
     if (task !== undefined) return `task ${task.plan.name} has not ended`;
-    const [object] = objectsOf(this.#world, 'MaintenanceTask');
+    const [object] = objectsOf(this.#sim, 'MaintenanceTask');
     return object === undefined ? null : `task ${object.metadata.name} was left behind`;
   }
 
-  // ── asking ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── requests ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   #begin(drawn: TaskPlan): void {
-    const names = drawn.names.filter((name) => isThere(this.#world, drawn.scope, name));
+    const names = drawn.names.filter((name) => isThere(this.#sim, drawn.scope, name));
     if (this.#leaving || names.length === 0) return;
     const plan = { ...drawn, names };
-    const { now } = this.#world.timeline;
+    const { now } = this.#sim.timeline;
     const task = {
       plan,
       begunAt: now,
@@ -88,8 +87,8 @@ export class Maintainers {
   #explain(task: Task): void {
     const name = `dry-${task.plan.name}`;
     const then = (reply: TaskReply): void => {
-      this.#judge(task, reply);
-      if (traces(this.#world, name)) this.#fail(`the dry run ${name} left something behind`);
+      this.#checkReply(task, reply);
+      if (traces(this.#sim, name)) this.#fail(`the dry run ${name} left something behind`);
       this.#create(task);
     };
     this.#ask(
@@ -103,11 +102,11 @@ export class Maintainers {
     this.#ask(
       (gate) => gate.create(specOf(task.plan), undefined),
       (reply) => {
-        this.#tell(
+        this.#log(
           `${task.plan.name} asks for ${task.plan.names.join(', ')}: ${reply.status} ${reply.issues.join('; ')}`,
         );
-        // An answer that was lost made it all the same.
-        if (reply.status === 'SUCCESS') this.#look(task, reply);
+        // An earlier request may have created the task and lost its reply.
+        if (reply.status === 'SUCCESS') this.#onReply(task, reply);
         else if (reply.issues.join().includes('already exists')) this.#refresh(task);
         else task.over = true;
       },
@@ -117,7 +116,7 @@ export class Maintainers {
 
   #refresh(task: Task): void {
     if (task.over) return;
-    const { now } = this.#world.timeline;
+    const { now } = this.#sim.timeline;
     const givesUp = this.#leaving || now - task.begunAt > task.plan.patience;
     const { end } = task.plan;
     const has = !task.waiting && task.seen.size > 0;
@@ -128,7 +127,7 @@ export class Maintainers {
     }
     this.#ask(
       (gate) => (task.waiting && !givesUp ? gate.refresh(task.plan.name) : gate.get(task.plan.name)),
-      (reply) => this.#look(task, reply),
+      (reply) => this.#onReply(task, reply),
       () => this.#later(task, () => this.#refresh(task)),
     );
   }
@@ -137,7 +136,7 @@ export class Maintainers {
     this.#ask(
       (gate) => gate.drop(task.plan.name),
       (reply) => {
-        this.#tell(`${task.plan.name} is dropped: ${reply.status}`);
+        this.#log(`${task.plan.name} is dropped: ${reply.status}`);
         if (reply.status === 'UNAVAILABLE') this.#later(task, () => this.#drop(task));
         else task.over = true;
       },
@@ -145,14 +144,14 @@ export class Maintainers {
     );
   }
 
-  /** Asks one of the control planes; `again` when it fails or does not answer in time. */
+  /** Asks a random control plane. Calls `again` after a failure or a timeout. */
   #ask<T>(
     what: (gate: MaintenanceService) => Promise<T>,
     then: (answer: T) => void,
     again: () => void,
   ): void {
-    const { timeline, planes } = this.#world;
-    const alive = planes.filter(({ alive: lives, gate }) => lives && gate !== null);
+    const { timeline, planes } = this.#sim;
+    const alive = planes.filter(({ alive: running, gate }) => running && gate !== null);
     const gate = alive[this.#rng.below(Math.max(1, alive.length))]?.gate ?? null;
     let open = true;
     const once = (act: () => void): void => {
@@ -160,9 +159,9 @@ export class Maintainers {
       open = false;
       act();
     };
-    timeline.after(NO_ANSWER, () => once(again));
+    timeline.after(REQUEST_TIMEOUT, () => once(again));
     if (gate === null) return;
-    timeline.promised = true;
+    timeline.hasPromises = true;
     what(gate).then(
       (answer) => once(() => then(answer)),
       () => once(again),
@@ -170,21 +169,21 @@ export class Maintainers {
   }
 
   #later(task: Task, act: () => void): void {
-    this.#world.timeline.after(500 + this.#rng.below(2 * SECOND), () => {
+    this.#sim.timeline.after(500 + this.#rng.below(2 * SECOND), () => {
       if (!task.over) act();
     });
   }
 
-  // ── answers ──────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── replies ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #look(task: Task, reply: TaskReply): void {
+  #onReply(task: Task, reply: TaskReply): void {
     if (reply.entry === null) {
-      // Completed and expired to the last action: it is gone by itself.
+      // The service deletes a task whose actions have all ended.
       if (task.working.size === 0) task.over = true;
       else this.#later(task, () => this.#refresh(task));
       return;
     }
-    this.#judge(task, reply);
+    this.#checkReply(task, reply);
     const actions = reply.groups.flat();
     task.waiting = actions.some(({ status }) => status === 'PENDING');
     for (const action of actions) {
@@ -196,7 +195,7 @@ export class Maintainers {
   }
 
   /** S13: a refusal has a reason and a time, and a group is granted whole or not at all. */
-  #judge({ plan }: Task, reply: TaskReply): void {
+  #checkReply({ plan }: Task, reply: TaskReply): void {
     const actions = reply.groups.flat();
     const pending = actions.filter(({ status }) => status === 'PENDING');
     const silent = pending.find(({ refusal }) => refusal !== null && refusal.message === '');
@@ -210,12 +209,12 @@ export class Maintainers {
 
   #work(task: Task, view: ActionView, id: string): void {
     const { plan } = task;
-    const { timeline } = this.#world;
+    const { timeline } = this.#sim;
     const machine = this.#machineOf(view.action);
     const ends = timeline.now + plan.workMillis + MARGIN;
     const tooLate =
       view.deadline === null || view.deadline < ends || plan.duration < plan.workMillis + MARGIN;
-    this.#tell(`${plan.name} has ${nameOf(view.action)} (${id})${tooLate ? ', too late for any work' : ''}`);
+    this.#log(`${plan.name} has ${nameOf(view.action)} (${id})${tooLate ? ', too late for any work' : ''}`);
     if (tooLate || machine === null) {
       this.#finish(task, id);
       return;
@@ -227,19 +226,19 @@ export class Maintainers {
     });
     timeline.after(600 + plan.workMillis, () => {
       if (plan.work === 'reboot' && plan.scope === 'hosts') machine.boot();
-      this.#comesBack(task, view.action, id, timeline.now + COMES_BACK);
+      this.#releaseWhenUp(task, view.action, id, timeline.now + RETURN_LIMIT);
     });
   }
 
-  /** A host is given back when everything on it is said to be up again. */
-  #comesBack(task: Task, action: Action, id: string, until: Millis): void {
-    const again = (): void => this.#later(task, () => this.#comesBack(task, action, id, until));
+  /** Releases the lock when all its members are reported as up. */
+  #releaseWhenUp(task: Task, action: Action, id: string, until: Millis): void {
+    const again = (): void => this.#later(task, () => this.#releaseWhenUp(task, action, id, until));
     this.#ask(
       (gate) => gate.nodes(),
       (nodes) => {
         const there = nodes.filter(({ node }) => isOn(action, node.host, node.key));
         const back = there.every(({ node }) => node.state === 'up');
-        if (back || this.#world.timeline.now > until) this.#finish(task, id);
+        if (back || this.#sim.timeline.now > until) this.#finish(task, id);
         else again();
       },
       again,
@@ -248,33 +247,33 @@ export class Maintainers {
 
   #finish(task: Task, id: string): void {
     task.working.delete(id);
-    this.#tell(`${task.plan.name} is done with ${id}`);
+    this.#log(`${task.plan.name} is done with ${id}`);
     if (task.plan.end === 'complete') this.#complete(task, id);
   }
 
   #complete(task: Task, id: string): void {
     this.#ask(
       (gate) => gate.complete([id]),
-      ({ status }) => this.#tell(`${task.plan.name} gives ${id} back: ${status}`),
+      ({ status }) => this.#log(`${task.plan.name} gives ${id} back: ${status}`),
       () => this.#later(task, () => this.#complete(task, id)),
     );
   }
 
   #machineOf({ scope }: Action): Machine | null {
-    if (scope.kind === 'host') return this.#world.machines.get(scope.host) ?? null;
+    if (scope.kind === 'host') return this.#sim.machines.get(scope.host) ?? null;
     if (scope.kind !== 'node') return null;
     const member = scope.node.slice(scope.node.indexOf('/') + 1);
-    for (const machine of this.#world.machines.values())
+    for (const machine of this.#sim.machines.values())
       for (const { owner } of machine.disk.services.values()) if (owner?.member === member) return machine;
     return null;
   }
 
   #fail(why: string): void {
-    this.#world.narrator.fail('S13', why);
+    this.#sim.trace.fail('S13', why);
   }
 
-  #tell(what: string): void {
-    this.#world.tell('maintainer', what);
+  #log(what: string): void {
+    this.#sim.log('maintainer', what);
   }
 }
 
@@ -291,9 +290,9 @@ function specOf(plan: TaskPlan): TaskSpec {
   return { uid, owner, description: plan.work, mode, priority, dryRun: false, maxInFlight, stepDown, groups };
 }
 
-/** Nobody asks for what nobody has ever seen. */
-const isThere = (world: World, scope: TaskPlan['scope'], name: string): boolean =>
-  [...world.machines.values()].some(({ name: host, disk }) =>
+/** Tasks name only hosts and members that exist. */
+const isThere = (sim: Simulation, scope: TaskPlan['scope'], name: string): boolean =>
+  [...sim.machines.values()].some(({ name: host, disk }) =>
     [...disk.services.values()].some(({ owner }) =>
       scope === 'hosts' ? host === name && owner !== null : owner?.member === name,
     ),
@@ -313,9 +312,9 @@ function killOn(machine: Machine, { scope }: Action): void {
   }
 }
 
-/** Whether anything of a task of this name is in the store. */
-function traces(world: World, name: string): boolean {
-  const { objects, states } = world.installation.disk;
+/** Whether the store has any record of a task. */
+function traces(sim: Simulation, name: string): boolean {
+  const { objects, states } = sim.installation.disk;
   const text = states.get('maintenance')?.text ?? '';
   return (
     text.includes(`"${name}"`) ||

@@ -1,30 +1,29 @@
-/** The store as one life of a control plane sees it: slow at times, failing at times, and the place where lives end. */
+/** The store of one control-plane process, with injected delays, failures and crash points. */
 import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { Batch, Store } from '../../src/engine/store.ts';
 import type { Timeline } from './timeline.ts';
 
-/** What becomes of one call: the world's say. */
-export interface StoreFate {
+/** The faults injected into one call. */
+export interface StoreFaults {
   readonly millis: Millis;
-  /** `before`: nothing was done. `after`: it was done, and the caller is told that it failed. */
+  /** `before`: the call has no effect. `after`: it takes effect, and still fails. */
   readonly fails: 'no' | 'before' | 'after';
   readonly full: boolean;
 }
 
-export interface DoorOptions {
+export interface FaultyStoreOptions {
   readonly store: Store;
   readonly timeline: Timeline;
   /** The batch when it is a commit. */
-  readonly fate: (write: boolean, batch: Batch | null) => StoreFate;
-  /** One arrow of the executor's chain was reached; false: the process died here. */
-  readonly arrow: (what: string) => boolean;
+  readonly faults: (write: boolean, batch: Batch | null) => StoreFaults;
+  /** Passes a crash point. Returns false if the process crashed there. */
+  readonly crashPoint: (what: string) => boolean;
   readonly alive: () => boolean;
-  /** The process stands still until then. */
   readonly stalledUntil: () => Millis;
-  /** Ends of the watches that are open. */
+  /** Functions that end the open watches. */
   readonly feeds: Set<() => void>;
-  /** Told what was really committed. */
+  /** Called with every committed batch. */
   readonly committed: (batch: Batch) => void;
 }
 
@@ -37,50 +36,50 @@ const WRITES = new Set([
   'recordEvents',
   'initSetting',
 ]);
-/** Where a death is worth trying: everything that leaves something behind. */
-const ARROWS = new Set(['commit', 'update', 'putSealed', 'deleteSealed']);
+/** The writes that have a crash point before and after them. */
+const CRASH_POINTS = new Set(['commit', 'update', 'putSealed', 'deleteSealed']);
 const never = (): Promise<never> => new Promise<never>(() => {});
 
-/** Wraps a store for one life. Calls of the dead do nothing and never come back. */
-export function storeDoor(options: DoorOptions): Store {
-  const { store, timeline, fate, arrow, alive, committed } = options;
+/** The calls of a crashed process have no effect and never return. */
+export function faultyStore(options: FaultyStoreOptions): Store {
+  const { store, timeline, faults, crashPoint, alive, committed } = options;
   const call = async (
     name: string,
     method: (...args: unknown[]) => unknown,
     args: unknown[],
   ): Promise<unknown> => {
     if (!alive()) return never();
-    const arrowed = ARROWS.has(name);
-    if (arrowed && !arrow(`before ${name}`)) return never();
+    const hasCrashPoint = CRASH_POINTS.has(name);
+    if (hasCrashPoint && !crashPoint(`before ${name}`)) return never();
     const write = WRITES.has(name);
-    const { millis, fails, full } = fate(write, name === 'commit' ? (args[0] as Batch) : null);
+    const { millis, fails, full } = faults(write, name === 'commit' ? (args[0] as Batch) : null);
     if (millis > 0) await wait(timeline, millis);
     const stalled = options.stalledUntil() - timeline.now;
     if (stalled > 0) await wait(timeline, stalled);
     if (!alive()) return never();
     if (full && write) throw new BelayError('StoreFull', 'no space left for the store', { retry: 'later' });
     if (fails === 'before') throw unavailable();
-    // Leases live on the store's own clock, as on a database server's: the holders' clocks may differ.
+    // Leases use the store's clock, as in PostgreSQL, because the clocks of control planes may differ.
     if (name === 'heartbeat') args[1] = timeline.now;
     const result = await method(...args);
     if (name === 'commit') committed(args[0] as Batch);
-    if (arrowed && !arrow(`after ${name}`)) return never();
+    if (hasCrashPoint && !crashPoint(`after ${name}`)) return never();
     if (fails === 'after') throw unavailable();
     return result;
   };
-  const doors = new Map<string | symbol, unknown>();
+  const wrappers = new Map<string | symbol, unknown>();
   return new Proxy(store, {
     get: (target, name) => {
-      if (doors.has(name)) return doors.get(name);
+      if (wrappers.has(name)) return wrappers.get(name);
       const value = Reflect.get(target, name, target) as unknown;
       if (typeof value !== 'function') return value;
       const method = value.bind(target) as (...args: unknown[]) => unknown;
-      const door =
+      const wrapper =
         name === 'watch'
           ? (query: WatchQuery) => watch(store, query, options.feeds)
           : (...args: unknown[]) => call(String(name), method, args);
-      doors.set(name, door);
-      return door;
+      wrappers.set(name, wrapper);
+      return wrapper;
     },
   });
 }
@@ -101,7 +100,7 @@ function watch(store: Store, query: WatchQuery, feeds: Set<() => void>): ReturnT
 function wait(timeline: Timeline, millis: Millis): Promise<void> {
   return new Promise((resolve) =>
     timeline.after(millis, () => {
-      timeline.promised = true;
+      timeline.hasPromises = true;
       resolve();
     }),
   );

@@ -1,8 +1,8 @@
-/** The trace of one run: what a failing seed prints, and the digest by which two runs are known to be the same. */
+/** The trace of one run, and its digest, by which two runs are compared. */
 import type { Millis } from '../../src/base/units.ts';
 import { BEGIN, type Timeline } from './timeline.ts';
 
-/** An invariant did not hold in the true world. */
+/** A violated invariant. */
 export class Violation extends Error {
   readonly invariant: string;
   readonly at: Millis;
@@ -15,8 +15,7 @@ export class Violation extends Error {
   }
 }
 
-/** See the head of this file. */
-export class Narrator {
+export class Trace {
   readonly lines: string[] = [];
   violation: Violation | null = null;
   readonly #timeline: Timeline;
@@ -26,14 +25,14 @@ export class Narrator {
     this.#timeline = timeline;
   }
 
-  /** One line of the trace; all of them make up the digest. */
-  tell(who: string, what: string): void {
+  /** Adds a line to the trace and the digest. */
+  log(who: string, what: string): void {
     const line = `${stamp(this.#timeline.now)} ${who.padEnd(14)} ${what}`;
     this.lines.push(line);
     this.mix(line);
   }
 
-  /** Something that belongs to the digest but is not worth a line. */
+  /** Adds text to the digest alone. */
   mix(text: string): void {
     let digest = this.#digest;
     for (let i = 0; i < text.length; i++) digest = Math.imul(digest ^ text.charCodeAt(i), 0x01000193);
@@ -44,13 +43,13 @@ export class Narrator {
     return (this.#digest >>> 0).toString(16).padStart(8, '0');
   }
 
-  /** The first violation counts; the run ends with it. */
+  /** Records the first violation, which ends the run. */
   fail(invariant: string, detail: string): void {
     if (this.violation !== null) return;
     this.violation = new Violation(invariant, detail, this.#timeline.now);
-    this.tell('CHECKER', `${invariant} VIOLATED: ${detail}`);
+    this.log('CHECKER', `${invariant} VIOLATED: ${detail}`);
   }
 }
 
-/** Seconds since the world began. */
+/** Seconds since the start of the run. */
 export const stamp = (at: Millis): string => ((at - BEGIN) / 1000).toFixed(3).padStart(9);

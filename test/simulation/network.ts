@@ -1,9 +1,8 @@
-/** The network: which machine can talk to which, and how long it takes. The control planes are places too. */
+/** Reachability and latency between hosts and control planes. */
 import type { Rng } from '../../src/base/rng.ts';
 import type { Millis } from '../../src/base/units.ts';
 
-/** See the head of this file. */
-export class Fabric {
+export class Network {
   readonly #rng: Rng;
   readonly #cuts = new Map<string, number>();
   /** Added to every message from or to a place. */
@@ -13,7 +12,7 @@ export class Fabric {
     this.#rng = rng;
   }
 
-  /** Cuts both directions between two places; gives the repair. Cuts add up. */
+  /** Partitions two nodes, and returns the function that heals them. Partitions may overlap. */
   cut(a: string, b: string): () => void {
     const keys = [`${a}>${b}`, `${b}>${a}`];
     for (const key of keys) this.#cuts.set(key, (this.#cuts.get(key) ?? 0) + 1);

@@ -1,4 +1,4 @@
-/** Those who declare: they write documents as the API would store them, and sometimes put their hands into a database. */
+/** Simulated users. They validate documents and store them as the API would. */
 
 import { BelayError } from '../../src/base/error.ts';
 import { secret } from '../../src/base/secret.ts';
@@ -12,29 +12,28 @@ import {
 } from '../../src/mongodb/effects/core/names.ts';
 import { CLUSTER_FINALIZER, namedSecret, USER_FINALIZER } from '../../src/mongodb/effects/index.ts';
 import type { Edit } from './edits.ts';
+import { clusterNamed, membersOf, objectsOf } from './groundTruth.ts';
 import { BAD_OPTION } from './process.ts';
 import type { ClusterPlan } from './scenario.ts';
-import { CANARY, WorldSecrets } from './secrets.ts';
-import { clusterNamed, membersOf, objectsOf } from './truth.ts';
-import type { World } from './world.ts';
+import { CANARY, SimulatedSecrets } from './secrets.ts';
+import type { Simulation } from './simulation.ts';
 
 type Loose = Readonly<Record<string, unknown>>;
 const key = (kind: string, name: string) => ({ kind, namespace: 'default', name });
 
-/** See the head of this file. */
-export class People {
-  /** Times at which somebody wanted something, by cluster name: what the engine may answer with effects. */
-  readonly wishes: { readonly at: number; readonly cluster: string; readonly what: string }[] = [];
-  readonly #world: World;
-  readonly #secrets: WorldSecrets;
+export class Users {
+  /** The edits that were stored. */
+  readonly edits: { readonly at: number; readonly cluster: string; readonly what: string }[] = [];
+  readonly #sim: Simulation;
+  readonly #secrets: SimulatedSecrets;
   readonly #changed: () => void;
   #passwords = 0;
 
-  /** `changed`: called whenever something that was wanted is in the store. */
-  constructor(world: World, changed: () => void) {
-    this.#world = world;
+  /** Calls `changed` after each edit that was stored. */
+  constructor(sim: Simulation, changed: () => void) {
+    this.#sim = sim;
     this.#changed = changed;
-    this.#secrets = new WorldSecrets(world.people, world.installation.makes);
+    this.#secrets = new SimulatedSecrets(sim.userStore, sim.installation.generations);
   }
 
   create(plan: ClusterPlan): void {
@@ -58,13 +57,13 @@ export class People {
       case 'password':
         return this.#password(edit.user);
       case 'dropUser':
-        return this.#world.people.update(key('MongoDBUser', `${cluster}-${edit.user}`), { delete: true });
+        return this.#sim.userStore.update(key('MongoDBUser', `${cluster}-${edit.user}`), { delete: true });
       case 'suspend':
         return this.#change(cluster, { suspend: edit.on });
       case 'pause':
         return this.#change(cluster, { paused: edit.on });
       case 'delete':
-        return this.#world.people.update(key('MongoDB', cluster), { delete: true });
+        return this.#sim.userStore.update(key('MongoDB', cluster), { delete: true });
       case 'recreate':
         return this.#put('MongoDB', cluster, clusterSpec(plan));
       case 'roles':
@@ -82,7 +81,7 @@ export class People {
       case 'version':
         return this.#change(cluster, { version: edit.version });
       case 'memberConfig':
-        return this.#change(cluster, { memberConfig: edit.rows.map((row) => TUNED[row]) });
+        return this.#change(cluster, { memberConfig: edit.rows.map((row) => MEMBER_CONFIGS[row]) });
       case 'counts':
         return this.#change(cluster, { [COUNTS[edit.part]]: edit.to });
       case 'routerConfig':
@@ -92,21 +91,21 @@ export class People {
       case 'operation':
         return this.#ask(cluster, edit);
       case 'cancel':
-        return this.#world.people.update(key('Operation', edit.name), {
+        return this.#sim.userStore.update(key('Operation', edit.name), {
           annotations: { [CANCEL_ANNOTATION]: 'somebody' },
         });
     }
   }
 
-  /** As the API stores it: it cannot know whether it will be refused. */
+  /** The API does not know whether the planner will refuse an operation. */
   async #ask(name: string, edit: Extract<Edit, { kind: 'operation' }>): Promise<void> {
-    const object = clusterNamed(this.#world, name);
+    const object = clusterNamed(this.#sim, name);
     if (object === null || object.metadata.deletionTimestamp !== null) throw new BelayError('NotFound', name);
     const spec = { mongodbResourceRef: { name }, ...this.#operation(object.metadata.uid, edit) };
     const document = { apiVersion: 'belay.dev/v1', kind: 'Operation', metadata: { name: edit.name }, spec };
     const checked = validate(document, { readOnlyKinds: true });
     if (checked.object === undefined) throw new BelayError('Invalid', `${checked.problems[0]?.message}`);
-    await this.#world.people.create({
+    await this.#sim.userStore.create({
       kind: 'Operation',
       namespace: 'default',
       name: edit.name,
@@ -117,7 +116,7 @@ export class People {
   }
 
   #operation(uid: string, { type, which }: Extract<Edit, { kind: 'operation' }>): Loose {
-    const names = membersOf(this.#world, uid).flatMap(({ record }) => record.owner?.member ?? []);
+    const names = membersOf(this.#sim, uid).flatMap(({ record }) => record.owner?.member ?? []);
     const member = names.sort()[which % Math.max(1, names.length)] ?? 'nobody-0';
     switch (type) {
       case 'RestartOne':
@@ -150,25 +149,25 @@ export class People {
     const name = namedSecret('default', `pw-${user}`, 'password');
     this.#passwords++;
     await this.#secrets.put(name, secret(`${CANARY}by-hand-${this.#passwords}`));
-    for (const plane of this.#world.planes) if (plane.alive) plane.provider?.secretChanged(name);
+    for (const plane of this.#sim.planes) if (plane.alive) plane.provider?.secretChanged(name);
   }
 
   async #change(cluster: string, change: Loose): Promise<void> {
-    const object = clusterNamed(this.#world, cluster);
+    const object = clusterNamed(this.#sim, cluster);
     if (object === null) throw new BelayError('NotFound', cluster);
     await this.#put('MongoDB', cluster, { ...(object.spec as Loose), ...change });
   }
 
   async #changeSecurity(cluster: string, change: Loose): Promise<void> {
-    const object = clusterNamed(this.#world, cluster);
+    const object = clusterNamed(this.#sim, cluster);
     const security = (object?.spec as MongoDBSpec | undefined)?.security;
     await this.#change(cluster, { security: { ...security, ...change } });
   }
 
-  /** Through the checks of admission: what is refused there is not the engine's business. */
+  /** Validates the document as admission does. */
   async #put(kind: 'MongoDB' | 'MongoDBUser', name: string, spec: Loose): Promise<StoredObject | null> {
-    const { people } = this.#world;
-    const current = objectsOf(this.#world, kind).find((object) => object.metadata.name === name) ?? null;
+    const { userStore } = this.#sim;
+    const current = objectsOf(this.#sim, kind).find((object) => object.metadata.name === name) ?? null;
     const document = { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec };
     const checked = validate(document, current === null ? {} : { current });
     const admitted = checked.object?.spec;
@@ -179,22 +178,22 @@ export class People {
     }
     const finalizers = [kind === 'MongoDB' ? CLUSTER_FINALIZER : USER_FINALIZER];
     if (current === null)
-      return people.create({ kind, namespace: 'default', name, finalizers, spec: admitted });
+      return userStore.create({ kind, namespace: 'default', name, finalizers, spec: admitted });
     if (current.metadata.deletionTimestamp !== null) throw new BelayError('BeingDeleted', name);
-    return people.update(key(kind, name), { spec: admitted });
+    return userStore.update(key(kind, name), { spec: admitted });
   }
 
   #try(cluster: string, what: string, act: () => Promise<unknown>): void {
-    const { timeline } = this.#world;
-    timeline.promised = true;
+    const { timeline } = this.#sim;
+    timeline.hasPromises = true;
     act().then(
       () => {
-        this.wishes.push({ at: timeline.now, cluster, what });
+        this.edits.push({ at: timeline.now, cluster, what });
         this.#changed();
-        this.#world.tell('people', `${what} ${cluster}`);
+        this.#sim.log('people', `${what} ${cluster}`);
       },
       (failure: unknown) =>
-        this.#world.tell('people', `${what} ${cluster} refused: ${(failure as Error).message}`),
+        this.#sim.log('people', `${what} ${cluster} refused: ${(failure as Error).message}`),
     );
   }
 }
@@ -218,7 +217,7 @@ function clusterSpec(plan: ClusterPlan): Loose {
   };
 }
 
-/** A sharded cluster has one for each of its parts. */
+/** A sharded cluster has one configuration per component. */
 const configOf = ({ sharded }: ClusterPlan, own: Loose): Loose =>
   sharded === null
     ? { additionalMongodConfig: own }
@@ -231,8 +230,7 @@ const COUNTS = {
   routers: 'mongosCount',
 } as const;
 
-/** Admission refuses what leaves no member that could be primary, or an even number of votes where it minds. */
-const TUNED: Readonly<Record<Extract<Edit, { kind: 'memberConfig' }>['rows'][number], Loose>> = {
+const MEMBER_CONFIGS: Readonly<Record<Extract<Edit, { kind: 'memberConfig' }>['rows'][number], Loose>> = {
   usual: {},
   preferred: { priority: 5 },
   hidden: { hidden: true, priority: 0 },

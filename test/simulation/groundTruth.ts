@@ -1,4 +1,4 @@
-/** Questions to the true world, for checkers and people: never to what a control plane believes. */
+/** Queries of the simulation's actual state, independent of what a control plane has observed. */
 
 import { compareConfigs, type ReplicaSetConfig, voters } from '../../simulator/src/member/config.ts';
 import { compareOpTimes } from '../../simulator/src/member/optime.ts';
@@ -9,7 +9,7 @@ import type { OwnerMarker } from '../../src/mongodb/plan/index.ts';
 import type { Machine, Run } from './machine.ts';
 import type { Mongod } from './mongod.ts';
 import type { Router } from './router.ts';
-import type { World } from './world.ts';
+import type { Simulation } from './simulation.ts';
 
 /** The lag up to which a secondary counts as healthy (S1). */
 const LAG_SECONDS = 10;
@@ -17,33 +17,30 @@ const LAG_SECONDS = 10;
 export interface TrueMember {
   readonly machine: Machine;
   readonly record: ServiceRecord;
-  /** Null: no process, or a router. */
+  /** Null for a router, and if no process runs. */
   readonly mongod: Mongod | null;
   readonly router: Router | null;
 }
 
-/**
- * What a question is about: `uid` for a whole cluster, `uid/group` for one of its replica sets or its routers. Of a cluster
- * that is one replica set both mean the same.
- */
+/** `uid` for a whole database, or `uid/group` for one of its replica sets or for its routers. */
 export type Part = string;
 
-/** What a member's name begins with: its replica set's name, or the routers'. */
+/** The prefix of a member's name: its replica set, or the routers. */
 export const groupOf = (member: string): string => member.slice(0, member.lastIndexOf('-'));
 
-/** Asked many thousand times in a run, so no text is made for it. */
+/** Avoids allocation, because it is called very often. */
 const isIn = (group: string, member: string): boolean =>
   member.startsWith(group) && member.lastIndexOf('-') === group.length;
 
 /** The group of a service's member. */
 export const partOf = ({ clusterUid, member }: OwnerMarker): Part => `${clusterUid}/${groupOf(member)}`;
 
-/** The database process of a run; null: there is none, or it is a router. */
+/** Null for a router, and if no process runs. */
 export const mongodOf = (run: Run | null | undefined): Mongod | null =>
   run?.process.kind === 'mongod' ? run.process : null;
 
-/** What was found at one moment, in which nothing changes: many ask the same. */
-export class Looked {
+/** Caches query results while the checkers run at one instant. */
+export class QueryCache {
   readonly members = new Map<Part, readonly TrueMember[]>();
   readonly quorums = new Map<Part, TrueQuorum | null>();
   readonly objects = new Map<string, readonly StoredObject[]>();
@@ -57,16 +54,16 @@ function once<Found>(known: Map<string, Found> | undefined, of: string, find: ()
   return found;
 }
 
-/** All members that exist anywhere for a part of a cluster. */
-export const membersOf = (world: World, part: Part): readonly TrueMember[] =>
-  once(world.looked?.members, part, () => foundNow(world, part));
+/** The members of a part on all hosts. */
+export const membersOf = (sim: Simulation, part: Part): readonly TrueMember[] =>
+  once(sim.queryCache?.members, part, () => foundNow(sim, part));
 
-function foundNow(world: World, part: Part): readonly TrueMember[] {
+function foundNow(sim: Simulation, part: Part): readonly TrueMember[] {
   const found: TrueMember[] = [];
   const slash = part.indexOf('/');
   const uid = slash < 0 ? part : part.slice(0, slash);
   const group = slash < 0 ? null : part.slice(slash + 1);
-  for (const machine of world.machines.values()) {
+  for (const machine of sim.machines.values()) {
     if (machine.disk.services.size === 0) continue;
     for (const record of machine.disk.services.values()) {
       if (record.owner?.clusterUid !== uid) continue;
@@ -79,7 +76,7 @@ function foundNow(world: World, part: Part): readonly TrueMember[] {
   return found;
 }
 
-/** The replica sets a cluster is to have, config servers first; one that is no more than wanted is named too. */
+/** The replica sets in the spec, config servers first. They may not exist yet. */
 export function setsOf(object: StoredObject): readonly Part[] {
   const spec = specOf(object);
   const { uid, name } = object.metadata;
@@ -88,30 +85,30 @@ export function setsOf(object: StoredObject): readonly Part[] {
   return [`${uid}/${name}-cfg`, ...shards];
 }
 
-/** Its sets, and its routers where it has some. */
+/** The replica sets and, of a sharded cluster, the routers. */
 export const partsOf = (object: StoredObject): readonly Part[] =>
   specOf(object).type === 'ShardedCluster' ? [...setsOf(object), routersOf(object)] : setsOf(object);
 
-/** The set that keeps a cluster's users: its only one, or the config servers. */
+/** The replica set that stores the users: the only one, or the config servers. */
 export const userSetOf = (object: StoredObject): Part => setsOf(object)[0] as Part;
 
-/** Sets that belong to a cluster by now: a shard does once it is registered. */
-export function belongingSets(world: World, object: StoredObject): readonly Part[] {
+/** The replica sets without the shards that are not registered yet. */
+export function registeredSets(sim: Simulation, object: StoredObject): readonly Part[] {
   const [first, ...shards] = setsOf(object);
   if (shards.length === 0) return [first as Part];
-  const known = primaryOf(world, first as Part)?.data.shards;
+  const known = primaryOf(sim, first as Part)?.data.shards;
   return [first as Part, ...shards.filter((shard) => known?.has(shard.split('/')[1] as string))];
 }
 
-/** Routers of a cluster; none of a replica set. */
+/** The routers. A replica set has no members in this part. */
 export const routersOf = (object: StoredObject): Part =>
   `${object.metadata.uid}/${object.metadata.name}-mongos`;
 
 /** The newest configuration any member of the set has. */
-export function configOf(world: World, set: Part): ReplicaSetConfig | null {
+export function configOf(sim: Simulation, set: Part): ReplicaSetConfig | null {
   let newest: ReplicaSetConfig | null = null;
-  for (const { machine, record, mongod } of membersOf(world, set)) {
-    // One whose process has just ended has it on its disk.
+  for (const { machine, record, mongod } of membersOf(sim, set)) {
+    // A stopped member has it on disk.
     const stored = machine.disk.volumes.get(record.volumeId)?.data.config ?? null;
     const config = mongod?.machine.config ?? stored;
     if (config !== null && (newest === null || compareConfigs(config, newest) > 0)) newest = config;
@@ -120,15 +117,15 @@ export function configOf(world: World, set: Part): ReplicaSetConfig | null {
 }
 
 /** The set's writable primary of the newest term. */
-export function primaryOf(world: World, set: Part): Mongod | null {
+export function primaryOf(sim: Simulation, set: Part): Mongod | null {
   let best: Mongod | null = null;
-  for (const { mongod } of membersOf(world, set)) {
+  for (const { mongod } of membersOf(sim, set)) {
     if (mongod?.writable && (best === null || mongod.machine.term > best.machine.term)) best = mongod;
   }
   return best;
 }
 
-/** PRIMARY, or SECONDARY within the lag limit; without a primary nobody's lag is known, and unknown is not healthy. */
+/** PRIMARY, or SECONDARY within the lag limit. Without a primary the lag is unknown, which is not healthy. */
 export function isHealthy(mongod: Mongod | null, primary: Mongod | null): boolean {
   if (mongod === null || mongod.phase !== 'listening') return false;
   const { state } = mongod;
@@ -139,8 +136,8 @@ export function isHealthy(mongod: Mongod | null, primary: Mongod | null): boolea
 }
 
 /**
- * Since when a member lacks something its primary has, in seconds; null: it has everything. Distances between times of
- * operations would count the time without a primary too, in which there was nothing to lack.
+ * The time in seconds of the oldest entry that the member lacks; null if it has all. A difference of optimes would also
+ * count a period without a primary.
  */
 function firstMissing(mongod: Mongod, primary: Mongod): number | null {
   const own = mongod.machine.applied.op;
@@ -150,13 +147,13 @@ function firstMissing(mongod: Mongod, primary: Mongod): number | null {
   return log[has + 1]?.op.s ?? null;
 }
 
-/** Whether any member of a set lags as servers tell it: by the distance of its last operation to its primary's. */
-export function someoneLags(world: World, set: Part): boolean {
-  const primary = primaryOf(world, set);
+/** Whether a member lags by the servers' own measure, the difference of optimes. */
+export function anyMemberLags(sim: Simulation, set: Part): boolean {
+  const primary = primaryOf(sim, set);
   const ahead = primary?.machine.applied.op?.s ?? 0;
   return (
     primary === null ||
-    membersOf(world, set).some(
+    membersOf(sim, set).some(
       ({ mongod }) => mongod !== null && ahead - (mongod.machine.applied.op?.s ?? 0) > LAG_SECONDS,
     )
   );
@@ -168,37 +165,37 @@ export interface TrueQuorum {
   readonly needed: number;
 }
 
-/** Voters of the newest configuration, and who of them is healthy. Null: no set was initiated. */
-export const quorumOf = (world: World, set: Part): TrueQuorum | null =>
-  once(world.looked?.quorums, set, () => quorumNow(world, set));
+/** The voters of the newest configuration, and the healthy ones. Null before the set is initiated. */
+export const quorumOf = (sim: Simulation, set: Part): TrueQuorum | null =>
+  once(sim.queryCache?.quorums, set, () => quorumNow(sim, set));
 
-function quorumNow(world: World, set: Part): TrueQuorum | null {
-  const config = configOf(world, set);
+function quorumNow(sim: Simulation, set: Part): TrueQuorum | null {
+  const config = configOf(sim, set);
   if (config === null) return null;
-  const primary = primaryOf(world, set);
+  const primary = primaryOf(sim, set);
   const hosts = voters(config).map((member) => member.host);
-  const healthy = hosts.filter((host) => isHealthy(world.listening.get(host) ?? null, primary));
+  const healthy = hosts.filter((host) => isHealthy(sim.listening.get(host) ?? null, primary));
   return { voters: hosts, healthy, needed: Math.floor(hosts.length / 2) + 1 };
 }
 
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** All objects of a kind as they are in the store now. */
-export const objectsOf = (world: World, kind: string): readonly StoredObject[] =>
-  once(world.looked?.objects, kind, () =>
-    [...world.installation.disk.objects.values()].filter((object) => object.kind === kind),
+export const objectsOf = (sim: Simulation, kind: string): readonly StoredObject[] =>
+  once(sim.queryCache?.objects, kind, () =>
+    [...sim.installation.disk.objects.values()].filter((object) => object.kind === kind),
   );
 
-export const clusterNamed = (world: World, name: string): StoredObject | null =>
-  objectsOf(world, 'MongoDB').find((object) => object.metadata.name === name) ?? null;
+export const clusterNamed = (sim: Simulation, name: string): StoredObject | null =>
+  objectsOf(sim, 'MongoDB').find((object) => object.metadata.name === name) ?? null;
 
-export const clusterByUid = (world: World, uid: string): StoredObject | null =>
-  objectsOf(world, 'MongoDB').find((object) => object.metadata.uid === uid) ?? null;
+export const clusterByUid = (sim: Simulation, uid: string): StoredObject | null =>
+  objectsOf(sim, 'MongoDB').find((object) => object.metadata.uid === uid) ?? null;
 
 export const specOf = (object: StoredObject): MongoDBSpec => object.spec as MongoDBSpec;
 export const statusOf = (object: StoredObject): MongoDBStatus | null => object.status as MongoDBStatus | null;
 
-/** How many members the document asks for in all, routers included; a Standalone is a set of one. */
+/** The number of members in the spec, including routers. */
 export function membersWanted(object: StoredObject): number {
   const spec = specOf(object);
   if (spec.type === 'ShardedCluster')
@@ -206,7 +203,7 @@ export function membersWanted(object: StoredObject): number {
   return spec.type === 'ReplicaSet' ? spec.members : 1;
 }
 
-/** How many members the document asks for in one set or for routers. */
+/** The number of members in the spec for one part. */
 export function membersWantedIn(object: StoredObject, part: Part): number {
   const spec = specOf(object);
   if (spec.type !== 'ShardedCluster') return membersWanted(object);
@@ -215,17 +212,16 @@ export function membersWantedIn(object: StoredObject, part: Part): number {
 }
 
 /** A set's healthy members, or the routers that answer and reach the config servers. */
-export function healthyIn(world: World, part: Part): number {
-  const primary = primaryOf(world, part);
-  return membersOf(world, part).filter(
-    ({ mongod, router }) => isHealthy(mongod, primary) || isServing(router),
-  ).length;
+export function healthyIn(sim: Simulation, part: Part): number {
+  const primary = primaryOf(sim, part);
+  return membersOf(sim, part).filter(({ mongod, router }) => isHealthy(mongod, primary) || isServing(router))
+    .length;
 }
 
 /** A router that answers and reaches the config servers. */
 export const isServing = (router: Router | null): boolean =>
   router !== null && router.phase === 'listening' && !router.stuck && router.configPrimary() !== null;
 
-/** Somebody can use it: it has users. Before that nothing can be hurt. */
-export const isInUse = (world: World, part: Part): boolean =>
-  membersOf(world, part).some(({ mongod }) => (mongod?.data.users.size ?? 0) > 0);
+/** It has users, so applications may depend on it. */
+export const isInUse = (sim: Simulation, part: Part): boolean =>
+  membersOf(sim, part).some(({ mongod }) => (mongod?.data.users.size ?? 0) > 0);
