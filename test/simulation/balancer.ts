@@ -109,7 +109,7 @@ export class Balancer {
   #write(at: Mongod | null, change: Change, over: (how: string) => void, then: () => void): void {
     const came = ({ kind }: Answer): void => {
       if (kind === 'done') then();
-      else over(`is left at ${change.kind}`);
+      else over(`is interrupted at ${change.kind}`);
     };
     if (at === null) came({ kind: 'lost' });
     else at.write(change, this.#sim.timeline.now + WRITE_LIMIT, came);

@@ -377,7 +377,7 @@ export class Channel implements Agents {
   }
 
   #query<T>(host: string, read: (agent: Agent) => T | Promise<T>): Promise<T> {
-    return this.#ask(host, 'look', async (agent) => read(agent), READ_TIMEOUT, 'later');
+    return this.#ask(host, 'read', async (agent) => read(agent), READ_TIMEOUT, 'later');
   }
 
   #effect<T>(
@@ -403,7 +403,7 @@ export class Channel implements Agents {
       const message = `the agent on ${host} is not connected`;
       return Promise.reject(new BelayError('AgentNotConnected', message, { retry: 'later' }));
     }
-    if (what !== 'look' && !this.#options.crashPoint(`before ${what}`)) return never();
+    if (what !== 'read' && !this.#options.crashPoint(`before ${what}`)) return never();
     const { agent } = entry;
     const faults = this.#options.faults(host, what);
     return new Promise<T>((resolve, reject) => {
@@ -427,7 +427,7 @@ export class Channel implements Agents {
         if (faults.answerLost || entry.agent !== agent) return;
         this.#deliver(host, entry, () =>
           settle(() => {
-            if (what !== 'look' && !this.#options.crashPoint(`after ${what}`)) return;
+            if (what !== 'read' && !this.#options.crashPoint(`after ${what}`)) return;
             end();
           }),
         );

@@ -133,7 +133,7 @@ export class ControlPlane {
     gate
       .open()
       .then(() => engine.open())
-      .catch(() => this.kill('it could not open'));
+      .catch(() => this.kill('because it could not open its store'));
   }
 
   /** Pauses the process, as swapping or a live migration would. It handles the pending events afterwards. */

@@ -126,7 +126,7 @@ function userDiffers(
     const has = roles(users.get(name)?.roles.map(({ role }) => role) ?? []);
     const expected = roles(spec.roles.map((role) => role.name));
     if (has !== expected)
-      return `user ${name} is called Ready and has roles ${has || 'none'}, not ${expected}`;
+      return `user ${name} is reported as Ready and has roles ${has || 'none'}, not ${expected}`;
   }
   const left = [...users.keys()].find((name) => /^admin\.(app|late)/.test(name) && !named.has(name));
   return left === undefined ? null : `user ${left} is still there`;

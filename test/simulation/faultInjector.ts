@@ -88,7 +88,7 @@ export class FaultInjector implements FaultModel {
     if (!intents.some(({ step }) => SHARDING_STEPS.has(step))) return;
     if (!this.#happens(this.#rates.shardingCrashes)) return;
     const plane = this.#sim.planes.find((one) => one.name === name);
-    this.#sim.timeline.after(this.#rng.below(200), () => plane?.kill('in the middle of it'));
+    this.#sim.timeline.after(this.#rng.below(200), () => plane?.kill('during a sharding step'));
   }
 
   /** Crashes a peer of the step's member, and delays the write until the crash can be known. */
@@ -99,7 +99,7 @@ export class FaultInjector implements FaultModel {
     );
     const victim = others[this.#rng.below(Math.max(1, others.length))]?.mongod;
     if (victim != null) {
-      this.#sim.log('FAULT', `ambush: ${victim.host} dies`);
+      this.#sim.log('FAULT', `${victim.host} crashes during the intent of a peer`);
       victim.kill();
     }
     return { millis: 30 + this.#rng.below(300), fails: 'no', full: false };
@@ -120,7 +120,7 @@ export class FaultInjector implements FaultModel {
       this.#sim.timeline.after(millis + 1, forget);
     }
     const fails = this.#happens(operationFails)
-      ? { code: 'OperationFailed', message: 'the machine said no' }
+      ? { code: 'OperationFailed', message: 'injected failure' }
       : null;
     return { millis, fails };
   }
@@ -161,7 +161,7 @@ export class FaultInjector implements FaultModel {
       plane.spare();
       plane.start();
     }
-    this.#sim.log('CALM', 'faults are over');
+    this.#sim.log('FAULT', 'all faults have ended');
   }
 
   /** Undoes a fault after this time, or at `end`. */
@@ -180,7 +180,7 @@ export class FaultInjector implements FaultModel {
       case 'agentCrash':
       case 'diskFull':
       case 'slowHost':
-      case 'staleLooks':
+      case 'staleReports':
       case 'processKill':
       case 'runtimeGone':
       case 'foreignVolume':
@@ -199,7 +199,7 @@ export class FaultInjector implements FaultModel {
         }
         return;
       case 'planeKill':
-        sim.planes[fault.plane]?.kill('by force');
+        sim.planes[fault.plane]?.kill('by SIGKILL');
         return;
       case 'planeStall':
         sim.planes[fault.plane]?.stall(fault.millis);
@@ -219,8 +219,7 @@ export class FaultInjector implements FaultModel {
         sim.planes[fault.plane]?.breakFeed();
         return;
       default:
-        if (isSharded(fault))
-          beginSharded(sim, fault, (...words) => this.#for(...words), this.balancerChanges);
+        if (isSharded(fault)) beginSharded(sim, fault, (...args) => this.#for(...args), this.balancerChanges);
         else this.#onCluster(fault);
     }
   }
@@ -245,7 +244,7 @@ export class FaultInjector implements FaultModel {
       case 'slowHost':
         this.#for(fault.millis, this.#sim.network.slow(machine.name, fault.by));
         return;
-      case 'staleLooks':
+      case 'staleReports':
         this.#stale.set(machine.name, fault.by);
         this.#for(fault.millis, () => this.#stale.delete(machine.name));
         return;
@@ -291,7 +290,7 @@ export class FaultInjector implements FaultModel {
           this.#storeState = 'good';
         });
         return;
-      case 'copies':
+      case 'initialSyncFails':
         this.#initialSyncFails = true;
         this.#for(fault.millis, () => {
           this.#initialSyncFails = false;
@@ -305,8 +304,8 @@ export class FaultInjector implements FaultModel {
           );
         }
         return;
-      case 'meddle':
-        this.#meddle(fault.cluster, fault.how);
+      case 'manualChange':
+        this.#changeManually(fault.cluster, fault.how);
         return;
       default:
     }
@@ -332,7 +331,7 @@ export class FaultInjector implements FaultModel {
   }
 
   /** A user changes managed users, roles or the replica set configuration directly. */
-  #meddle(cluster: string, how: ManualChange): void {
+  #changeManually(cluster: string, how: ManualChange): void {
     const object = clusterNamed(this.#sim, cluster);
     const app = how === 'dropAppUser' && object !== null;
     const primary = app ? primaryOf(this.#sim, userSetOf(object)) : this.#somePrimary(cluster);
@@ -340,12 +339,12 @@ export class FaultInjector implements FaultModel {
     const { users } = primary.data;
     const write = (change: Parameters<typeof primary.write>[0]): void =>
       primary.write(change, null, () => {});
-    this.#sim.log('person', `${how} in ${cluster}`);
+    this.#sim.log('user', `${how} in ${cluster}`);
     this.manualChanges.add(how);
     if (how === 'votes') this.votesChangedAt = this.#sim.timeline.now;
     const changed = (name: string): void => {
       const user = users.get(name);
-      if (user !== undefined) write({ kind: 'user', user: { ...user, password: 'changed by a person' } });
+      if (user !== undefined) write({ kind: 'user', user: { ...user, password: 'changed by a user' } });
     };
     switch (how) {
       case 'dropMonitor':

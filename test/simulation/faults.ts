@@ -16,7 +16,7 @@ export type FaultKind =
   | { readonly kind: 'cutHosts'; readonly a: string; readonly b: string; readonly millis: Millis }
   | { readonly kind: 'isolate'; readonly host: string; readonly millis: Millis; readonly silently: boolean }
   | { readonly kind: 'slowHost'; readonly host: string; readonly millis: Millis; readonly by: Millis }
-  | { readonly kind: 'staleLooks'; readonly host: string; readonly millis: Millis; readonly by: Millis }
+  | { readonly kind: 'staleReports'; readonly host: string; readonly millis: Millis; readonly by: Millis }
   | { readonly kind: 'diskFull'; readonly host: string; readonly millis: Millis }
   | { readonly kind: 'planeKill'; readonly plane: number }
   | { readonly kind: 'planeStall'; readonly plane: number; readonly millis: Millis }
@@ -26,8 +26,8 @@ export type FaultKind =
   | { readonly kind: 'store'; readonly how: 'slow' | 'failing' | 'full'; readonly millis: Millis }
   | { readonly kind: 'feedBreaks'; readonly plane: number }
   | { readonly kind: 'stepDowns'; readonly cluster: string; readonly times: number }
-  | { readonly kind: 'meddle'; readonly cluster: string; readonly how: ManualChange }
-  | { readonly kind: 'copies'; readonly millis: Millis }
+  | { readonly kind: 'manualChange'; readonly cluster: string; readonly how: ManualChange }
+  | { readonly kind: 'initialSyncFails'; readonly millis: Millis }
   | { readonly kind: 'shortCertificates'; readonly millis: Millis; readonly life: Millis }
   /** A majority of the config servers is isolated. */
   | { readonly kind: 'configCut'; readonly cluster: string; readonly which: number; readonly millis: Millis }
@@ -138,7 +138,7 @@ export const KINDS: readonly UsualKind[] = [
   'cutHosts',
   'isolate',
   'slowHost',
-  'staleLooks',
+  'staleReports',
   'diskFull',
   'planeKill',
   'planeStall',
@@ -148,8 +148,8 @@ export const KINDS: readonly UsualKind[] = [
   'store',
   'feedBreaks',
   'stepDowns',
-  'meddle',
-  'copies',
+  'manualChange',
+  'initialSyncFails',
   'shortCertificates',
 ];
 
@@ -181,7 +181,7 @@ function drawOne(rng: Rng, kind: UsualKind, context: FaultContext): FaultKind {
       return { kind, host, millis, silently };
     case 'slowHost':
       return { kind, host, millis, by: 50 + rng.below(2 * SECOND) };
-    case 'staleLooks':
+    case 'staleReports':
       return { kind, host, millis, by: 200 + rng.below(6 * SECOND) };
     case 'planeKill':
       return { kind, plane };
@@ -200,7 +200,7 @@ function drawOne(rng: Rng, kind: UsualKind, context: FaultContext): FaultKind {
       return { kind, plane };
     case 'stepDowns':
       return { kind, cluster, times: 1 + rng.below(3) };
-    case 'meddle': {
+    case 'manualChange': {
       const all: readonly ManualChange[] = [
         'dropMonitor',
         'changeBackup',
@@ -212,7 +212,7 @@ function drawOne(rng: Rng, kind: UsualKind, context: FaultContext): FaultKind {
       ];
       return { kind, cluster, how: rng.pick(all) };
     }
-    case 'copies':
+    case 'initialSyncFails':
       return { kind, millis };
     case 'shortCertificates':
       return { kind, millis, life: 2 * SECOND + rng.below(40 * SECOND) };

@@ -199,7 +199,7 @@ export class MaintenanceClients {
     const actions = reply.groups.flat();
     const pending = actions.filter(({ status }) => status === 'PENDING');
     const silent = pending.find(({ refusal }) => refusal !== null && refusal.message === '');
-    if (silent !== undefined) this.#fail(`${plan.name} is refused ${silent.reason} without a word`);
+    if (silent !== undefined) this.#fail(`${plan.name} is refused ${silent.reason} without a message`);
     const performed = actions.length - pending.length;
     if (plan.together && pending.length > 0 && performed > 0)
       this.#fail(`${performed} of ${actions.length} actions of the group ${plan.name} are granted`);
@@ -222,7 +222,7 @@ export class MaintenanceClients {
     task.working.add(id);
     timeline.after(100 + this.#rng.below(500), () => {
       if (plan.work === 'reboot' && plan.scope === 'hosts') machine.crash();
-      else if (plan.work !== 'look') killOn(machine, view.action);
+      else if (plan.work !== 'inspect') killOn(machine, view.action);
     });
     timeline.after(600 + plan.workMillis, () => {
       if (plan.work === 'reboot' && plan.scope === 'hosts') machine.boot();
@@ -254,7 +254,7 @@ export class MaintenanceClients {
   #complete(task: Task, id: string): void {
     this.#ask(
       (gate) => gate.complete([id]),
-      ({ status }) => this.#log(`${task.plan.name} gives ${id} back: ${status}`),
+      ({ status }) => this.#log(`${task.plan.name} releases ${id}: ${status}`),
       () => this.#later(task, () => this.#complete(task, id)),
     );
   }
@@ -273,7 +273,7 @@ export class MaintenanceClients {
   }
 
   #log(what: string): void {
-    this.#sim.log('maintainer', what);
+    this.#sim.log('maintenance', what);
   }
 }
 

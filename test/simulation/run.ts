@@ -192,7 +192,7 @@ class Run {
     if (!settled)
       return trace.fail(
         'L1',
-        `not converged ${this.#convergence / MINUTE} minutes after calm: ${this.#unsettled()}`,
+        `not converged ${this.#convergence / MINUTE} minutes after the faults ended: ${this.#unsettled()}`,
       );
     // Wait for the delayed requests.
     await timeline.run(
@@ -239,7 +239,7 @@ class Run {
       const { mongodbResourceRef } = operation.spec as Operation['spec'];
       const cluster = clusterNamed(this.#sim, mongodbResourceRef.name);
       const status = operation.status as Operation['status'];
-      if (cluster === null) return `operation ${operation.metadata.name} has no cluster any more`;
+      if (cluster === null) return `operation ${operation.metadata.name} has no database`;
       const rests = statusOf(cluster)?.phase === 'Suspended' || blockOf(cluster) !== null;
       if (rests && status?.message) continue;
       return `operation ${operation.metadata.name} is ${status?.state}: ${status?.message}`;
@@ -258,18 +258,18 @@ class Run {
       return `is blocked by ${block} without cause (${shown})`;
     if (block !== null)
       return this.#sim.timeline.now - this.#effectAt < STANDSTILL
-        ? `is blocked by ${block} and still at work (${shown})`
+        ? `is blocked by ${block} and still gets effects (${shown})`
         : null;
     const spec = specOf(object);
     if (spec.paused && object.metadata.deletionTimestamp === null)
       return `is paused and does not say so (${shown})`;
     if (status.phase === 'Suspended') {
       const left = membersOf(this.#sim, uid);
-      return left.length === 0 ? null : `is called Suspended with ${left.length} runtimes`;
+      return left.length === 0 ? null : `is reported as Suspended with ${left.length} runtimes`;
     }
     if (status.phase !== 'Ready') return `is ${shown}`;
     const why = differs(this.ctx, object);
-    return why === null ? null : `is called Ready though ${why}`;
+    return why === null ? null : `is reported as Ready though ${why}`;
   }
 
   // ── L4 ─────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -284,7 +284,7 @@ class Run {
     if (unhealthy === undefined || healthy === undefined || good.some((object) => blockOf(object) !== null))
       return;
     sim.hanging = unhealthy.metadata.uid;
-    sim.log('NEIGHBOUR', `${unhealthy.metadata.name} answers nothing`);
+    sim.log('ISOLATION', `${unhealthy.metadata.name} hangs`);
     for (const { metadata } of [unhealthy, healthy]) {
       const plan = scenario.clusters.find(({ name }) => name === metadata.name);
       const edit = { kind: 'roles', name: 'neighbour', at: 0, cluster: metadata.name } as const;
@@ -303,9 +303,9 @@ class Run {
         `${healthy.metadata.name} waits for ${unhealthy.metadata.name}: ${status?.message}`,
       );
     sim.hanging = null;
-    sim.log('NEIGHBOUR', `${unhealthy.metadata.name} answers again`);
+    sim.log('ISOLATION', `${unhealthy.metadata.name} responds again`);
     if (going() && !(await this.#settle(sim.timeline.now + this.#convergence, going)) && going())
-      sim.trace.fail('L1', `not converged after a neighbour was well again: ${this.#unsettled()}`);
+      sim.trace.fail('L1', `not converged after a hang ended: ${this.#unsettled()}`);
   }
 
   // ── L2 ─────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -315,7 +315,10 @@ class Run {
     const members = scenario.clusters.reduce((sum, { members: count }) => sum + count, 0);
     const limit = EFFECTS_EACH * (members + 7) * (1 + users.edits.length);
     if (effects > limit)
-      this.#sim.trace.fail('L2', `${effects} effects after calm, more than ${limit} for ${members} members`);
+      this.#sim.trace.fail(
+        'L2',
+        `${effects} effects after the faults ended, more than ${limit} for ${members} members`,
+      );
   }
 
   /** After convergence there must be no effect, no intent, and no change of phase or condition, except for lag. */
@@ -325,7 +328,7 @@ class Run {
     // A block may have been temporary.
     const again = this.#unsettled() !== null;
     if (again && !(await this.#settle(timeline.now + this.#convergence, going)) && going())
-      return trace.fail('L1', `not settled for long: ${this.#unsettled()}`);
+      return trace.fail('L1', `did not stay settled: ${this.#unsettled()}`);
     if (!going()) return;
     const [effects, journal, shown] = [this.#effects, installation.disk.journal.size, this.#shown()];
     // Blocked steps are retried with backoff.

@@ -70,7 +70,7 @@ function switchByHand(
   if (config === null || config.data.shards.size === 0) return;
   const { uid, name } = object.metadata;
   const apart = on && !autoMerge ? ', the AutoMerger off' : '';
-  sim.log('person', `switches the balancer of ${name} ${on ? 'on' : 'off'}${apart}`);
+  sim.log('user', `switches the balancer of ${name} ${on ? 'on' : 'off'}${apart}`);
   const manualChange: BalancerChange = { at: sim.timeline.now, uid, on, autoMerge, kept: false };
   balancerChanges.push(manualChange);
   config.write({ kind: 'balancer', on, autoMerge }, null, (answer) => {

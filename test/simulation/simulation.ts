@@ -208,7 +208,7 @@ export class Simulation {
       hangs: ({ serviceId, clusterUid }) => this.#hangs(serviceId, clusterUid),
       crashAfter: () => this.faultModel.crashAfter(),
       died: (plane, where) => {
-        this.log(plane.name, `dies ${where}`);
+        this.log(plane.name, `crashes ${where}`);
         this.faultModel.planeDied(plane);
       },
       log: (plane, level, message, fields) => this.#logged(plane, level, message, fields),

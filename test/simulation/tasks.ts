@@ -21,7 +21,7 @@ export interface TaskPlan {
   /** A dry run precedes the request. */
   readonly dry: boolean;
   /** What is done under each lock, and how long it takes. */
-  readonly work: 'reboot' | 'kill' | 'look';
+  readonly work: 'reboot' | 'kill' | 'inspect';
   readonly workMillis: Millis;
   /** How the locks end. With `expire`, they are never released. */
   readonly end: 'complete' | 'drop' | 'expire';
@@ -62,7 +62,7 @@ export function drawTasks(rng: Rng, { hosts, clusters, faultsEndAt }: TaskContex
       maxInFlight: rng.chance(0.5) ? 1 : 0,
       stepDown: rng.chance(0.4),
       dry: rng.chance(0.3),
-      work: rng.pick(['reboot', 'reboot', 'kill', 'look']),
+      work: rng.pick(['reboot', 'reboot', 'kill', 'inspect']),
       workMillis,
       end: rng.pick(['complete', 'complete', 'drop', 'expire']),
       patience: 10 * SECOND + rng.below(50 * SECOND),

@@ -190,10 +190,10 @@ export class Users {
       () => {
         this.edits.push({ at: timeline.now, cluster, what });
         this.#changed();
-        this.#sim.log('people', `${what} ${cluster}`);
+        this.#sim.log('user', `${what} ${cluster}`);
       },
       (failure: unknown) =>
-        this.#sim.log('people', `${what} ${cluster} refused: ${(failure as Error).message}`),
+        this.#sim.log('user', `${what} ${cluster} refused: ${(failure as Error).message}`),
     );
   }
 }

@@ -58,7 +58,7 @@ async function expectFinished(run: AdoptionRun, members: number): Promise<void> 
 }
 
 test.each(Object.entries(TOPOLOGIES))(
-  '%s: one election, no lost vote, and an exact way back',
+  '%s: one election, no lost vote, and an abort that restores the original members',
   async (_, [old, members]) => {
     const run = await new AdoptionRun(1).setUp(old);
     const [original, term = 0] = [run.members, run.primary?.machine.term];

@@ -49,7 +49,7 @@ function everyPair({ trace }: Simulation, running: readonly (Mongod | Router)[])
       if (!tlsCompatible(a.options.tlsMode, b.options.tlsMode))
         trace.fail(
           'S12',
-          `${a.host} (${a.options.tlsMode}) cannot speak to ${b.host} (${b.options.tlsMode})`,
+          `${a.host} (${a.options.tlsMode}) cannot connect to ${b.host} (${b.options.tlsMode})`,
         );
     }
   }

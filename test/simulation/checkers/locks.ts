@@ -100,7 +100,7 @@ export const locks: Checker = (ctx) => {
       const { owner } = effect.operation.spec;
       const place = owner === null ? undefined : lockedPlace(sim, owner.clusterUid, owner.member);
       if (place !== undefined)
-        sim.trace.fail('S13', `${owner?.member} is made anew while ${place} is in maintenance`);
+        sim.trace.fail('S13', `${owner?.member} is recreated while ${place} is in maintenance`);
     },
   };
 };
@@ -167,7 +167,10 @@ function checkStepDown(sim: Simulation, { leaders }: Known, plane: string, lock:
     ({ machine, record, mongod }) => mongod === primary && lock.services.has(`${machine.name}/${record.id}`),
   );
   if (isLocked)
-    sim.trace.fail('S13', `${plane} grants ${nameOf(lock.entry)} though ${primary.host} leads ${part} there`);
+    sim.trace.fail(
+      'S13',
+      `${plane} grants ${nameOf(lock.entry)} though ${primary.host} is the primary of ${part}`,
+    );
 }
 
 const isDecision = (batch: Batch): boolean => batch.state?.uid === 'maintenance';

@@ -75,7 +75,7 @@ function contradictsReports(
   if (quorum === null || !quorum.healthy.includes(address) || back || byHand) return null;
   const others = quorum.voters.filter((voter) => voter !== address && !dead(voter));
   if (others.length >= quorum.needed) return null;
-  return `it was told that only ${others.length} other voters run, ${quorum.needed} are needed`;
+  return `its reports show that only ${others.length} other voters run, ${quorum.needed} are needed`;
 }
 
 /** Why stopping this process costs the majority; null if it does not. */

@@ -41,7 +41,7 @@ export const oneAtATime: Checker = (ctx) => {
       open.set(effect.record.id, { at: sim.timeline.now, old: mongod });
       // Stopping a process that was still starting disrupts nothing.
       if (others.length > 0 && mongod.phase === 'listening')
-        sim.trace.fail('S2', `${machine.name} stops ${member} while ${others.join(', ')} is down by us`);
+        sim.trace.fail('S2', `${machine.name} stops ${member} while ${others.join(', ')} is being restarted`);
     },
     member: (mongod, outputs) => {
       // A member may recover and fail again within one second.

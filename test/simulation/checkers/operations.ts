@@ -45,7 +45,7 @@ export const operations: Checker = ({ sim, injector }) => {
         state === 'Succeeded' && injector.manualChanges.size === 0
           ? unfinishedWork(sim, operation, then)
           : null;
-      if (why !== null) sim.trace.fail('A13', `${name} is called Succeeded though ${why}`);
+      if (why !== null) sim.trace.fail('A13', `${name} is reported as Succeeded though ${why}`);
     }
   };
   return { second: check, committed: check };
@@ -104,7 +104,7 @@ function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before
           password !== null &&
           users?.get(name)?.password === password,
       );
-      return same === undefined ? null : `${same[0]} has the password it had`;
+      return same === undefined ? null : `${same[0]} has its old password`;
     }
     case 'RaiseFCV': {
       for (const set of sets) {

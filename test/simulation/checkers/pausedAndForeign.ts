@@ -32,7 +32,7 @@ export const pausedAndForeign: Checker = ({ sim }) => {
         });
       }
       foreign.forEach((text, where) => {
-        if (foreignText(where) !== text) sim.trace.fail('S11', `what is not ours was touched: ${where}`);
+        if (foreignText(where) !== text) sim.trace.fail('S11', `a foreign service was changed: ${where}`);
       });
     },
     effect: (machine, effect) => {

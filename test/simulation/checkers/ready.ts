@@ -54,7 +54,7 @@ export const ready: Checker = ({ sim }) => {
         else if (!badSince.has(uid)) badSince.set(uid, now);
         const since = badSince.get(uid);
         if (since !== undefined && now - since > NOTICED && sim.planes.some((p) => p.alive))
-          sim.trace.fail('S15', `${name} is called Ready though ${unhealthy}`);
+          sim.trace.fail('S15', `${name} is reported as Ready though ${unhealthy}`);
       }
     },
   };

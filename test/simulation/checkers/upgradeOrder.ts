@@ -28,7 +28,7 @@ export const upgradeOrder: Checker = ({ sim }) => ({
     if (specOf(object).type !== 'ShardedCluster') return;
     const part = partOf(spec.owner);
     const together = registeredSets(sim, object);
-    if (record.version === null) return begins(sim, object, together, spec);
+    if (record.version === null) return checkNewRouter(sim, object, together, spec);
     if (part !== routersOf(object) && !together.includes(part)) return;
     const own = membersOf(sim, part).find((member) => member.record === record);
     if (own !== undefined && !counts(sim, part, own)) return;
@@ -45,7 +45,7 @@ export const upgradeOrder: Checker = ({ sim }) => ({
 });
 
 /** A new router has no newer major version than any server. */
-function begins(
+function checkNewRouter(
   sim: Simulation,
   object: StoredObject,
   together: readonly Part[],

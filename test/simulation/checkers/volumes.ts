@@ -22,7 +22,7 @@ export const volumes: Checker = ({ sim, users }) => {
       const volume = machine.disk.volumes.get(volumeId);
       const fail = (why: string): void =>
         sim.trace.fail('S4', `${machine.name} deletes volume ${volumeId} of ${member}: ${why}`);
-      if (volume?.owner == null) return fail('nobody owns it');
+      if (volume?.owner == null) return fail('it has no owner');
       if (volume.owner.clusterUid !== clusterUid || volume.owner.member !== member)
         return fail(`it belongs to ${volume.owner.member} of ${volume.owner.clusterUid}`);
       const inUse = [...machine.disk.services.values()].find((service) => service.volumeId === volumeId);
@@ -39,7 +39,7 @@ export const volumes: Checker = ({ sim, users }) => {
       const fewer = users.edits.some(
         ({ cluster, what }) => LEAVES.has(what) && cluster === object.metadata.name,
       );
-      if (!fewer) fail('nobody asked for it');
+      if (!fewer) fail('no user requested it');
     },
   };
 };

@@ -14,14 +14,18 @@ export const waits: Checker = ({ sim }) => ({
       const { act, converged } = planned;
       const silent = act === null && planned.waits.length === 0 && planned.blocks.length === 0;
       if (silent !== converged)
-        fail(converged ? 'converged, and yet not' : 'nothing is done and nothing is said');
+        fail(
+          converged
+            ? 'converged with a step, wait or block'
+            : 'not converged, but without a step, wait or block',
+        );
       for (const wait of planned.waits) {
         if (wait.on === '' || wait.detail === '') fail('a wait without a reason');
         if (!(wait.until > now)) fail(`a wait for ${wait.on} until ${wait.until - now} ms ago`);
       }
       for (const block of planned.blocks as readonly { by: string; detail: string; fix?: string }[]) {
         if (block.by === '' || block.detail === '' || !block.fix)
-          fail(`a block without reason or way out: ${block.by}`);
+          fail(`a block without a reason or a fix: ${block.by}`);
       }
       if (act !== null && (act.because as string) === '') fail('an act without a reason');
       return planned;
