@@ -58,3 +58,13 @@ export const formatMoment = (at: Millis): string => `${new Date(at).toISOString(
 /** How many there are, for people: `1 member`, `3 members`. */
 export const formatCount = (count: number, noun: string): string =>
   `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+const MAX_LISTED = 5;
+
+/** Names in a sentence: `a, b and c`. A long list ends in a count. */
+export function formatList(names: readonly string[]): string {
+  if (names.length <= 1) return names.join('');
+  const shown = Math.min(names.length, MAX_LISTED) - 1;
+  const rest = names.length > MAX_LISTED ? `${names.length - shown} more` : names[shown];
+  return `${names.slice(0, shown).join(', ')} and ${rest}`;
+}

@@ -50,7 +50,7 @@ import { autoReplaceNote } from './repair/autoReplace.ts';
 import { planUrgentRenewals } from './repair/certificates.ts';
 import { planDamageReports, planRepairs } from './repair/planner.ts';
 import { planHealth } from './repair/unhealthyMembers.ts';
-import { explain } from './status/advice/explain.ts';
+import { explainBlocks } from './status/advice/explain.ts';
 import { definitionOf } from './steps.ts';
 
 /** Runs last, whatever the barriers. It adds steps beside the others' action, or makes that action wait. */
@@ -155,7 +155,10 @@ const pausedBlock = (desired: Desired): Decision =>
 function collect(input: PlannerInput, decisions: readonly Decision[]): Plan {
   const acts = decisions.filter((d) => d.kind === 'act');
   const waits = unique(decisions.filter((d) => d.kind === 'wait'));
-  const blocks = unique(decisions.filter((d) => d.kind === 'blocked')).map((block) => explain(input, block));
+  const blocks = explainBlocks(
+    input,
+    decisions.filter((d) => d.kind === 'blocked'),
+  );
   return {
     act: acts[0] ?? null,
     waits,

@@ -160,6 +160,15 @@ export type Advice =
   | { readonly recover: 'member' | 'replicaSet'; readonly name: string }
   | { readonly recover: 'data' };
 
+/** What a block concerns, if not the whole database. */
+export interface Subject {
+  readonly members?: readonly string[];
+  /** The replica set as a whole. */
+  readonly replicaSet?: string;
+  /** The detail without the members' names. Blocks with the same reason and cause are reported once. */
+  readonly cause?: string;
+}
+
 export type Decision =
   | {
       readonly kind: 'act';
@@ -173,26 +182,31 @@ export type Decision =
       readonly until: Millis;
       readonly detail: string;
       readonly member?: string;
+      /** These two are as in `Subject`, for a wait that stalls. */
+      readonly replicaSet?: string;
+      readonly cause?: string;
     }
-  | {
+  | (Subject & {
       readonly kind: 'blocked';
       readonly by: BlockReason;
       readonly needs: 'person' | 'spec' | 'capacity';
+      /** The cause in one or two short sentences. Commands belong in the advice. */
       readonly detail: string;
       /** Alternatives, least destructive first. */
       readonly advice: readonly [Advice, ...Advice[]];
-    }
+    })
   | { readonly kind: 'converged' };
 
+export type Wait = Extract<Decision, { kind: 'wait' }>;
 export type Block = Extract<Decision, { kind: 'blocked' }>;
 
-/** `fix` is the text of the remedies. */
+/** `fix` is the text of the remedies, for plans and errors, which cannot list them. */
 export type ExplainedBlock = Block & { readonly remedies: readonly Remedy[]; readonly fix: string };
 
 /** The decisions of one reconcile: at most one action, and all waits and blocks. */
 export interface Plan {
   readonly act: Extract<Decision, { kind: 'act' }> | null;
-  readonly waits: readonly Extract<Decision, { kind: 'wait' }>[];
+  readonly waits: readonly Wait[];
   readonly blocks: readonly ExplainedBlock[];
   readonly converged: boolean;
   readonly backup?: BackupPlan;

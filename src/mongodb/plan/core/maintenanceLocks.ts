@@ -20,5 +20,6 @@ export function asMaintenance(observed: Observed, decision: Decision): Decision 
     return decision;
   const holder = holderOf(observed, decision.member);
   if (holder === null) return decision;
-  return { ...decision, on: 'InMaintenance', detail: `${decision.member} ${maintenanceText(holder)}` };
+  const { cause: _, ...wait } = decision;
+  return { ...wait, on: 'InMaintenance', detail: `${decision.member} ${maintenanceText(holder)}` };
 }

@@ -3,11 +3,21 @@
 import type { Millis } from '../../../base/units.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
-import type { Advice, Block, BlockReason, Decision, Reason, Step, WaitReason } from './decisions.ts';
+import type {
+  Advice,
+  Block,
+  BlockReason,
+  Decision,
+  Reason,
+  Step,
+  Subject,
+  Wait,
+  WaitReason,
+} from './decisions.ts';
 import type { MemberView } from './interpret.ts';
 import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
-import { stepText } from './stepNames.ts';
+import { stepName, stepText } from './stepNames.ts';
 import type { Desired, Observed, RetryState, State } from './types.ts';
 
 /** The planner input. `all` is `views(state, observed)`. */
@@ -33,7 +43,7 @@ export const act = (because: Reason, steps: readonly Step[], detail: string): De
   detail,
 });
 
-export const wait = (on: WaitReason, until: Millis, detail: string, member?: string): Decision => ({
+export const wait = (on: WaitReason, until: Millis, detail: string, member?: string): Wait => ({
   kind: 'wait',
   on,
   until,
@@ -47,6 +57,14 @@ export const blocked = (
   detail: string,
   ...advice: Block['advice']
 ): Block => ({ kind: 'blocked', by, needs, detail, advice });
+
+export const about = (subject: Subject, block: Block): Block => ({ ...block, ...subject });
+
+/** The target of a step is a member, a replica set or something else. */
+export function subjectOf(state: State, target: string): Subject {
+  if (memberOf(state, target) !== null) return { members: [target] };
+  return state.replicaSets.some(({ name }) => name === target) ? { replicaSet: target } : {};
+}
 
 /** Advice for a damaged member. It yields no remedy while none is safe, so it follows another one. */
 export const recover = (member: string): Advice => ({ recover: 'member', name: member });
@@ -67,7 +85,7 @@ export const isDue = (
 export function backingOff(input: PlannerInput, action: string, target: string): Decision | null {
   const retry = retryOf(input.state, action, target);
   if (retry === null || isDue(retry, input.now)) return null;
-  if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(retry);
+  if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(input, retry);
   const times = retry.failures === 1 ? 'failed once' : `failed ${retry.failures} times`;
   return wait(
     'Backoff',
@@ -86,19 +104,25 @@ export const withoutElapsedTime = (text: string): string =>
   text.replace(/ has been running for [^:]*/, ' is in progress');
 
 /** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
-const refusedFor = (retry: RetryState): Decision =>
-  blocked(
-    'Refused',
-    'person',
-    `${stepText(retry.action, retry.member)} was refused: ${failureText(retry)}`,
-    manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
+const refusedFor = ({ state }: PlannerInput, retry: RetryState): Decision =>
+  about(
+    {
+      ...subjectOf(state, retry.member),
+      cause: `step "${stepName(retry.action)}" was refused: ${retry.message}`,
+    },
+    blocked(
+      'Refused',
+      'person',
+      `${stepText(retry.action, retry.member)} was refused: ${failureText(retry)}`,
+      manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
+    ),
   );
 
 /** The advice for a member whose disk is full. */
 export function freeDisk({ state, desired }: PlannerInput, member: string): Remedy {
   const host = memberOf(state, member)?.host ?? null;
   const description = desired.kubernetes
-    ? `increase the size of the volume of ${member}`
+    ? 'increase the size of the data volumes'
     : `free or add disk space on ${host === null ? 'the host' : `host ${host}`}`;
   return host === null ? manual(description) : { action: 'FreeDisk', host, description };
 }
@@ -124,7 +148,27 @@ export function blockForFailure(
   code: string,
   target: string,
   detail: string,
-): Decision | null {
+): Block | null {
+  const block = failureBlock(input, code, target, detail);
+  return block && { ...subjectOf(input.state, target), ...block };
+}
+
+function lostVolume({ state, observed }: PlannerInput, name: string): Block {
+  const inPod = observed.capabilities.externalRuntimes;
+  const { host, volumeId } = memberOf(state, name) ?? {};
+  const cause = inPod
+    ? `claim data-${name} no longer holds its data`
+    : `the data volume${host ? ` on host ${host}` : ''} is missing or empty`;
+  const restore = inPod
+    ? LOST_CLAIM
+    : manual(`restore ${volumeId ? `volume ${volumeId}` : 'the volume'} of ${name} on its host`);
+  return about(
+    { cause },
+    blocked('VolumeLost', 'person', `${name} cannot start: ${cause}`, restore, recover(name)),
+  );
+}
+
+function failureBlock(input: PlannerInput, code: string, target: string, detail: string): Block | null {
   const { version } = input.desired;
   if (input.observed.capabilities.externalRuntimes && (code === 'NoExecutables' || code === 'InstallFailed'))
     return blocked('NoExecutables', 'person', detail, POD_VERSION);
@@ -180,13 +224,7 @@ export function blockForFailure(
         recover(target),
       );
     case 'VolumeNotFound':
-      return blocked(
-        'VolumeLost',
-        'person',
-        detail,
-        input.observed.capabilities.externalRuntimes ? LOST_CLAIM : manual('restore the volume on its host'),
-        recover(target),
-      );
+      return lostVolume(input, target);
     case 'DataIsNewer':
       return blocked(
         'VersionStep',

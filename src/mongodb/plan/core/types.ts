@@ -199,6 +199,25 @@ export interface MemberState extends MemberExposure, MemberDamage {
   readonly place?: number;
   /** Present while this member is replacing another. */
   readonly replacement?: Replacement;
+  /** Read it with `failureOf`. */
+  readonly failure?: MemberFailure;
+}
+
+/** Why a member's process last failed. It is kept until the member answers again. */
+export interface MemberFailure {
+  readonly cause: 'OutOfMemory' | 'DataDamaged' | 'DiskFull' | 'ProcessExited' | 'Unresponsive';
+  /** A clause that does not name the member. */
+  readonly message: string;
+  /** Identifies the exit, or the start of the unresponsive process; on the host's clock. */
+  readonly at: Millis;
+  /** Another start is not expected to help, so the failure blocks. */
+  readonly persistent?: true;
+  /** The generation of the spec in which it became persistent. */
+  readonly generation?: number;
+  readonly exitCode?: number;
+  /** The agent's error code, if it did not start the process. */
+  readonly code?: string;
+  readonly rejectsConfig?: true;
 }
 
 /** Fixed when the operation starts, so that later spec changes do not redirect it. */

@@ -1,17 +1,22 @@
 /** Recognizes damaged members from the reports of their agents and peers. */
-import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+
+import { equalValues } from '../../../base/equal.ts';
+import { formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { hasExpired } from '../core/certificates/need.ts';
 import { peerInContact } from '../core/damage.ts';
 import { isOutsideSet, isStopping, type MemberView, primaryOf } from '../core/interpret.ts';
+import { reportedFailure } from '../core/memberFailure.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { isRouter } from '../core/topology.ts';
-import type { MemberState, State } from '../core/types.ts';
+import type { MemberFailure, MemberState, State } from '../core/types.ts';
 import type { MemberDamage } from './types.ts';
 
 /** Longer than an election timeout, so the replica set has given up on the member too. */
 export const UNRESPONSIVE_LIMIT: Millis = 20 * SECOND;
 /** A process that has never answered may be recovering from its journal. */
 const STARTUP_LIMIT: Millis = 15 * MINUTE;
+
+const FROZEN = `running, but no response for over ${formatDuration(UNRESPONSIVE_LIMIT)}`;
 
 type Members = Pick<PlannerInput, 'state' | 'all'>;
 
@@ -64,10 +69,44 @@ function isExcluded(input: Members, { member, database }: MemberView): boolean {
 export function trackDamage(input: PlannerInput): State {
   return input.all.reduce((state, view) => {
     const { member } = view;
-    const since = isUnresponsive(input, view, input.now)
-      ? (member.unresponsiveSince ?? input.now)
-      : undefined;
+    const failure = nextFailure(input, view);
+    const since =
+      failure?.cause === 'Unresponsive' || isUnresponsive(input, view, input.now)
+        ? (member.unresponsiveSince ?? input.now)
+        : undefined;
     const timed = withDamage(state, member, 'unresponsiveSince', since);
-    return withDamage(timed, member, 'excluded', isExcluded(input, view) || undefined);
+    const diagnosed = withDiagnosis(timed, member, failure);
+    return withDamage(diagnosed, member, 'excluded', isExcluded(input, view) || undefined);
   }, input.state);
+}
+
+export function withDiagnosis(state: State, member: MemberState, failure: MemberFailure | undefined): State {
+  if (equalValues(member.failure, failure)) return state;
+  const changed = ({ failure: _, ...rest }: MemberState): MemberState =>
+    failure === undefined ? rest : { ...rest, failure };
+  return { ...state, members: state.members.map((m) => (m.name === member.name ? changed(m) : m)) };
+}
+
+/** Only fresh evidence ends a diagnosis: a silent agent or another start attempt is none. */
+function nextFailure(input: PlannerInput, view: MemberView): MemberFailure | undefined {
+  const { member, facts } = view;
+  const known = member.failure;
+  const { generation } = input.desired;
+  if (member.serviceId === null || member.lost || view.database !== null) return undefined;
+  if (facts === null) return peerInContact(input, member) === undefined ? known : undefined;
+  const { process } = facts;
+  if ('pid' in process && frozenProcess(input, view, input.now) !== null)
+    return { cause: 'Unresponsive', message: FROZEN, at: process.since, persistent: true };
+  const reported = reportedFailure(view);
+  if (reported !== null && reported.at !== known?.at)
+    return reported.persistent ? { ...reported, generation } : reported;
+  if (known?.cause === 'Unresponsive') {
+    const isSameProcess = 'pid' in process && process.since === known.at && !isStopping(view);
+    return isSameProcess && peerInContact(input, member) === undefined ? known : undefined;
+  }
+  if (known === undefined || (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0)) return undefined;
+  if ((known.generation ?? generation) === generation || known.cause === 'DataDamaged') return known;
+  // The changed spec may remove the cause, so the next start does not count as failed in advance.
+  const { persistent: _, generation: __, ...rest } = known;
+  return rest;
 }

@@ -3,7 +3,7 @@ import { manual } from '../../../model/remedy.ts';
 import { isOnLostHost, peerInContact, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { isOutsideSet, primaryOf } from '../core/interpret.ts';
-import { blocked, type PlannerInput, recover, soon, wait } from '../core/planner.ts';
+import { about, blocked, type PlannerInput, recover, soon, wait } from '../core/planner.ts';
 import { everyMember, forgetMembers, memberOf, withMember, withoutPending } from '../core/state.ts';
 import { isBeingReplaced, isReplacement, wantedMember } from '../core/topology.ts';
 import type { MemberState, Observed, State } from '../core/types.ts';
@@ -81,17 +81,26 @@ export function lostMemberDecision(input: PlannerInput, member: MemberState): De
   }
   const peer = peerInContact(input, member)?.member.name;
   if (peer !== undefined)
-    return blocked(
+    return about(
+      { members: [name] },
+      blocked(
+        'HostLost',
+        'person',
+        `${lost}, but ${peer} still reaches the member`,
+        manual(`shut down host ${host}, or start its agent`),
+      ),
+    );
+  return about(
+    {
+      members: [name],
+      cause: `the host is lost, and no member can be replaced while ${replicaSet} has no primary`,
+    },
+    blocked(
       'HostLost',
       'person',
-      `${lost}, but ${peer} still reaches the member`,
-      manual(`shut down host ${host}, or start its agent`),
-    );
-  return blocked(
-    'HostLost',
-    'person',
-    `${lost}, and the member cannot be replaced while ${replicaSet} has no primary`,
-    manual(`recover a majority of the members of ${replicaSet}`),
-    recover(name),
+      `${lost}, and the member cannot be replaced while ${replicaSet} has no primary`,
+      manual(`recover a majority of the members of ${replicaSet}`),
+      recover(name),
+    ),
   );
 }

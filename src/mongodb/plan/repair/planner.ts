@@ -1,10 +1,13 @@
 /** Runs the repairs of single members, and reports the damage that needs a user's decision. */
+
 import { formatDuration } from '../../../base/units.ts';
 import { setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { type MemberView, primaryOf } from '../core/interpret.ts';
+import { failureOf } from '../core/memberFailure.ts';
 import { runningOperations } from '../core/operations/running.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -87,12 +90,16 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
       `${name} cannot start, because host ${member.host} is not connected`,
       name,
     );
-  if (frozenProcess(input, view, input.now) !== null && killFrozen(input, view) === null)
-    return blocked(
-      'MemberUnresponsive',
-      'person',
-      `${name} on host ${member.host} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
-      { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
+  const failure = failureOf(view);
+  if (failure?.cause === 'Unresponsive' && killFrozen(input, view) === null)
+    return about(
+      { members: [name], cause: failure.message },
+      blocked(
+        'MemberUnresponsive',
+        'person',
+        `${name} on host ${member.host} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
+        { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
+      ),
     );
   if (member.resync !== undefined && (member.resync.phase === 'leaving' || !database?.tooStale))
     return wait(
@@ -102,10 +109,13 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
     );
   if (!database?.tooStale || isBeingReplaced(input.state, member)) return null;
   if (primaryOf(setMembers(input, member)) === null) return null;
-  return blocked(
-    'TooStale',
-    'person',
-    `${name} cannot catch up, because the oplog entries that it needs have been overwritten`,
-    { action: 'ResyncMember', member: name, description: `copy the data to ${name} again` },
+  return about(
+    { members: [name], cause: 'the oplog entries needed to catch up have been overwritten' },
+    blocked(
+      'TooStale',
+      'person',
+      `${name} cannot catch up, because the oplog entries that it needs have been overwritten`,
+      { action: 'ResyncMember', member: name, description: `copy the data to ${name} again` },
+    ),
   );
 }

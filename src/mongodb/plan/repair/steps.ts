@@ -17,7 +17,7 @@ import {
 } from '../core/stepDefinition.ts';
 import type { MemberState, State } from '../core/types.ts';
 import { mayRestart, needsRenewal } from './certificates.ts';
-import { frozenProcess, withDamage } from './damage.ts';
+import { frozenProcess, withDamage, withDiagnosis } from './damage.ts';
 import { mayResetData, withDataReset } from './resync.ts';
 import type { RepairStep } from './types.ts';
 
@@ -56,7 +56,9 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
   killProcess: {
     ...COMMON,
     guard: onlyIf((input, view, { pid }) => frozenProcess(input, view, input.now) === pid),
-    onSuccess: updateMember((state, member) => withDamage(state, member, 'unresponsiveSince', undefined)),
+    onSuccess: updateMember((state, member) =>
+      withDiagnosis(withDamage(state, member, 'unresponsiveSince', undefined), member, undefined),
+    ),
     predict: predictRunning,
     describe: () => ({ impact: ALREADY_DOWN }),
   },

@@ -1,26 +1,22 @@
-/** The Blocked condition and `status.remedies`. */
+/** The Blocked condition, `status.blocks` and `status.remedies`. */
 
-import { MINUTE } from '../../../base/units.ts';
+import { formatCount, MINUTE } from '../../../base/units.ts';
+import type { BlockStatus } from '../../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/meta.ts';
-import { DATA_RISK, manual, type Remedy, remedyCommand, remedyText } from '../../../model/remedy.ts';
+import { DATA_RISK, manual, remedyCommand } from '../../../model/remedy.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
-import { failureText, freeDisk, recover } from '../core/planner.ts';
+import { isDiskFull } from '../core/memberFailure.ts';
+import { failureText, freeDisk, recover, subjectOf } from '../core/planner.ts';
 import { scopeOf } from '../core/remedyScope.ts';
 import { everyMember, isUserAction } from '../core/state.ts';
-import { stepText } from '../core/stepNames.ts';
-import { isDiskFull } from '../lifecycle/provisioning/exits.ts';
+import { stepName, stepText } from '../core/stepNames.ts';
 import { isBackupAction } from '../protection/backup/state.ts';
 import { remediesFor } from './advice/explain.ts';
+import { grouped, type Problem } from './advice/grouping.ts';
 import { hostRecovery } from './advice/recovery.ts';
 import { type StallInput, stalledWaits } from './stalls.ts';
-
-interface Problem {
-  readonly reason: string;
-  readonly detail: string;
-  readonly remedies: readonly Remedy[];
-}
 
 /** Users and backups report their own failures, unless they hold up a deletion. */
 function failingSteps(input: StallInput): readonly Problem[] {
@@ -29,7 +25,9 @@ function failingSteps(input: StallInput): readonly Problem[] {
   return input.state.retries
     .filter(({ action, failures }) => failures >= RETRY_KEEPS_FAILING && counts(action))
     .map((retry) => ({
-      reason: 'KeepsFailing',
+      by: 'KeepsFailing',
+      ...subjectOf(input.state, retry.member),
+      cause: `step "${stepName(retry.action)}" keeps failing: ${retry.message}`,
       detail: `${stepText(retry.action, retry.member)} keeps failing (${retry.failures} times): ${failureText(retry)}`,
       remedies:
         retry.code === 'DiskFull'
@@ -43,48 +41,60 @@ function failingSteps(input: StallInput): readonly Problem[] {
 
 function blockingProblems(input: StallInput): readonly Problem[] {
   const { blocks } = input.plan;
-  if (blocks.length > 0) return blocks.map(({ by, detail, remedies }) => ({ reason: by, detail, remedies }));
-  const [failing] = failingSteps(input);
-  if (failing !== undefined) return [failing];
-  return stalledWaits(input).map(({ detail, advice }) => ({
-    reason: 'Stalled',
-    detail,
-    remedies: remediesFor(input, advice),
+  if (blocks.length > 0) return blocks;
+  const failing = failingSteps(input);
+  if (failing.length > 0) return grouped(failing);
+  return grouped(
+    stalledWaits(input).map(({ advice, ...stall }) => ({
+      ...stall,
+      by: 'Stalled',
+      remedies: remediesFor(input, advice),
+    })),
+  );
+}
+
+/** Everything that makes the Blocked condition True, grouped by cause. */
+export const blocksOf = (input: StallInput): readonly BlockStatus[] =>
+  blockingProblems(input).map(({ by, replicaSet, members = [], detail }) => ({
+    reason: by,
+    ...(replicaSet === undefined ? {} : { replicaSet }),
+    members,
+    message: detail,
   }));
+
+export function blocksStatus(input: StallInput): Pick<MongoDBStatus, 'blocks'> {
+  const blocks = blocksOf(input);
+  return blocks.length === 0 ? {} : { blocks };
 }
 
 export function blockedCondition(
   input: StallInput,
 ): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
-  const problems = blockingProblems(input);
-  const reason = problems[0]?.reason;
-  if (reason === undefined)
+  const [first, ...others] = blocksOf(input);
+  if (first === undefined)
     return {
       type: 'Blocked',
       status: 'False',
       reason: 'NothingInTheWay',
       message: 'reconciliation is not blocked',
     };
-  const scope = scopeOf(input.desired);
-  const message = problems
-    .map(({ detail, remedies }) => `${detail}; ${remedyText(remedies, scope)}`)
-    .join(' · ');
-  return { type: 'Blocked', status: 'True', reason, message };
+  const more = others.length === 0 ? '' : ` (and ${formatCount(others.length, 'other problem')})`;
+  return { type: 'Blocked', status: 'True', reason: first.reason, message: `${first.message}${more}` };
 }
 
 /** Silent agents get advice at once, also when a restore or a deletion hides their waits. */
-function silentAgents(input: StallInput): readonly Omit<Problem, 'detail'>[] {
+function silentAgents(input: StallInput): readonly Pick<Problem, 'by' | 'remedies'>[] {
   const { observed, state, desired } = input;
   return (desired.deleting === null ? state.members : everyMember(state))
     .filter(
       ({ name, host }) =>
         holderOf(observed, name) === null && !observed.hosts.some((h) => h.name === host && h.connected),
     )
-    .map((member) => ({ reason: 'AgentNotConnected', remedies: hostRecovery(input, member) }));
+    .map((member) => ({ by: 'AgentNotConnected', remedies: hostRecovery(input, member) }));
 }
 
 /** A full disk also stops the repair of other damage. */
-function fullDisks(input: StallInput): readonly Omit<Problem, 'detail'>[] {
+function fullDisks(input: StallInput): readonly Pick<Problem, 'by' | 'remedies'>[] {
   // A step that is no longer retried says nothing about the disk now.
   const hasFailed = (name: string): boolean =>
     input.state.retries.some(
@@ -93,7 +103,7 @@ function fullDisks(input: StallInput): readonly Omit<Problem, 'detail'>[] {
     );
   return input.all
     .filter(({ member, facts }) => facts !== null && (isDiskFull(facts) || hasFailed(member.name)))
-    .map(({ member }) => ({ reason: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
+    .map(({ member }) => ({ by: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
 }
 
 /** From the least to the most destructive. */
@@ -103,7 +113,7 @@ export function remediesStatus(input: StallInput, phase: Phase): Pick<MongoDBSta
     ...(settled ? [] : [...silentAgents(input), ...fullDisks(input)]),
     ...blockingProblems(input),
   ]
-    .flatMap(({ reason, remedies }) =>
+    .flatMap(({ by: reason, remedies }) =>
       remedies.map((remedy) => {
         const command = remedyCommand(remedy, scopeOf(input.desired));
         return {

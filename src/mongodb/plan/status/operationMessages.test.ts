@@ -81,8 +81,8 @@ test('STK-04 L3 an operation under way is told once; a refused configuration say
       { ...set.state, pending: [pending] },
       2000,
     ).waits.find((w) => w.on === 'OperationRunning')?.detail;
-  expect(says('deleteRuntime')).toBe('removal of orders-2 has been running for 2 s');
-  expect(says('stopping')).toBe('removal of orders-2 has been running for 2 s: stopping');
+  expect(says('deleteRuntime')).toBe('removal of orders-2 is in progress');
+  expect(says('stopping')).toBe('removal of orders-2 is in progress: stopping');
   const members = o.members.map((m, i) =>
     i === 2 && m.facts !== null ? { ...m, facts: { ...m.facts, configError: 'Unrecognized option' } } : m,
   );

@@ -34,7 +34,10 @@ class Watched extends Play {
       before: this.last,
     });
     const blocked = this.last.conditions.find(({ type }) => type === 'Blocked');
-    return blocked?.status === 'True' ? `${blocked.reason}: ${blocked.message}` : null;
+    const remedies = (this.last.remedies ?? []).map(({ command, description }) => command ?? description);
+    return blocked?.status === 'True'
+      ? [`${blocked.reason}: ${blocked.message}`, ...remedies].join('; ')
+      : null;
   }
 }
 

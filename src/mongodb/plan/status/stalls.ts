@@ -7,10 +7,10 @@ import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { DEFAULT_TIMING, timingOf } from '../../../model/kinds/timing.ts';
 import { editSpec, manual } from '../../../model/remedy.ts';
 import { runningBackup } from '../core/activity/backup.ts';
-import type { Advice, Plan, WaitReason } from '../core/decisions.ts';
+import type { Advice, Plan, Subject, WaitReason } from '../core/decisions.ts';
 import { isHealthy } from '../core/interpret.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
-import { type PlannerInput, recover, withoutElapsedTime } from '../core/planner.ts';
+import { type PlannerInput, recover, subjectOf } from '../core/planner.ts';
 import { memberOf } from '../core/state.ts';
 import type { OperationRequest } from '../core/types.ts';
 import { operationWait } from '../operations.ts';
@@ -145,7 +145,7 @@ export interface StallInput extends PlannerInput {
   readonly plan: Plan;
   readonly before: MongoDBStatus | null;
 }
-type Wait = Pick<Plan['waits'][number], 'on' | 'detail' | 'member'>;
+type Wait = Pick<Plan['waits'][number], 'on' | 'detail' | 'member' | 'replicaSet' | 'cause'>;
 type TimedWait = Wait & Bound & { readonly since: Millis };
 
 /** The timers to store in the status. */
@@ -161,13 +161,18 @@ export function waitsStatus(input: StallInput): Pick<MongoDBStatus, 'waits'> {
 /** The waits that are past their limit. */
 export const stalledWaits = (
   input: StallInput,
-): readonly { readonly detail: string; readonly advice: readonly Advice[] }[] =>
+): readonly (Subject & { readonly detail: string; readonly advice: readonly Advice[] })[] =>
   timedWaits(input)
     .filter(({ since, limit }) => input.now - since >= limit)
-    .map((wait) => ({
-      detail: `no progress for over ${formatDuration(wait.limit)}: ${withoutElapsedTime(wait.detail)}`,
-      advice: wait.advice(input, wait),
-    }));
+    .map((wait) => {
+      const stalled = `no progress for over ${formatDuration(wait.limit)}`;
+      return {
+        ...subjectOf(input.state, wait.member ?? wait.replicaSet ?? ''),
+        ...(wait.cause === undefined ? {} : { cause: `${stalled}: ${wait.cause}` }),
+        detail: `${stalled}: ${wait.detail}`,
+        advice: wait.advice(input, wait),
+      };
+    });
 
 function timedWaits(input: StallInput): readonly TimedWait[] {
   const { plan, observed } = input;

@@ -37,7 +37,7 @@ import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
 import { holdOf } from '../protection/restore/planner.ts';
 import { restorePhase } from '../protection/restore/status.ts';
 import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
-import { blockedCondition, remediesStatus } from './blocked.ts';
+import { blockedCondition, blocksStatus, remediesStatus } from './blocked.ts';
 import { driftWarnings, stalledDefaultWrites } from './liveConfig.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
 import { memoryStatusWarnings } from './memory.ts';
@@ -124,6 +124,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...operationSummaries(state, input.observed, input.before),
     ...overrideStatus(input),
     ...waitsStatus({ ...input, all }),
+    ...blocksStatus({ ...input, all }),
     ...remediesStatus({ ...input, all }, phase),
     ...dataAccessStatus(input),
     ...adoptionStatus(input),

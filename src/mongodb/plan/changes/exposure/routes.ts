@@ -8,6 +8,7 @@ import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -132,7 +133,7 @@ export function routeBlocks(cluster: Cluster): readonly Block[] {
 
 function memberBlock(cluster: Cluster, member: MemberState): Block | null {
   const block = (detail: string, remedy: Remedy): Block =>
-    blocked('ExposureUnavailable', 'person', detail, remedy);
+    about({ members: [member.name] }, blocked('ExposureUnavailable', 'person', detail, remedy));
   const { state, observed } = cluster;
   const facts = exposureFacts(cluster, member);
   const host = observed.hosts.find((h) => h.name === member.host);
@@ -180,11 +181,14 @@ function awaitSuppliedNames({ observed, now }: PlannerInput, member: MemberState
     return null;
   if (observed.certificates.problems[name] !== undefined) {
     const detail = `${name} has no valid certificate for ${member.publicNames?.join(', ')}`;
-    return blocked(
-      'InvalidCertificate',
-      'person',
-      detail,
-      manual('supply one; the TLSCertificate condition gives the cause'),
+    return about(
+      { members: [name] },
+      blocked(
+        'InvalidCertificate',
+        'person',
+        detail,
+        manual('supply one; the TLSCertificate condition gives the cause'),
+      ),
     );
   }
   return holdsOffer(observed, member)

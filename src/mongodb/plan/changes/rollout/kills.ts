@@ -2,9 +2,9 @@
 import { formatDuration } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/platforms.ts';
 import { editSpec } from '../../../../model/remedy.ts';
-import type { Decision } from '../../core/decisions.ts';
+import type { Block, Decision } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
-import { blocked, type PlannerInput } from '../../core/planner.ts';
+import { about, blocked, type PlannerInput } from '../../core/planner.ts';
 import { pendingOf, withMember } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 
@@ -39,13 +39,7 @@ export function haltedByKill({ state, desired }: PlannerInput): Decision | null 
     member,
     description: 'if the cause is gone, continue by requesting another restart',
   } as const;
-  return capabilitiesOf(desired).externalRuntimes
-    ? blocked('ShutdownTimedOut', 'person', detail, restart)
-    : blocked(
-        'ShutdownTimedOut',
-        'person',
-        detail,
-        editSpec('raise spec.timing.shutdownTimeout', 'spec.timing.shutdownTimeout'),
-        restart,
-      );
+  const raise = editSpec('raise spec.timing.shutdownTimeout', 'spec.timing.shutdownTimeout');
+  const advice: Block['advice'] = capabilitiesOf(desired).externalRuntimes ? [restart] : [raise, restart];
+  return about({ members: [member] }, blocked('ShutdownTimedOut', 'person', detail, ...advice));
 }

@@ -5,7 +5,7 @@ import type { ConfigInputs } from '../../../../protocol/goalConfig.ts';
 import { parseConfigHash } from '../../core/configHash.ts';
 import { configInputs, goalHash, goalOf, stable } from '../../core/configInputs.ts';
 import type { Decision } from '../../core/decisions.ts';
-import { blocked, blockForFailure, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { about, blocked, blockForFailure, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { isBeingReplaced } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { awaitResources } from '../../lifecycle/provisioning/runtimes.ts';
@@ -49,6 +49,10 @@ export function needsConfigFirst({ preflights = [] }: Observed, member: string):
   );
 }
 
+export const CORRECT_OPTION = editSpec(
+  'correct that option in additionalMongodConfig, or revert the change; the members keep running',
+);
+
 /** The block or wait that holds the rollout; null when every check has passed. */
 export function preflightHold(input: PlannerInput): Decision | null {
   // A failed check of half a change only decides the order.
@@ -58,22 +62,29 @@ export function preflightHold(input: PlannerInput): Decision | null {
   for (const { member, host, facts } of checks) {
     if (facts.kind !== 'failed') continue;
     if (facts.code === 'SnapshotRejected')
-      return blocked(
-        'SnapshotRejected',
-        'spec',
-        `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
-        editSpec(
-          'correct that option in additionalMongodConfig, or revert the change; the members keep running',
+      return about(
+        {
+          members: [member],
+          cause: `MongoDB ${input.desired.version} rejects the configuration: ${facts.message}`,
+        },
+        blocked(
+          'SnapshotRejected',
+          'spec',
+          `MongoDB ${input.desired.version} rejects the configuration of ${member}: ${facts.message}`,
+          CORRECT_OPTION,
         ),
       );
     const detail = `host ${host}: ${facts.message}`;
     return (
       blockForFailure(input, facts.code, member, detail) ??
-      blocked(
-        'Refused',
-        'person',
-        detail,
-        manual('repair the host, or revert the change; the check is retried'),
+      about(
+        { members: [member] },
+        blocked(
+          'Refused',
+          'person',
+          detail,
+          manual('repair the host, or revert the change; the check is retried'),
+        ),
       )
     );
   }

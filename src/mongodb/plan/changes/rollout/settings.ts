@@ -1,6 +1,5 @@
 /** Applies options that the server can set at run time, one member at a time. Needs no lock and no maintenance window. */
 import { MINUTE, type Millis } from '../../../../base/units.ts';
-import { editSpec } from '../../../../model/remedy.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import { findView } from '../../core/cluster.ts';
 import {
@@ -15,6 +14,7 @@ import type { Decision, StepOf, StepResult } from '../../core/decisions.ts';
 import { guardMemberIdle, refuse } from '../../core/guard.ts';
 import { isStopping, type MemberView, runsAssignedConfig, stateOf } from '../../core/interpret.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -37,7 +37,7 @@ import {
 import { groupsOf, isBeingReplaced } from '../../core/topology.ts';
 import type { RetryState, State } from '../../core/types.ts';
 import { awaitUnlock, guardUnlocked } from './fsyncLock.ts';
-import { preflightHold } from './preflight.ts';
+import { CORRECT_OPTION, preflightHold } from './preflight.ts';
 import { needsSettings, optionsChange, settingsRetry } from './settingsNeed.ts';
 
 type ApplySettings = StepOf<'applySettings'>;
@@ -95,13 +95,13 @@ function apply(input: PlannerInput, view: MemberView): Decision {
   return held ?? act('ConfigurationChanged', [step], `${member.name}: change ${options} without a restart`);
 }
 
-const refusal = ({ state }: PlannerInput, { member }: MemberView): Decision =>
-  blocked(
-    'SnapshotRejected',
-    'spec',
-    `${member.name} rejects ${settingsRetry(state, member)?.message}`,
-    editSpec('correct that option in additionalMongodConfig, or revert the change; the members keep running'),
+function refusal({ state }: PlannerInput, { member }: MemberView): Decision {
+  const setting = settingsRetry(state, member)?.message;
+  return about(
+    { members: [member.name], cause: `MongoDB rejects ${setting}` },
+    blocked('SnapshotRejected', 'spec', `${member.name} rejects ${setting}`, CORRECT_OPTION),
   );
+}
 
 function awaitMember(input: PlannerInput, { member: { name }, facts }: MemberView): Decision {
   return facts === null

@@ -4,6 +4,7 @@ import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -104,12 +105,15 @@ function change(input: PlannerInput, set: ReplicaSetState, users: readonly strin
   const primary = primaryOf(members);
   const retry = retryOf(input.state, 'rotateUsers', set.name);
   if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now))
-    return blocked(
-      'CredentialRepairRequired',
-      'person',
-      retry.message,
-      manual(
-        `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
+    return about(
+      { replicaSet: set.name },
+      blocked(
+        'CredentialRepairRequired',
+        'person',
+        retry.message,
+        manual(
+          `userAdmin cannot authenticate to ${set.name} with the old or the new password; reset it to one of them`,
+        ),
       ),
     );
   if (primary === null) return noPrimary(input, set, members);

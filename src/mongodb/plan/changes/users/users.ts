@@ -7,6 +7,7 @@ import type { Decision, Plan, Step } from '../../core/decisions.ts';
 import { primaryOf } from '../../core/interpret.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import {
+  about,
   act,
   blocked,
   isDue,
@@ -64,12 +65,15 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState): Decision | null
   if (!due) return null;
   if (primary === null) return noPrimary(input, set, members);
   if (retry?.code === 'CredentialRepairRequired' && !isDue(retry, input.now)) {
-    return blocked(
-      'CredentialRepairRequired',
-      'person',
-      retry.message,
-      manual(
-        `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
+    return about(
+      { replicaSet: set.name },
+      blocked(
+        'CredentialRepairRequired',
+        'person',
+        retry.message,
+        manual(
+          `reset the userAdmin password of ${set.name} to its previous value, or restore its secret; Belay retries after any change, or within ten minutes`,
+        ),
       ),
     );
   }

@@ -2,8 +2,7 @@
 
 import { manual } from '../../../../model/remedy.ts';
 import type { Decision } from '../decisions.ts';
-import type { PlannerInput } from '../planner.ts';
-import { blocked, soon, wait } from '../planner.ts';
+import { about, blocked, type PlannerInput, soon, wait } from '../planner.ts';
 import type { MemberState } from '../types.ts';
 import { usesTls } from './supplied.ts';
 
@@ -13,7 +12,9 @@ export function certificateRejection(input: PlannerInput, { name, process }: Mem
   if (process !== undefined && problem?.reason === 'SecretMissing')
     return wait('ObservationStale', soon(input), problem.message, name);
   const fix = `apply a Secret with a valid certificate${process ? '' : ', or remove spec.security.tls.certsSecretPrefix'}`;
-  return problem === undefined ? null : blocked('InvalidCertificate', 'person', problem.message, manual(fix));
+  return problem === undefined
+    ? null
+    : about({ members: [name] }, blocked('InvalidCertificate', 'person', problem.message, manual(fix)));
 }
 
 /** Withholds the config of a member that has no certificate to start with. */

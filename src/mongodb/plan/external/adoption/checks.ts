@@ -12,7 +12,7 @@ import { enablesMechanism } from '../../changes/users/mechanisms.ts';
 import { checkAvailability, type SetMember } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
-import { blocked, freeDisk, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { about, blocked, freeDisk, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import { externalRows, fingerprintOf, isDown, type SharedSet } from './sharedSet.ts';
 
@@ -226,20 +226,26 @@ export function joinObstacle(
   const isLocal = (address: string): boolean =>
     address.startsWith('127.') || isLoopback(splitHostPort(address).address);
   if (isLocal(host) !== isLocal(set.primary))
-    return blocked(
-      'MembersUnreachable',
-      'person',
-      `${member.name} has the address ${host}, and MongoDB does not mix localhost with other names such as ${set.primary}`,
-      manual(`abort the adoption, and start the agent on host ${member.host} with another --address`),
+    return about(
+      { members: [member.name] },
+      blocked(
+        'MembersUnreachable',
+        'person',
+        `${member.name} has the address ${host}, and MongoDB does not mix localhost with other names such as ${set.primary}`,
+        manual(`abort the adoption, and start the agent on host ${member.host} with another --address`),
+      ),
     );
   const needed = (input.state.adoption?.dataBytes ?? 0) * SPACE_MARGIN + JOURNAL_BYTES;
   if (facts?.volume && facts.volume.freeBytes < needed)
-    return blocked(
-      'DiskFull',
-      'capacity',
-      `${member.name} needs ${formatBytes(needed)} for its copy of the data, more than is free on host ${member.host}`,
-      freeDisk(input, member.name),
-      ABORT,
+    return about(
+      { members: [member.name] },
+      blocked(
+        'DiskFull',
+        'capacity',
+        `${member.name} needs ${formatBytes(needed)} for its copy of the data, more than is free on host ${member.host}`,
+        freeDisk(input, member.name),
+        ABORT,
+      ),
     );
   return unreachableMember(
     input,

@@ -7,7 +7,7 @@ import { findView } from '../../core/cluster.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { runsAssignedConfig } from '../../core/interpret.ts';
 import { holderOf, maintenanceText } from '../../core/maintenanceLocks.ts';
-import { act, backingOff, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
+import { about, act, backingOff, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import { configRow, isBeingReplaced, memberHost, wantedMember } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
@@ -142,7 +142,7 @@ function awaitMember(input: PlannerInput, set: SharedSet, host: string): Decisio
     const fix = /address|found/i.test(link.message)
       ? RESOLVE_NAMES
       : 'check the certificates and the keyfile';
-    return blocked('MembersUnreachable', 'person', detail, manual(fix), ABORT);
+    return about({ members: [name] }, blocked('MembersUnreachable', 'person', detail, manual(fix), ABORT));
   }
   if (database?.state === 'STARTUP2') {
     const percent = database.initialSyncPercent === null ? '' : ` ${database.initialSyncPercent} %`;

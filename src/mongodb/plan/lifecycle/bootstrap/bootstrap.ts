@@ -1,4 +1,4 @@
-import { formatCount } from '../../../../base/units.ts';
+import { formatCount, formatList } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedy.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
@@ -9,6 +9,7 @@ import {
   runsAssignedConfig,
 } from '../../core/interpret.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -33,14 +34,18 @@ export const planIdentity: Planner = (input) => {
       const who = members.filter(
         (v) => v.database?.replicaSetId && v.database.replicaSetId !== set.replicaSetId,
       );
-      const detail = `${who.map((v) => v.member.name).join(', ')} belongs to another replica set called ${set.name} (ids ${ids.join(', ')})`;
+      const strays = who.map((v) => v.member.name);
+      const detail = `${formatList(strays)} ${strays.length === 1 ? 'belongs' : 'belong'} to another replica set called ${set.name}`;
       return verdict(
         [
-          blocked(
-            'SplitIdentity',
-            'person',
-            detail,
-            manual('stop that member and move its data directory elsewhere'),
+          about(
+            { members: strays },
+            blocked(
+              'SplitIdentity',
+              'person',
+              detail,
+              manual('stop that member and move its data directory elsewhere'),
+            ),
           ),
         ],
         true,
@@ -53,7 +58,12 @@ export const planIdentity: Planner = (input) => {
     if (lost) {
       const detail = `${set.name} was already initiated, but every member has an empty data directory`;
       return verdict(
-        [blocked('ForeignData', 'person', detail, manual('restore the volumes'), recoverData())],
+        [
+          about(
+            { replicaSet: set.name, members: members.map((v) => v.member.name) },
+            blocked('ForeignData', 'person', detail, manual('restore the volumes'), recoverData()),
+          ),
+        ],
         true,
       );
     }
@@ -90,14 +100,17 @@ function initiate(input: PlannerInput, set: ReplicaSetState): Decision | null {
       `waiting for all members to start before initiating ${set.name}; missing: ${missing.map((v) => v.member.name).join(', ')}`,
     );
   }
-  const strangers = members.filter((v) => v.database?.usersExist === true);
+  const strangers = members.filter((v) => v.database?.usersExist === true).map((v) => v.member.name);
   if (strangers.length > 0) {
-    const detail = `${strangers.map((v) => v.member.name).join(', ')} already has users, but ${set.name} was never initiated`;
-    return blocked(
-      'ForeignData',
-      'person',
-      detail,
-      manual('move the existing data elsewhere; Belay initiates only empty members'),
+    const detail = `${formatList(strangers)} already ${strangers.length === 1 ? 'has' : 'have'} users, but ${set.name} was never initiated`;
+    return about(
+      { members: strangers },
+      blocked(
+        'ForeignData',
+        'person',
+        detail,
+        manual('move the existing data elsewhere; Belay initiates only empty members'),
+      ),
     );
   }
   const held = backingOff(input, 'initiate', set.name);
@@ -149,5 +162,6 @@ export function noPrimary(
   members: readonly MemberView[],
 ): Decision {
   const states = members.map((v) => `${v.member.name} ${v.database?.state ?? 'unknown'}`).join(', ');
-  return wait('WaitingForPrimary', soon(input), `${set.name} has no primary (${states})`);
+  const detail = `${set.name} has no primary (${states})`;
+  return { ...wait('WaitingForPrimary', soon(input), detail), replicaSet: set.name };
 }

@@ -5,6 +5,7 @@ import type { Decision, Step } from '../../core/decisions.ts';
 import { type MemberView, majority, primaryOf, stateOf } from '../../core/interpret.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -68,12 +69,15 @@ export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): 
     newest === undefined
       ? ''
       : `; the latest write is on ${freshest?.member.name}, ${ageText(input.now - newest)} old`;
-  return blocked(
-    'QuorumLost',
-    'person',
-    `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
-    manual('recover one of the members'),
-    { recover: 'replicaSet', name: set },
+  return about(
+    { replicaSet: set, members: lost.down },
+    blocked(
+      'QuorumLost',
+      'person',
+      `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
+      manual('recover one of the members'),
+      { recover: 'replicaSet', name: set },
+    ),
   );
 }
 

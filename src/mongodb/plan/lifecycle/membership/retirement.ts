@@ -3,6 +3,7 @@ import type { Decision, Reason } from '../../core/decisions.ts';
 import { isHealthy, isOutsideSet } from '../../core/interpret.ts';
 import { hasPendingChange } from '../../core/pendingChange.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -74,7 +75,10 @@ function takeDown(input: PlannerInput, member: MemberState, because: Reason): re
   }
   const kind = member.serviceId !== null ? 'deleteRuntime' : 'deleteVolume';
   const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
-  if (strange !== null) return [blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)];
+  if (strange !== null)
+    return [
+      about({ members: [member.name] }, blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)),
+    ];
   const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
   const help = blockForRetry(input, kind, member.name);
   if (held !== null) return help === null ? [held] : [held, help];

@@ -1,12 +1,12 @@
-import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
-import { editSpec, manual } from '../../../../model/remedy.ts';
-import type { ProcessFacts } from '../../../../protocol/facts.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
+import type { MemberFacts, ProcessFacts } from '../../../../protocol/facts.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import { failedOnOldData } from '../../core/damage.ts';
-import type { Decision, Reason, Step } from '../../core/decisions.ts';
+import type { Block, BlockReason, Decision, Reason, Step } from '../../core/decisions.ts';
 import {
   hasUnacknowledgedConfig,
   initiated,
@@ -15,8 +15,10 @@ import {
   type MemberView,
   primaryOf,
 } from '../../core/interpret.ts';
+import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
 import type { Verdict } from '../../core/planner.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -33,9 +35,8 @@ import {
 import { pendingOf, retryOf } from '../../core/state.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isBeforeInitiate, isRouter } from '../../core/topology.ts';
-import type { Desired, MemberState, State } from '../../core/types.ts';
+import type { Desired, MemberFailure, MemberState, State } from '../../core/types.ts';
 import { firstVersion } from '../../core/versions.ts';
-import { EXIT_PORT, isDiskFull, keepsFailing } from './exits.ts';
 
 /** Creates the CA, keyfile, system passwords and owner key before any external change. */
 export const planCredentials: Planner = (input) => {
@@ -63,11 +64,10 @@ export const planPending: Planner = (input) => {
       const facts = input.observed.operations[p.stepId];
       const told = facts?.kind === 'running' && facts.detail !== p.action ? facts.detail : '';
       const detail = told === '' ? '' : `: ${told}`;
-      const since = formatDuration(Math.max(0, input.now - p.startedAt));
       return wait(
         'OperationRunning',
         soon(input),
-        `${stepText(p.action, p.member)} has been running for ${since}${detail}`,
+        `${stepText(p.action, p.member)} is in progress${detail}`,
         p.member,
       );
     });
@@ -179,11 +179,14 @@ export const planDeploy: Planner = (input) => {
 export function olderThanData(input: PlannerInput, { name, newestRun }: MemberState): Decision | null {
   const { version } = input.desired;
   if (newestRun === undefined || upgradeStep(newestRun, version) !== 'down') return null;
-  return blocked(
-    'VersionStep',
-    'spec',
-    `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
-    editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
+  return about(
+    { members: [name], cause: `${version} cannot open data files that ${newestRun} has opened` },
+    blocked(
+      'VersionStep',
+      'spec',
+      `${name} cannot run ${version} because its data files have been opened by ${newestRun}`,
+      editSpec(`set spec.version to a ${newestRun} release`, 'spec.version'),
+    ),
   );
 }
 
@@ -278,41 +281,55 @@ type AbsenceNote = (input: PlannerInput, view: MemberView) => string;
 /** Reports why deployed members are not running yet: the process, its config or its agent. */
 export const planStarting = (input: PlannerInput, absenceNote: AbsenceNote): Verdict | null =>
   verdict(
-    input.all.map((view) => starting(input, view, absenceNote)),
+    input.all.flatMap((view) => starting(input, view, absenceNote)),
     false,
   );
 
-function starting(input: PlannerInput, view: MemberView, absenceNote: AbsenceNote): Decision | null {
+function starting(
+  input: PlannerInput,
+  view: MemberView,
+  absenceNote: AbsenceNote,
+): readonly (Decision | null)[] {
   const { member, facts } = view;
   const { name, host, serviceId, activated } = member;
-  if (serviceId === null || activated === null || member.lost) return null;
+  if (serviceId === null || activated === null || member.lost || failedOnOldData(view)) return [];
+  const expired = hasExpired(member, input.now) && view.database === null;
+  const failure = expired ? null : failureOf(view);
+  const block = failure && failureBlock(input, view, failure);
   if (facts === null) {
     const where = host === null ? '' : ` on host ${host}`;
     const detail = `the state of ${name} is unknown: no agent${where} reports it${absenceNote(input, view)}`;
-    return wait('AgentNotConnected', soon(input), detail, name);
+    const cause = input.observed.capabilities.schedulesMembers
+      ? 'no report from the agent'
+      : `no report from the agent${where}`;
+    return [block, { ...wait('AgentNotConnected', soon(input), detail, name), cause }];
   }
-  const { configError, process, database } = facts;
-  if (failedOnOldData(view)) return null;
-  if (hasExpired(member, input.now) && view.database === null)
-    return wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name);
-  if (configError !== null)
-    return blocked(
-      'SnapshotRejected',
-      'spec',
-      `${name} rejected its configuration: ${configError}`,
-      editSpec(
-        'correct the reported option or revert the last change; this member is updated first, and the others only after it starts',
-      ),
-    );
-  if (process.kind === 'exited') return exited(input, member, process, isDiskFull(facts));
+  if (expired) return [wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name)];
+  if (facts.configError !== null) return [rejected(name, facts.configError)];
+  return [block ?? awaitProcess(input, member, facts, activated.configVersion)];
+}
+
+function awaitProcess(
+  input: PlannerInput,
+  member: MemberState,
+  facts: MemberFacts,
+  configVersion: number,
+): Decision | null {
+  const { name } = member;
+  const { process, database } = facts;
+  if (process.kind === 'exited') {
+    const { nextStartAt, message } = process;
+    const until = nextStartAt !== null && nextStartAt > input.now ? nextStartAt : soon(input);
+    return wait('ProcessStarting', until, `${name} stopped: ${message}; restarting`, name);
+  }
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
     const what =
       member.unresponsiveSince === undefined ? unresponsiveText(process, input.now) : NOT_RESPONDING;
     return wait('ProcessStarting', soon(input), `${name} ${what}${what === STOPPING ? '' : why}`, name);
   }
-  if (facts.configVersion >= activated.configVersion) return null;
-  const detail = `${name} is applying configuration ${activated.configVersion}`;
+  if (facts.configVersion >= configVersion) return null;
+  const detail = `${name} is applying configuration ${configVersion}`;
   return wait('SnapshotNotAcknowledged', soon(input), detail, name);
 }
 
@@ -327,41 +344,70 @@ const STOPPING = 'is being stopped';
 /** After this time, an unresponsive process is no longer reported as starting. */
 const STARTS_WITHIN: Millis = MINUTE;
 
-function exited(
+const rejected = (name: string, error: string): Block =>
+  about(
+    { members: [name], cause: `MongoDB rejected the configuration: ${error}` },
+    blocked(
+      'SnapshotRejected',
+      'spec',
+      `${name} rejected its configuration: ${error}`,
+      editSpec(
+        'correct the reported option or revert the last change; a failed member is updated first, and the others only after it starts',
+      ),
+    ),
+  );
+
+/** Null while another start may help. `planDamageReports` reports unresponsive processes. */
+function failureBlock(
   input: PlannerInput,
-  { name, host }: MemberState,
-  process: Extract<ProcessFacts, { kind: 'exited' }>,
-  diskFull: boolean,
-): Decision {
+  { member, facts }: MemberView,
+  failure: MemberFailure,
+): Block | null {
+  const { name, host } = member;
+  const { cause, message, code } = failure;
+  if (!failure.persistent && facts?.process.kind !== 'exited') return null;
+  if (failure.rejectsConfig) return rejected(name, message);
   // The agent retries at least every 30 seconds, so freeing the port is enough.
-  if (process.exitCode === EXIT_PORT)
-    return blocked(
-      'PortTaken',
-      'person',
-      `${name} on host ${host} cannot start: ${process.message}`,
-      manual('stop the process that uses the port; the member then starts automatically within 30 s'),
+  if (failure.exitCode === EXIT_PORT)
+    return about(
+      { members: [name] },
+      blocked(
+        'PortTaken',
+        'person',
+        `${name} on host ${host} cannot start: ${message}`,
+        manual('stop the process that uses the port; the member then starts automatically within 30 s'),
+      ),
     );
   // With a code, the process never ran and the message is the agent's.
-  const refused = `${name} on host ${host} was not started: ${process.message}`;
-  const help = process.code === undefined ? null : blockForFailure(input, process.code, name, refused);
-  if (help !== null) return help;
-  const detail = `${name} stopped: ${process.message}`;
-  if (keepsFailing(process)) {
-    const description = `find the cause in the log of ${name}, and correct it or revert the change that led to it`;
-    return diskFull
-      ? blocked('DiskFull', 'person', detail, freeDisk(input, name))
-      : blocked(
-          'ProcessFailing',
-          'person',
-          detail,
-          { action: 'ReadLogs', member: name, description },
-          recover(name),
-        );
+  const refused = `${name} on host ${host} was not started: ${message}`;
+  const help = code === undefined ? null : blockForFailure(input, code, name, refused);
+  if (help !== null) return { cause: `not started on host ${host}: ${message}`, ...help };
+  if (!failure.persistent || cause === 'Unresponsive') return null;
+  const stopped = (by: BlockReason, ...advice: Block['advice']): Block =>
+    about(
+      { members: [name], cause: message },
+      blocked(by, 'person', `${name} stopped: ${message}`, ...advice),
+    );
+  const readLog = (description: string): Remedy => ({ action: 'ReadLogs', member: name, description });
+  switch (cause) {
+    case 'DiskFull':
+      return stopped('DiskFull', freeDisk(input, name));
+    case 'OutOfMemory':
+      return stopped('ProcessFailing', ...moreMemory(input));
+    case 'DataDamaged':
+      return stopped('ProcessFailing', readLog(`find the damaged file in the log of ${name}`), recover(name));
+    case 'ProcessExited':
+      return stopped(
+        'ProcessFailing',
+        readLog(`find the cause in the log of ${name}, and correct it or revert the change that led to it`),
+        recover(name),
+      );
   }
-  return wait(
-    'ProcessStarting',
-    process.nextStartAt !== null && process.nextStartAt > input.now ? process.nextStartAt : soon(input),
-    `${detail}; restarting`,
-    name,
-  );
 }
+
+const moreMemory = ({ observed }: PlannerInput): Block['advice'] => [
+  observed.capabilities.externalRuntimes
+    ? editSpec('raise the memory limit of the pods')
+    : manual('free or add memory on the host, or raise spec.resources.memory if that limit was reached'),
+  editSpec('set a lower storage.wiredTiger.engineConfig.cacheSizeGB in additionalMongodConfig'),
+];

@@ -1,7 +1,16 @@
 import { manual } from '../../../../model/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
-import { act, blocked, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import {
+  about,
+  act,
+  blocked,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import { serviceHostname } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
@@ -40,12 +49,15 @@ export function conflict(
   for (const service of services) {
     if (service.hostname !== hostname) continue;
     if (service.masked && member.serviceId !== service.id) {
-      return blocked(
-        'OwnershipUnreadable',
-        'person',
-        `service ${hostname} (${service.id}) exists, but its owner cannot be read`,
-        manual(
-          'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
+      return about(
+        { members: [member.name] },
+        blocked(
+          'OwnershipUnreadable',
+          'person',
+          `service ${hostname} (${service.id}) exists, but its owner cannot be read`,
+          manual(
+            'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
+          ),
         ),
       );
     }
@@ -56,15 +68,18 @@ export function conflict(
     ) {
       const owner =
         service.owner === null ? 'has no owner marker' : `belongs to cluster ${service.owner.clusterUid}`;
-      return blocked(
-        'OwnershipConflict',
-        'person',
-        `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
-        member.process === undefined
-          ? manual('move it elsewhere or choose another name; Belay does not adopt resources by name')
-          : manual(
-              `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
-            ),
+      return about(
+        { members: [member.name] },
+        blocked(
+          'OwnershipConflict',
+          'person',
+          `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
+          member.process === undefined
+            ? manual('move it elsewhere or choose another name; Belay does not adopt resources by name')
+            : manual(
+                `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
+              ),
+        ),
       );
     }
   }

@@ -2,6 +2,7 @@ import { formatBytes } from '../../../../base/units.ts';
 import { editSpec } from '../../../../model/remedy.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -85,13 +86,16 @@ function tooSmall(input: PlannerInput, members: readonly MemberState[]): Decisio
     members.length === 1 ? 'the volume' : 'volumes',
     hosts.length === 1 ? 'disk is' : 'disks are',
   ];
-  return blocked(
-    'DiskFull',
-    'capacity',
-    `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
-    editSpec(
-      "expand the hosts' disks, or revert spec.storage.size to the current volume size",
-      'spec.storage.size',
+  return about(
+    { members: members.map((m) => m.name) },
+    blocked(
+      'DiskFull',
+      'capacity',
+      `${volumes} of ${who} cannot be expanded to ${wanted}: the ${disks} only ${hosts.join(', ')}; no volume is expanded until this is fixed`,
+      editSpec(
+        "expand the hosts' disks, or revert spec.storage.size to the current volume size",
+        'spec.storage.size',
+      ),
     ),
   );
 }

@@ -1,6 +1,7 @@
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import {
+  about,
   act,
   backingOff,
   blocked,
@@ -125,7 +126,9 @@ function each(
     const held =
       backingOff(input, action, member.name) ??
       unreachable(input, member) ??
-      (strange === null ? null : blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND));
+      (strange === null
+        ? null
+        : about({ members: [member.name] }, blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)));
     if (held !== null) decisions.push(held);
     else steps.push(step(member));
     const help = blockForRetry(input, action, member.name);

@@ -1,8 +1,10 @@
 /** Turns the advice of blocks and stalled waits into remedies and text. */
+
 import { type Remedy, remedyText } from '../../../../model/remedy.ts';
 import type { Advice, Block, ExplainedBlock } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { scopeOf } from '../../core/remedyScope.ts';
+import { grouped } from './grouping.ts';
 import { dataRecovery, memberRecovery, setRecovery } from './recovery.ts';
 
 export const remediesFor = (input: PlannerInput, advice: readonly Advice[]): readonly Remedy[] =>
@@ -12,7 +14,9 @@ export const remediesFor = (input: PlannerInput, advice: readonly Advice[]): rea
     return one.recover === 'member' ? memberRecovery(input, one.name) : setRecovery(input, one.name);
   });
 
-export function explain(input: PlannerInput, block: Block): ExplainedBlock {
-  const remedies = remediesFor(input, block.advice);
-  return { ...block, remedies, fix: remedyText(remedies, scopeOf(input.desired)) };
-}
+/** Groups the blocks by cause, and chooses their remedies. */
+export const explainBlocks = (input: PlannerInput, blocks: readonly Block[]): readonly ExplainedBlock[] =>
+  grouped(blocks.map((block) => ({ ...block, remedies: remediesFor(input, block.advice) }))).map((block) => ({
+    ...block,
+    fix: remedyText(block.remedies, scopeOf(input.desired)),
+  }));

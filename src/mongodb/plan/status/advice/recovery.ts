@@ -8,12 +8,12 @@ import { hasExpired } from '../../core/certificates/need.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
 import { isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
 import { isHealthy, type MemberView, primaryOf } from '../../core/interpret.ts';
+import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
-import type { MemberState } from '../../core/types.ts';
+import type { MemberFailure, MemberState } from '../../core/types.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
-import { EXIT_PORT, isDiskFull, keepsFailing } from '../../lifecycle/provisioning/exits.ts';
 import { backupsOf, goodBackups, storedBackups, timeOf } from '../../protection/backup/catalog.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { rangeEndOf } from '../../protection/backup/ranges.ts';
@@ -28,22 +28,21 @@ type Copy = 'serving' | 'returning' | 'unknown' | 'unusable';
 function copyOf({ state, now }: PlannerInput, view: MemberView): Copy {
   const { member, facts, database } = view;
   if (member.lost || member.excluded || lacksVolume(state, member)) return 'unusable';
-  if (facts === null) return member.volumeId === null ? 'unusable' : 'unknown';
   if (database !== null)
     return database.initiated === false || database.state === 'STARTUP2' || database.state === 'REMOVED'
       ? 'unusable'
       : 'serving';
-  const { process } = facts;
-  if (process.kind !== 'exited') return 'returning';
-  if (process.code !== undefined)
-    return process.code === 'VolumeNotFound' || process.code === 'ForeignData' ? 'unusable' : 'returning';
-  const explained =
-    isDiskFull(facts) ||
-    process.exitCode === EXIT_PORT ||
-    facts.configError !== null ||
-    hasExpired(member, now);
-  return keepsFailing(process) && !explained ? 'unusable' : 'returning';
+  const failure = failureOf(view);
+  if (failure?.code === 'VolumeNotFound' || failure?.code === 'ForeignData') return 'unusable';
+  if (failure?.persistent && blamesData(failure) && !hasExpired(member, now)) return 'unusable';
+  if (facts !== null) return 'returning';
+  return member.volumeId === null ? 'unusable' : 'unknown';
 }
+
+/** An exit that nothing else explains may be due to the data. */
+const blamesData = ({ cause, code, exitCode, rejectsConfig }: MemberFailure): boolean =>
+  cause === 'DataDamaged' ||
+  (cause === 'ProcessExited' && code === undefined && exitCode !== EXIT_PORT && !rejectsConfig);
 
 /** A member is rebuilt from its peers if they have a primary. Otherwise its replica set must recover first. */
 export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {

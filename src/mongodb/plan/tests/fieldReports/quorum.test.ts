@@ -78,7 +78,12 @@ test('QRM-01 QRM-03 a lost majority is said with who is missing, who is left and
   // The other condition says no more of them than this one.
   expect(is.conditions.find((c) => c.type === 'Ready')?.message).toContain('3 in an unknown state');
   expect(message).toContain('up: orders-1, orders-0; the latest write is on orders-1');
-  expect(message).toContain('belay force-reconfig orders --acknowledge LoseUnreplicatedWrites');
+  expect(is.blocks).toEqual([
+    { reason: 'QuorumLost', replicaSet: 'orders', members: ['orders-2', 'orders-3', 'orders-4'], message },
+  ]);
+  expect(is.remedies?.at(-1)?.command).toContain(
+    'belay force-reconfig orders --acknowledge LoseUnreplicatedWrites',
+  );
   expect(play.config.members).toHaveLength(5);
 });
 
@@ -87,7 +92,7 @@ test('QRM-01 L3 of those that are lost, who is down and who is only not heard of
   for (const host of ['db3', 'db4']) play.lose(host);
   play.crash(4);
   play.pass();
-  expect(play.status().conditions.find((c) => c.type === 'Blocked')?.message).toContain(
+  expect(play.status().blocks?.find(({ reason }) => reason === 'QuorumLost')?.message).toContain(
     'orders-4 down, orders-2, orders-3 not reporting and unreachable, 3 of 5 voters',
   );
 });

@@ -89,7 +89,7 @@ test('STK-05 S6 a member whose volume is gone too is never made anew under its n
   for (let i = 0; i < 20; i++) play.pass();
   const decided = plan(play.reading(), play.desired, play.state, play.now);
   expect(decided.blocks.map((b) => [b.by, b.detail])).toEqual([
-    ['VolumeLost', 'volume v-orders-1 of orders-1 is not on this host'],
+    ['VolumeLost', 'orders-1 cannot start: the data volume on host db2 is missing or empty'],
   ]);
   expect(decided.waits.map((w) => w.detail).join()).toContain('orders-1');
   expect(play.state.members.map((m) => m.activated?.configVersion)).toEqual([1, undefined, 1]);
@@ -119,8 +119,8 @@ test('STK-05 S6 a running member that ends without its data is said to have lost
     [
       [
         'VolumeLost',
-        'orders-2 on host db3 was not started: volume v-orders-2 is missing or has no readable owner marker',
-        'restore the volume on its host; or if the data of orders-2 is damaged, copy it again from the other members: belay resync orders orders-2 -n default; or if orders-2 cannot recover, replace it: belay replace orders orders-2 -n default',
+        'orders-2 cannot start: the data volume on host db3 is missing or empty',
+        'restore volume v-orders-2 of orders-2 on its host; or if the data of orders-2 is damaged, copy it again from the other members: belay resync orders orders-2 -n default; or if orders-2 cannot recover, replace it: belay replace orders orders-2 -n default',
       ],
     ],
   ]);

@@ -1,0 +1,61 @@
+/** Why a member's process is down. The diagnosis outlasts start attempts and restarts of Belay. */
+import type { MemberFacts } from '../../../protocol/facts.ts';
+import type { MemberView } from './interpret.ts';
+import type { MemberFailure } from './types.ts';
+
+/** The server's exit code for a port that it cannot open. */
+export const EXIT_PORT = 48;
+
+const STARTS_BEFORE_BLOCKED = 3;
+
+export const isDiskFull = ({ process, volume }: MemberFacts): boolean =>
+  (process.kind === 'exited' && process.diskFull === true) ||
+  (volume?.freeBytes === 0 && volume.totalBytes > 0);
+
+/** The reported failure, or else the recorded one. Null once the member answers. */
+export const failureOf = (view: MemberView): MemberFailure | null =>
+  reportedFailure(view) ?? (view.database === null ? (view.member.failure ?? null) : null);
+
+/** The failure in the agent's latest report. An exit on data that has since been replaced does not count. */
+export function reportedFailure({ member, facts }: MemberView): MemberFailure | null {
+  if (facts?.process.kind !== 'exited') return null;
+  const { since, exitCode, code, failures, nextStartAt } = facts.process;
+  if (code === undefined && (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0)) return null;
+  const diagnosis = diagnose(facts, facts.process);
+  const rejectsConfig = facts.configError !== null;
+  const persistent =
+    failures >= STARTS_BEFORE_BLOCKED ||
+    nextStartAt === null ||
+    rejectsConfig ||
+    exitCode === EXIT_PORT ||
+    diagnosis.cause === 'DataDamaged' ||
+    // A restarted agent counts the failures from zero.
+    (member.failure?.persistent === true && member.failure.cause === diagnosis.cause);
+  return {
+    ...diagnosis,
+    at: since,
+    ...(persistent && { persistent }),
+    ...(exitCode === null ? {} : { exitCode }),
+    ...(code === undefined ? {} : { code }),
+    ...(rejectsConfig && { rejectsConfig }),
+  };
+}
+
+function diagnose(
+  facts: MemberFacts,
+  {
+    message,
+    diskFull,
+    outOfMemory,
+    dataDamaged,
+    code,
+    exitCode,
+  }: Extract<MemberFacts['process'], { kind: 'exited' }>,
+): Pick<MemberFailure, 'cause' | 'message'> {
+  if (facts.configError !== null) return { cause: 'ProcessExited', message: facts.configError };
+  if (outOfMemory) return { cause: 'OutOfMemory', message };
+  if (diskFull) return { cause: 'DiskFull', message };
+  if (code === undefined && exitCode !== EXIT_PORT && isDiskFull(facts))
+    return { cause: 'DiskFull', message: 'the disk is full' };
+  return { cause: dataDamaged ? 'DataDamaged' : 'ProcessExited', message };
+}
