@@ -56,12 +56,12 @@ export const MODULES: readonly Module[] = [
   {
     name: 'driver',
     purpose: "reading a MongoDB server's status and statistics",
-    imports: ['base', 'protocol', 'channel', 'system'],
+    imports: ['base', 'protocol', 'system'],
   },
   {
     name: 'backup',
     purpose: "backup storages and their contents: PBM's files, the oplog, restic repositories",
-    imports: ['base', 'model', 'protocol', 'channel', 'net', 'system', 'install', 'driver'],
+    imports: ['base', 'model', 'protocol', 'net', 'system', 'install', 'driver'],
   },
   {
     name: 'platforms',

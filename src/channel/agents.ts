@@ -1,7 +1,6 @@
 import type { Secret } from '../base/secret.ts';
-import type { Bytes, Millis } from '../base/units.ts';
+import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
-import type { RouteRequest } from '../protocol/exposure.ts';
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
 import type { HostFacts, MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
@@ -9,11 +8,13 @@ import type {
   ConfigInputs,
   MemberCommand,
   MemberGoalConfig,
-  ServiceSpec,
 } from '../protocol/goalConfig.ts';
+import type { HostOperation, Precondition } from '../protocol/hostOperation.ts';
+import type { MonitorQuery } from '../protocol/monitor.ts';
 import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
-import type { MonitorQuery } from './monitor.ts';
-import type { TunnelReply, TunnelRequest } from './tunnel.ts';
+import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
+
+export type { HostOperation, Precondition };
 
 export interface MemberRef {
   readonly host: string;
@@ -29,12 +30,6 @@ export interface HostReport {
   readonly connected: boolean;
   /** Last heartbeat. */
   readonly seenAt: Millis;
-}
-
-/** Rechecked on the host before an effect, because the control plane's observation may be stale. */
-export interface Precondition {
-  /** Refused with `MemberIsPrimary` (retryable) until the member steps down. */
-  readonly unlessPrimary?: boolean;
 }
 
 /** The control plane's interface to agents. An agent rejects requests with a stale fencing epoch. */
@@ -92,47 +87,4 @@ export type AgentChange =
       readonly host: string;
       readonly operationId: string;
       readonly clusterUid: string | null;
-    };
-
-export type HostOperation =
-  | { readonly kind: 'import'; readonly id: string; readonly spec: ServiceSpec }
-  | (Precondition & {
-      readonly kind: 'deploy';
-      readonly id: string;
-      readonly serviceId: string;
-      readonly spec: ServiceSpec;
-    })
-  | {
-      readonly kind: 'growVolume';
-      readonly id: string;
-      readonly volumeId: string;
-      readonly clusterUid: string;
-      readonly member: string;
-      readonly sizeBytes: Bytes;
-    }
-  | (RouteRequest & {
-      readonly kind: 'openRoute';
-      readonly id: string;
-      readonly serviceId: string;
-      readonly clusterUid: string;
-      readonly firstPort: number;
-    })
-  | {
-      readonly kind: 'closeRoute';
-      readonly id: string;
-      readonly serviceId: string;
-      readonly clusterUid: string;
-    }
-  | {
-      readonly kind: 'deleteRuntime';
-      readonly id: string;
-      readonly serviceId: string;
-      readonly clusterUid: string;
-    }
-  | {
-      readonly kind: 'deleteVolume';
-      readonly id: string;
-      readonly volumeId: string;
-      readonly clusterUid: string;
-      readonly member: string;
     };

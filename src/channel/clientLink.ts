@@ -4,6 +4,7 @@ import { WebSocket } from 'ws';
 import { backoff } from '../base/backoff.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
+import { object, text } from '../protocol/schema.ts';
 import type { AgentIdentity, ConnectOptions } from './clientOptions.ts';
 import {
   BACKPRESSURE,
@@ -28,7 +29,7 @@ import {
 } from './protocol.ts';
 import { disconnected, Requests } from './requests.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';
-import { decode, object, text } from './wire.ts';
+import { decode } from './wire.ts';
 
 export class ControlPlaneLink {
   readonly url: string;

@@ -11,12 +11,12 @@ import type {
   MemberCommand,
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
+import type { MonitorQuery, MonitorResult } from '../protocol/monitor.ts';
 import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
+import type { TunnelReply, TunnelRequest } from '../protocol/tunnel.ts';
 import type { HostOperation, Precondition } from './agents.ts';
 import type { MemberItem } from './facts.ts';
 import type { FenceGate } from './fence.ts';
-import type { MonitorQuery, MonitorResult } from './monitor.ts';
-import type { TunnelReply, TunnelRequest } from './tunnel.ts';
 
 /** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {

@@ -7,11 +7,12 @@ import { createHash, X509Certificate } from 'node:crypto';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
 import { requestText } from '../net/request.ts';
+import { list, object, text } from '../protocol/schema.ts';
 import type { AgentIdentity } from './clientOptions.ts';
 import { makeSigningRequest } from './csr.ts';
 import { JOIN_TIMEOUT, MAX_JOIN_BODY } from './limits.ts';
 import { checkControlPlaneIdentity } from './serverIdentity.ts';
-import { decode, list, object, protocolError, text } from './wire.ts';
+import { decode, protocolError } from './wire.ts';
 
 export interface JoinRequest {
   readonly token: string;

@@ -1,8 +1,9 @@
 import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { snapshot } from '../../test/support/channel/facts.ts';
+import { list, text } from '../protocol/schema.ts';
 import { decodeAsk, decodeMessage, hideSnapshot, revealSnapshot } from './protocol.ts';
-import { decode, list, text } from './wire.ts';
+import { decode } from './wire.ts';
 
 const as = { user: 'u', db: 'admin', password: 'hunter2' };
 const run = (command: object): unknown =>

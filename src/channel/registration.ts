@@ -2,11 +2,12 @@
 
 import type { Secret } from '../base/secret.ts';
 import { isLoopback } from '../model/network.ts';
+import { flag, list, object, text } from '../protocol/schema.ts';
 import type { AgentIdentity } from './clientOptions.ts';
 import { makeSigningRequest } from './csr.ts';
 import { podHostName } from './dedicatedHosts.ts';
 import { call, type JoinResponse } from './join.ts';
-import { decode, flag, list, object, text } from './wire.ts';
+import { decode } from './wire.ts';
 
 export const REGISTER_PATH = '/agents/api/belay/v1/register';
 /** The label in a pod agent's reports that tells one pod from the next of the same name. */

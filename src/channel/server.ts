@@ -13,6 +13,7 @@ import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Fence } from '../engine/store.ts';
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../protocol/external.ts';
+import { externalMemberFacts } from '../protocol/external.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../protocol/facts.ts';
 import type {
   CommandOutcome,
@@ -20,7 +21,11 @@ import type {
   MemberCommand,
   MemberGoalConfig,
 } from '../protocol/goalConfig.ts';
+import type { MonitorQuery } from '../protocol/monitor.ts';
 import type { StorageCommand, StorageResult } from '../protocol/pbm.ts';
+import { storageResult } from '../protocol/pbm.ts';
+import { list, secretText } from '../protocol/schema.ts';
+import { TUNNEL_POLL, type TunnelReply, type TunnelRequest, tunnelReply } from '../protocol/tunnel.ts';
 import type {
   AgentChange,
   Agents,
@@ -30,7 +35,6 @@ import type {
   MemberReport,
   Precondition,
 } from './agents.ts';
-import { inspectedMembers } from './external.ts';
 import { readMemberFacts, readOperationFacts, readOutcome, readServices } from './facts.ts';
 import {
   CLOSE,
@@ -43,14 +47,11 @@ import {
   PING_INTERVAL,
   RESPONSE_GRACE,
 } from './limits.ts';
-import type { MonitorQuery } from './monitor.ts';
-import { storageResult } from './pbm.ts';
 import { type AgentAsk, encodeAsk } from './protocol.ts';
 import { disconnected } from './requests.ts';
 import { AgentLink, type RenewedIdentity } from './serverLink.ts';
 import { type FullState, HostEntry } from './serverState.ts';
-import { TUNNEL_POLL, type TunnelReply, type TunnelRequest, tunnelReply } from './tunnel.ts';
-import { decode, secretText } from './wire.ts';
+import { decode } from './wire.ts';
 
 /** A client whose certificate was issued by the control-plane CA. */
 export interface PeerIdentity {
@@ -208,7 +209,7 @@ class ChannelServer implements AgentServer {
   async inspectExternal(host: string, request: InspectRequest): Promise<readonly ExternalMemberFacts[]> {
     const limits = { timeoutMillis: INSPECTION_TIMEOUT, unanswered: 'later' } as const;
     return decode(
-      inspectedMembers,
+      list(externalMemberFacts),
       await this.#ask(host, { method: 'inspectExternal', request }, limits),
       'result',
     );

@@ -5,13 +5,14 @@ import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import { hash } from '../base/rng.ts';
 import type { Millis } from '../base/units.ts';
+import { object, text } from '../protocol/schema.ts';
 import type { AgentChange } from './agents.ts';
 import { readOperationFacts } from './facts.ts';
 import { CLOSE, PING_GROUPS, PINGS_MISSED, PROTOCOL_VERSION } from './limits.ts';
 import { type AgentMessage, decodeMessage, type Hello, type ServerMessage } from './protocol.ts';
 import { type AskOptions, Requests } from './requests.ts';
 import { type FullState, type HostEntry, readHello } from './serverState.ts';
-import { decode, object, protocolError, text } from './wire.ts';
+import { decode, protocolError } from './wire.ts';
 
 export interface RenewedIdentity {
   readonly certificatePem: string;

@@ -1,7 +1,7 @@
 /** Reads a member's statistics as the clusterMonitor user. */
 import type { MongoClient, Timestamp } from 'mongodb';
 import { MIB } from '../base/units.ts';
-import type { MemberStatistics, Sample } from '../channel/monitor.ts';
+import type { MemberStatistics, Sample } from '../protocol/monitor.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
 
 /** Totals since the process started; NaN if the server does not report them. */

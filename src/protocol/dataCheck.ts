@@ -1,12 +1,16 @@
 import { z } from 'zod';
-import type { DrillQuery } from '../model/kinds/drill.ts';
+import { login } from './login.ts';
+import { object, text, type UnionOf } from './schema.ts';
 
-/** Counts the matches of `query` or, without one, validates all application collections. Repeat it to poll. */
-export interface CheckDataCommand {
-  readonly kind: 'checkData';
-  readonly requestId: string;
-  readonly query?: Pick<DrillQuery, 'collection' | 'filter'>;
-}
+export const dataCheckCommands = {
+  /** Counts the matches of `query` or, without one, validates all application collections. Repeat it to poll. */
+  checkData: {
+    as: login,
+    requestId: text,
+    query: object({ collection: text, filter: text }).exactOptional(),
+  },
+};
+export type CheckDataCommand = Omit<UnionOf<typeof dataCheckCommands>, 'as'>;
 
 export const dataCheckSchema = z.object({
   state: z.enum(['running', 'succeeded', 'failed']),

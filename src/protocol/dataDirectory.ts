@@ -1,50 +1,57 @@
 /** A volume holds numbered data directories. mongod runs on one, and the others are set aside. The first is number 0. */
-import type { Millis } from '../base/units.ts';
+import { z } from 'zod';
+import { flag, list, number, object, text, time, type UnionOf } from './schema.ts';
 
 /** The least increase of the epoch. It is more than a forced reconfiguration adds to the config version. */
 export const EPOCH_STEP = 200_000;
 
 /** Says which restore keeps a directory, for a control plane that has lost its own record of it. */
-export interface KeptNote {
+const keptNote = object({
   /** Of the Restore. */
-  readonly uid: string;
-  readonly name: string;
-  readonly at: Millis;
-  readonly keepForMillis: Millis;
-  readonly generation: number;
-  readonly directory: number;
-  readonly hasData: boolean;
+  uid: text,
+  name: text,
+  at: time,
+  keepForMillis: number.min(0).max(1e12),
+  generation: number,
+  directory: number,
+  hasData: flag,
   /** An earlier restore had left the data incomplete. */
-  readonly incomplete?: boolean;
-}
+  incomplete: flag.exactOptional(),
+});
+export type KeptNote = z.output<typeof keptNote>;
 
 /** The directory that a member must run on. Absent from its config until the first switch. */
-export interface DataGoal {
+export const dataGoal = object({
   /** Increases with every switch, also with one back to an earlier directory. */
-  readonly epoch: number;
+  epoch: z.int(),
   /** Created empty if the volume does not have it. */
-  readonly directory: number;
+  directory: z.int(),
   /** The directory in use before this switch. */
-  readonly replaces: number;
+  replaces: z.int(),
   /** Delete `replaces` instead of setting it aside. */
-  readonly discard?: boolean;
+  discard: flag.exactOptional(),
   /** The directory had data, so the member must not start if it is empty. */
-  readonly existing?: boolean;
+  existing: flag.exactOptional(),
   /** The feature compatibility version of a replica set that is initiated on the directory. */
-  readonly fcv?: string;
+  fcv: text.exactOptional(),
   /** The database's data generation, which the agent only reports back. */
-  readonly generation: number;
+  generation: z.int(),
   /** Also only reported back. Absent if the control plane or the agent was of Belay 0.2.0 at the last switch. */
-  readonly kept?: readonly KeptNote[];
-}
+  kept: list(keptNote).exactOptional(),
+});
+export type DataGoal = z.output<typeof dataGoal>;
 
-export interface DataFacts extends Pick<DataGoal, 'epoch' | 'directory' | 'generation' | 'kept'> {
-  readonly setAside: readonly number[];
-}
+export const dataFacts = object({
+  epoch: number,
+  directory: number,
+  generation: number,
+  setAside: list(number),
+  kept: list(keptNote).exactOptional(),
+});
+export type DataFacts = z.output<typeof dataFacts>;
 
-/** Deletes directories that are set aside. Refused after another switch. Needs no running process. */
-export interface DiscardDataCommand {
-  readonly kind: 'discardData';
-  readonly epoch: number;
-  readonly directories: readonly number[];
-}
+export const dataDirectoryCommands = {
+  /** Deletes directories that are set aside. Refused after another switch. Needs no running process. */
+  discardData: { epoch: z.int(), directories: list(z.int()) },
+};
+export type DiscardDataCommand = UnionOf<typeof dataDirectoryCommands>;

@@ -1,6 +1,10 @@
 /** The commands with which a restore sets a database's settings again and checks its result. */
+import type { z } from 'zod';
 import type { ClusterSettings, DatabaseSettings } from '../model/kinds/databaseSettings.ts';
 import type { ConfigMember } from './facts.ts';
+import { login } from './login.ts';
+import { clusterSettings } from './recordedSettings.ts';
+import { flag, list, number, object, opaque, text, type UnionOf } from './schema.ts';
 
 export type { ClusterSettings, DatabaseSettings };
 
@@ -11,37 +15,30 @@ export interface ConfigSettings {
 }
 
 /** The write concerns that a database can satisfy when all its members are up. */
-export interface WriteCapacity {
-  readonly members: number;
-  readonly modes: readonly string[];
-}
+const writeCapacity = object({ members: number, modes: list(text) });
+export type WriteCapacity = z.output<typeof writeCapacity>;
 
-export type DatabaseSettingsCommand =
+/** `as` is only for a router, which accepts no keyfile login from a client. */
+export const databaseSettingsCommands = {
   /** Runs on a primary. `absent` are added without votes if a write concern mode needs their tags. */
-  | {
-      readonly kind: 'restoreConfigSettings';
-      readonly config: ConfigSettings;
-      readonly absent: readonly ConfigMember[];
-    }
+  restoreConfigSettings: { config: opaque<ConfigSettings>(), absent: list(opaque<ConfigMember>()) },
   /** Runs where clients connect. A default write concern beyond `capacity` becomes majority. Returns `RestoredSettings`. */
-  | {
-      readonly kind: 'restoreClusterSettings';
-      readonly cluster: ClusterSettings;
-      readonly capacity: WriteCapacity;
-    }
+  restoreClusterSettings: { as: login.exactOptional(), cluster: clusterSettings, capacity: writeCapacity },
   /** Runs on a primary or a router, and changes no data. Returns a `RestoreCheck`; repeat it while that is pending. */
-  | {
-      readonly kind: 'checkRestore';
-      readonly requestId: string;
-      readonly config?: ConfigSettings;
-      readonly cluster?: ClusterSettings;
-      /** For a shard, which does not know the cluster's default. */
-      readonly writeConcern?: Readonly<Record<string, unknown>>;
-      /** Empty for a full restore. */
-      readonly namespaces: readonly string[];
-      /** Some members of this replica set have not joined yet. */
-      readonly incomplete: boolean;
-    };
+  checkRestore: {
+    as: login.exactOptional(),
+    requestId: text,
+    config: opaque<ConfigSettings>().exactOptional(),
+    cluster: clusterSettings.exactOptional(),
+    /** For a shard, which does not know the cluster's default. */
+    writeConcern: opaque().exactOptional(),
+    /** Empty for a full restore. */
+    namespaces: list(text),
+    /** Some members of this replica set have not joined yet. */
+    incomplete: flag,
+  },
+};
+export type DatabaseSettingsCommand = UnionOf<typeof databaseSettingsCommands>;
 
 export type RestoredSettings = {
   /** What the database must have now. */

@@ -1,20 +1,25 @@
 /** Pausing the TTL monitor, which deletes expired documents. */
-import type { Millis } from '../base/units.ts';
+import type { z } from 'zod';
+import { flag, number, object, time, type UnionOf } from './schema.ts';
 
 /** Absent for a database that has never been paused. Not paused means as the member's options say. */
-export interface ExpiryGoal {
-  readonly paused: boolean;
+export const expiryGoal = object({
+  paused: flag,
   /** When it was decided. The latest decision wins, also over a store that went back in time. */
-  readonly at: Millis;
-}
+  at: number,
+});
+export type ExpiryGoal = z.output<typeof expiryGoal>;
 
-export interface ExpiryFacts extends ExpiryGoal {
+export const expiryFacts = object({
+  paused: flag,
+  at: time,
   /** The running process has confirmed the setting. */
-  readonly applied: boolean;
-}
+  applied: flag,
+});
+export type ExpiryFacts = z.output<typeof expiryFacts>;
 
-/** Changes the goal in the member's config and in its process, without a restart. Needs no running process. */
-export interface SetExpiryCommand {
-  readonly kind: 'setExpiry';
-  readonly expiry: ExpiryGoal;
-}
+export const expiryCommands = {
+  /** Changes the goal in the member's config and in its process, without a restart. Needs no running process. */
+  setExpiry: { expiry: expiryGoal },
+};
+export type SetExpiryCommand = UnionOf<typeof expiryCommands>;

@@ -1,25 +1,30 @@
 /** Public routes, as requested from and reported by agents. */
+import { z } from 'zod';
+import { isCidr } from '../model/network.ts';
+import { flag, list, number, type ObjectOf, object, port, text } from './schema.ts';
 
 /** One member's `host:port` by horizon name. */
 export type Horizons = Readonly<Record<string, string>>;
 
-export interface RouteRequest {
-  readonly cidrs: readonly string[];
+export const routeFields = {
+  cidrs: list(text.refine(isCidr)),
   /** The member's reserved public port; null lets the platform choose. */
-  readonly port: number | null;
+  port: port.nullable(),
   /** Ports that must not be chosen, although they may be unused now. */
-  readonly reservedPorts: readonly number[];
-}
+  reservedPorts: list(number, 65_535),
+};
+export type RouteRequest = ObjectOf<typeof routeFields>;
 
 /** Reported for each member by an agent that has a public address. */
-export interface ExposureFacts {
+export const exposureFacts = object({
   /** The process itself listens on the public address, where no allowlist applies. */
-  readonly listensPublicly: boolean;
-  readonly route: null | {
-    readonly port: number;
-    readonly cidrs: readonly string[];
-    readonly mode: 'nftables' | 'proxy';
+  listensPublicly: flag,
+  route: object({
+    port: number,
+    cidrs: list(text),
+    mode: z.enum(['nftables', 'proxy']),
     /** Why the route is not in effect. */
-    readonly error: string | null;
-  };
-}
+    error: text.nullable(),
+  }).nullable(),
+});
+export type ExposureFacts = z.output<typeof exposureFacts>;

@@ -1,35 +1,40 @@
 /** Requests with which an agent inspects and changes a replica set that has members on other machines. */
-import type { Secret } from '../base/secret.ts';
+import { z } from 'zod';
 import type { Bytes } from '../base/units.ts';
-import type { TlsMode } from '../model/index.ts';
-import type { AuthMode } from '../model/kinds/security.ts';
-import type { DatabaseFacts } from './facts.ts';
-import type { DatabaseCommand, Login } from './goalConfig.ts';
+import type { AuthMode, TlsMode } from '../model/kinds/security.ts';
+import { databaseFacts } from './facts.ts';
+import { type DatabaseCommand, memberCommand } from './goalConfig.ts';
+import { login } from './login.ts';
+import { list, type ObjectOf, object, opaque, secretText, text } from './schema.ts';
 
-export interface ExternalAccess {
+const accessFields = {
   /** `__system`, with the key of the keyfile. */
-  readonly login: Login;
-  readonly tls?: { readonly caPem: string; readonly clientPem: Secret<string> };
-}
+  login,
+  tls: object({ caPem: text, clientPem: secretText }).exactOptional(),
+};
+export type ExternalAccess = ObjectOf<typeof accessFields>;
 
-export interface InspectRequest extends ExternalAccess {
-  readonly hosts: readonly string[];
+export const inspectRequest = object({
+  ...accessFields,
+  hosts: list(text, 200),
   /**
    * `connection`: reports only the hosts that accept no connection. `status`: also follows the hosts' configurations to
    * the other members. `details`: adds the primary's details. `clients`: lists the clients of these hosts.
    */
-  readonly depth: 'connection' | 'status' | 'details' | 'clients';
-}
+  depth: z.enum(['connection', 'status', 'details', 'clients']),
+});
+export type InspectRequest = z.output<typeof inspectRequest>;
 
-export interface ExternalMemberFacts {
+export const externalMemberFacts = object({
   /** The `host:port` that the agent connected to. */
-  readonly host: string;
-  readonly database: DatabaseFacts;
+  host: text,
+  database: databaseFacts,
   /** Why the member counts as unreachable, if more is known than the message. */
-  readonly problem?: 'unresolved' | 'keyRejected' | 'noAuthentication' | 'standalone' | 'sharded';
-  readonly details?: SetDetails;
-  readonly clients?: readonly ExternalClient[];
-}
+  problem: z.enum(['unresolved', 'keyRejected', 'noAuthentication', 'standalone', 'sharded']).exactOptional(),
+  details: opaque<SetDetails>().exactOptional(),
+  clients: list(opaque<ExternalClient>(), 50).exactOptional(),
+});
+export type ExternalMemberFacts = z.output<typeof externalMemberFacts>;
 
 export interface SetDetails {
   readonly tlsMode: TlsMode;
@@ -45,10 +50,14 @@ export interface ExternalClient {
   readonly connected: boolean;
 }
 
-export interface ExternalCommand extends Pick<ExternalAccess, 'tls'> {
-  readonly host: string;
-  readonly command: Extract<
-    DatabaseCommand,
-    { readonly kind: 'reconfig' | 'stepDown' | 'reconcileUsers' | 'setDefaultConcerns' }
-  >;
-}
+type Supported = Extract<
+  DatabaseCommand,
+  { readonly kind: 'reconfig' | 'stepDown' | 'reconcileUsers' | 'setDefaultConcerns' }
+>;
+
+export const externalCommand = object({
+  host: text,
+  tls: accessFields.tls,
+  command: memberCommand as z.ZodType<Supported>,
+});
+export type ExternalCommand = z.output<typeof externalCommand>;

@@ -3,163 +3,142 @@
  * them. They must never contain a secret.
  */
 
-import type { Bytes, Millis } from '../base/units.ts';
-import type { TlsMode } from '../model/index.ts';
-import type { DataFacts } from './dataDirectory.ts';
-import type { ExpiryFacts } from './expiry.ts';
-import type { ExposureFacts, Horizons } from './exposure.ts';
-import type { PbmFacts } from './pbm.ts';
-import type { RecoveryReport } from './recovery.ts';
+import { z } from 'zod';
+import { TLS_MODES } from '../model/kinds/security.ts';
+import { dataFacts } from './dataDirectory.ts';
+import { expiryFacts } from './expiry.ts';
+import { exposureFacts, type Horizons } from './exposure.ts';
+import { pbmFacts } from './pbm.ts';
+import { recoveryReport } from './recovery.ts';
+import {
+  flag,
+  list,
+  number,
+  type ObjectOf,
+  object,
+  opaque,
+  record,
+  text,
+  time,
+  unchecked,
+  union,
+} from './schema.ts';
 
 /** The one process an agent supervises for a service. */
-export type ProcessFacts =
-  | { readonly kind: 'absent' }
-  /** `answered`: the process responded to an earlier agent, so it has finished starting. */
-  | { readonly kind: 'starting'; readonly pid: number; readonly since: Millis; readonly answered?: true }
-  | {
-      readonly kind: 'running';
-      readonly pid: number;
-      readonly since: Millis;
-      readonly adopted: boolean;
-      /** The process is shutting down, but may still respond. */
-      readonly stopping?: true;
-    }
-  | {
-      readonly kind: 'exited';
-      readonly since: Millis;
-      readonly exitCode: number | null;
-      readonly signal: string | null;
-      /** Consecutive failed starts. */
-      readonly failures: number;
-      /** When the agent restarts the process; null if it waits for a new config. */
-      readonly nextStartAt: Millis | null;
-      /** Last error lines of the process, one sentence, no secrets. */
-      readonly message: string;
-      /** The Belay error code, if the agent did not start the process. */
-      readonly code?: string;
-      /** The process blamed its disk. Absent for older agents. */
-      readonly diskFull?: true;
-      /** The kernel killed it for lack of memory. Absent for older agents. */
-      readonly outOfMemory?: true;
-      /** It found its data files damaged. Absent for older agents. */
-      readonly dataDamaged?: true;
-    };
+const processFacts = union('kind', {
+  absent: {},
+  starting: {
+    pid: number,
+    since: number,
+    /** The process responded to an earlier agent, so it has finished starting. */
+    answered: unchecked<true>(),
+  },
+  running: {
+    pid: number,
+    since: number,
+    adopted: flag,
+    /** The process is shutting down, but may still respond. */
+    stopping: unchecked<true>(),
+  },
+  exited: {
+    since: number,
+    exitCode: number.nullable(),
+    signal: text.nullable(),
+    /** Consecutive failed starts. */
+    failures: number,
+    /** When the agent restarts the process; null if it waits for a new config. */
+    nextStartAt: number.nullable(),
+    /** Last error lines of the process, one sentence, no secrets. */
+    message: text,
+    /** The Belay error code, if the agent did not start the process. */
+    code: text.exactOptional(),
+    /** The process blamed its disk. Absent for older agents. */
+    diskFull: z.literal(true).exactOptional(),
+    /** The kernel killed it for lack of memory. Absent for older agents. */
+    outOfMemory: z.literal(true).exactOptional(),
+    /** It found its data files damaged. Absent for older agents. */
+    dataDamaged: z.literal(true).exactOptional(),
+  },
+});
+export type ProcessFacts = z.output<typeof processFacts>;
 
-export type MemberStateName =
-  | 'STARTUP'
-  | 'PRIMARY'
-  | 'SECONDARY'
-  | 'RECOVERING'
-  | 'STARTUP2'
-  | 'UNKNOWN'
-  | 'ARBITER'
-  | 'DOWN'
-  | 'ROLLBACK'
-  | 'REMOVED';
+const memberState = z.enum([
+  'STARTUP',
+  'PRIMARY',
+  'SECONDARY',
+  'RECOVERING',
+  'STARTUP2',
+  'UNKNOWN',
+  'ARBITER',
+  'DOWN',
+  'ROLLBACK',
+  'REMOVED',
+]);
+export type MemberStateName = z.output<typeof memberState>;
 
 /** One row of replSetGetStatus.members as this member sees it. */
-export interface PeerFacts {
-  readonly id: number;
+const peerFacts = object({
+  id: number,
   /** host:port. */
-  readonly host: string;
-  readonly state: MemberStateName;
-  readonly healthy: boolean;
+  host: text,
+  state: memberState,
+  healthy: flag,
   /** Replication lag; null if unknown. In whole seconds, so that an idle replica set sends no updates. */
-  readonly lagMillis: Millis | null;
-  readonly message: string | null;
-}
+  lagMillis: number.nullable(),
+  message: text.nullable(),
+});
+export type PeerFacts = z.output<typeof peerFacts>;
 
 /** One entry of `members` in the replica set configuration. */
-export interface ConfigMember {
-  readonly _id: number;
-  readonly host: string;
-  readonly priority: number;
-  readonly votes: 0 | 1;
-  readonly hidden?: boolean;
-  readonly arbiterOnly?: boolean;
-  readonly buildIndexes?: boolean;
-  readonly horizons?: Horizons;
-  readonly secondaryDelaySecs?: number;
-  readonly tags?: Readonly<Record<string, string>>;
-}
+const configMember = object({
+  _id: number,
+  host: text,
+  priority: number,
+  votes: z.literal([0, 1]),
+  hidden: unchecked<boolean>(),
+  arbiterOnly: unchecked<boolean>(),
+  buildIndexes: unchecked<boolean>(),
+  horizons: unchecked<Horizons>(),
+  secondaryDelaySecs: unchecked<number>(),
+  tags: unchecked<Readonly<Record<string, string>>>(),
+});
+export type ConfigMember = z.output<typeof configMember>;
 
+const configFields = {
+  _id: text,
+  version: number,
+  members: list(configMember, 50),
+  term: unchecked<number>(),
+  settings: unchecked<Readonly<Record<string, unknown>>>(),
+};
 /** The replica set configuration. Unknown fields are preserved on reconfiguration. */
-export interface ReplSetConfig {
-  readonly _id: string;
-  readonly version: number;
-  readonly term?: number;
-  readonly members: readonly ConfigMember[];
-  readonly settings?: Readonly<Record<string, unknown>>;
+export interface ReplSetConfig extends ObjectOf<typeof configFields> {
   readonly [other: string]: unknown;
 }
+const replSetConfig: z.ZodType<ReplSetConfig> = object(configFields);
 
-/** The database's status, read over loopback. */
-export type DatabaseFacts =
-  /** `stuck`: a slow start does not explain it, because the port is open or a signal has stopped the process. */
-  | { readonly kind: 'unreachable'; readonly message: string; readonly stuck?: true }
-  | {
-      readonly kind: 'reachable';
-      /** `buildInfo.version` of the running process, including any Percona suffix (`8.0.32-14`). */
-      readonly binaryVersion: string;
-      readonly featureCompatibilityVersion: string | null;
-      /** Whether the member has a replica set configuration; null if unknown. */
-      readonly initiated: boolean | null;
-      readonly setName: string | null;
-      /** `settings.replicaSetId` in hex. Conflicting ids within a replica set block reconciliation. */
-      readonly replicaSetId: string | null;
-      readonly state: MemberStateName | null;
-      readonly term: number | null;
-      readonly writablePrimary: boolean;
-      /** host:port of the primary this member knows. */
-      readonly primary: string | null;
-      readonly peers: readonly PeerFacts[];
-      readonly config: ReplSetConfig | null;
-      /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
-      readonly lastAppliedAt?: Millis;
-      /** No sync source has the oplog entries that this member needs. */
-      readonly tooStale?: true;
-      /** Initial sync progress in percent while it runs. */
-      readonly initialSyncPercent: number | null;
-      /** Whether the agent's monitor login works; null: not tried (no users yet). */
-      readonly authenticated: boolean | null;
-      /** Whether users exist on this member (the localhost exception is closed); null when unknown. */
-      readonly usersExist: boolean | null;
-      /** Absent if there are none, and for older agents. */
-      readonly indexBuilds?: readonly IndexBuild[];
-      /** Absent for older agents and before authentication. */
-      readonly replication?: ReplicationFacts;
-      /** Present only for a mongos. */
-      readonly router?: RouterFacts;
-    };
-
-export interface IndexBuild {
+const indexBuild = object({
   /** Only the primary knows the database; a secondary reports the collection's name alone. */
-  readonly namespace: string;
-  readonly indexes: readonly string[];
-}
-
-/** The agent killed a process that did not shut down in time. */
-export interface KillFacts {
-  readonly at: Millis;
-  readonly timeoutMillis: Millis;
-  /** It was a working mongod when its shutdown began. */
-  readonly responsive: boolean;
-}
+  namespace: text,
+  indexes: list(text),
+});
+export type IndexBuild = z.output<typeof indexBuild>;
 
 /** State that affects elections or write acknowledgement and is not in the replica set configuration. */
-export interface ReplicationFacts {
+const replicationFacts = object({
   /** The `w` set with `setDefaultRWConcern`. In a sharded cluster the config servers report it. */
-  readonly defaultWriteConcern?: string | number;
+  defaultWriteConcern: z.union([text, number]).exactOptional(),
   /** The arguments of `setDefaultRWConcern` that reproduce the current defaults. Absent if none was set. */
-  readonly defaultConcerns?: Readonly<Record<string, unknown>>;
-  readonly fsyncLocked?: boolean;
+  defaultConcerns: record(z.unknown()).exactOptional(),
+  fsyncLocked: flag.exactOptional(),
   /** Within the period of a `replSetFreeze` or `replSetStepDown`. */
-  readonly frozen?: boolean;
+  frozen: flag.exactOptional(),
   /** host:port of the members whose vote does not count yet. */
-  readonly newlyAdded?: readonly string[];
+  newlyAdded: list(text, 50).exactOptional(),
   /** host:port of the sync source, if that is a secondary. */
-  readonly syncSource?: string;
-}
+  syncSource: text.exactOptional(),
+});
+export type ReplicationFacts = z.output<typeof replicationFacts>;
 
 /** The status of a mongos. The replica set fields of its `DatabaseFacts` are empty. */
 export interface RouterFacts {
@@ -185,158 +164,221 @@ export const ROUTER_UNREACHED: RouterFacts = {
   balancing: false,
 };
 
-export interface VolumeFacts {
-  readonly id: string;
+/** The database's status, read over loopback. */
+export const databaseFacts = union('kind', {
+  unreachable: {
+    message: text,
+    /** A slow start does not explain it, because the port is open or a signal has stopped the process. */
+    stuck: unchecked<true>(),
+  },
+  reachable: {
+    /** `buildInfo.version` of the running process, including any Percona suffix (`8.0.32-14`). */
+    binaryVersion: text,
+    featureCompatibilityVersion: text.nullable(),
+    /** Whether the member has a replica set configuration; null if unknown. */
+    initiated: flag.nullable(),
+    setName: text.nullable(),
+    /** `settings.replicaSetId` in hex. Conflicting ids within a replica set block reconciliation. */
+    replicaSetId: text.nullable(),
+    state: memberState.nullable(),
+    term: number.nullable(),
+    writablePrimary: flag,
+    /** host:port of the primary this member knows. */
+    primary: text.nullable(),
+    peers: list(peerFacts, 50),
+    config: replSetConfig.nullable(),
+    /** Absent for older agents and before authentication. */
+    replication: replicationFacts.exactOptional(),
+    /** Initial sync progress in percent while it runs. */
+    initialSyncPercent: number.nullable(),
+    /** Whether the agent's monitor login works; null: not tried (no users yet). */
+    authenticated: flag.nullable(),
+    /** Whether users exist on this member (the localhost exception is closed); null when unknown. */
+    usersExist: flag.nullable(),
+    /** Absent if there are none, and for older agents. */
+    indexBuilds: list(indexBuild).exactOptional(),
+    /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */
+    lastAppliedAt: unchecked<number>(),
+    /** No sync source has the oplog entries that this member needs. */
+    tooStale: unchecked<true>(),
+    /** Present only for a mongos. */
+    router: unchecked<RouterFacts>(),
+  },
+});
+export type DatabaseFacts = z.output<typeof databaseFacts>;
+
+/** The agent killed a process that did not shut down in time. */
+const killFacts = object({
+  at: time,
+  timeoutMillis: number,
+  /** It was a working mongod when its shutdown began. */
+  responsive: flag,
+});
+export type KillFacts = z.output<typeof killFacts>;
+
+const volumeFacts = object({
+  id: text,
   /** The size of the underlying file system. */
-  readonly totalBytes: Bytes;
-  readonly freeBytes: Bytes;
+  totalBytes: number,
+  freeBytes: number,
   /** The volume's own usage, measured periodically. Absent before the first measurement. */
-  readonly usedBytes?: Bytes;
-}
+  usedBytes: number.exactOptional(),
+});
+export type VolumeFacts = z.output<typeof volumeFacts>;
 
 /** The memory for work beside a member. The members of a host share it. */
-export interface MemoryFacts {
+const memoryFacts = object({
   /** Unused or reclaimable. */
-  readonly availableBytes: Bytes;
+  availableBytes: number,
   /** The limit of the container or service, if that is tighter than the host's memory. */
-  readonly limitBytes?: Bytes;
+  limitBytes: number.exactOptional(),
   /** What stopping the member's process would add to `availableBytes`. */
-  readonly memberBytes: Bytes;
-}
+  memberBytes: number,
+});
+export type MemoryFacts = z.output<typeof memoryFacts>;
 
 /** An agent's report on one service. Sent when it changes. */
-export interface MemberFacts {
-  readonly serviceId: string;
+export const memberFacts = object({
+  serviceId: text,
   /** The config version that is on disk and in effect; 0 if none. */
-  readonly configVersion: number;
+  configVersion: number,
   /** Why the agent could not apply the latest config. */
-  readonly configError: string | null;
-  readonly process: ProcessFacts;
-  readonly database: DatabaseFacts | null;
-  readonly certificate: { readonly notAfter: Millis; readonly fingerprint: string } | null;
-  readonly volume: VolumeFacts | null;
-  /** Absent if it is unknown. */
-  readonly memory?: MemoryFacts;
-  /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
-  readonly enforced?: {
-    readonly authenticationModes: boolean;
-    readonly resourceLimits: boolean;
-    readonly clientCertificates?: boolean;
-  };
+  configError: text.nullable(),
+  process: processFacts,
+  database: databaseFacts.nullable(),
+  certificate: object({ notAfter: number, fingerprint: text }).nullable(),
+  volume: volumeFacts.nullable(),
   /**
    * The newest release series (`8.0`) that has served this volume's data; null if none has. Absent for older agents,
    * which means unknown.
    */
-  readonly newestRun?: string | null;
+  newestRun: text.nullable().exactOptional(),
   /** The binary and config on the agent's disk, for a control plane restored from a backup. */
-  readonly assigned?: {
-    readonly version: string;
-    readonly configVersion: number;
-    readonly configHash: string;
-    readonly tlsMode: TlsMode;
-    readonly cacheGb: number;
-    readonly restartToken: string | null;
-  };
+  assigned: object({
+    version: text,
+    configVersion: number,
+    configHash: text,
+    tlsMode: z.enum(TLS_MODES),
+    cacheGb: number,
+    restartToken: text.nullable(),
+  }).exactOptional(),
   /** As in `HostFacts`. */
-  readonly features?: readonly string[];
+  features: list(text).exactOptional(),
+  /** Absent if it is unknown. */
+  memory: memoryFacts.exactOptional(),
   /** Superseded by `features`. */
-  readonly commands?: readonly string[];
+  commands: list(text).exactOptional(),
   /** How the previous process ended, if it was killed. */
-  readonly killed?: KillFacts;
-  readonly pbm?: PbmFacts;
-  /** Absent for older agents, which cannot switch data directories. */
-  readonly data?: DataFacts;
-  readonly expiry?: ExpiryFacts;
+  killed: killFacts.exactOptional(),
+  pbm: pbmFacts.exactOptional(),
   /** Absent for older agents, which cannot restore snapshots. */
-  readonly recoveries?: readonly RecoveryReport[];
-  readonly exposure?: ExposureFacts;
-}
+  recoveries: list(recoveryReport).exactOptional(),
+  /** Absent for older agents, which cannot switch data directories. */
+  data: dataFacts.exactOptional(),
+  expiry: expiryFacts.exactOptional(),
+  exposure: exposureFacts.exactOptional(),
+  /** Spec fields in effect on the running process. Absent for older agents, which cannot resize an oplog either. */
+  enforced: object({
+    authenticationModes: flag,
+    resourceLimits: flag,
+    clientCertificates: flag.exactOptional(),
+  }).exactOptional(),
+});
+export type MemberFacts = z.output<typeof memberFacts>;
 
 /**
  * Binds a service or volume to a member. `proof` is an HMAC of the other fields under the cluster's owner key, and is
  * not secret.
  */
-export interface OwnerMarker {
-  readonly installation: string;
-  readonly clusterUid: string;
-  readonly member: string;
-  readonly hostname: string;
-  readonly proof: string;
-}
+export const ownerMarker = object({
+  installation: text,
+  clusterUid: text,
+  member: text,
+  hostname: text,
+  proof: text,
+});
+export type OwnerMarker = z.output<typeof ownerMarker>;
 
 /** A service (runtime) or volume as the platform lists it. */
-export interface ServiceFacts {
-  readonly id: string;
-  readonly hostname: string;
+export const serviceFacts = object({
+  id: text,
+  hostname: text,
   /** Null if the platform does not report it. */
-  readonly host: string | null;
-  readonly kind: 'runtime' | 'volume';
-  readonly owner: OwnerMarker | null;
+  host: text.nullable(),
+  kind: z.enum(['runtime', 'volume']),
+  owner: ownerMarker.nullable(),
   /** The platform hides variables and the marker can't be read. */
-  readonly masked: boolean;
-  readonly deployed: boolean;
+  masked: flag,
+  deployed: flag,
+  port: number.nullable(),
+  dataPath: text.nullable(),
+  sizeBytes: number.nullable(),
   /** The agent of a dedicated runtime confirms that it has no member. */
-  readonly withoutMember?: boolean;
-  readonly port: number | null;
-  readonly dataPath: string | null;
-  readonly sizeBytes: Bytes | null;
-}
-
-/** An agent's report on its host, sent on connecting and after changes. */
-export interface HostFacts {
-  readonly name: string;
-  /** The address for peers and clients. A host name, except in a single local installation. */
-  readonly address: string;
-  /** As in `ObservedHost`. Absent if the agent opens no public routes. */
-  readonly publicAddresses?: readonly string[];
-  readonly agentVersion: string;
-  /** Read it with `supports`. A newer agent may list unknown names. */
-  readonly features?: readonly string[];
-  readonly os: string;
-  readonly cpus: number;
-  readonly memoryBytes: Bytes;
-  readonly diskTotalBytes: Bytes;
-  readonly diskFreeBytes: Bytes;
-  /** Machine identity for failure domains, best effort. */
-  readonly fingerprint: string | null;
-  /** Executables found: product to versions, `mongod: ['8.0.32-14']`. */
-  readonly executables: Readonly<Record<string, readonly string[]>>;
-  /** Exact versions its install sources offer. Null until the first probe ends; absent for older agents. */
-  readonly installable?: readonly string[] | null;
-  /** Absent for older agents, which know no PBM or storage commands. */
-  readonly backups?: 'supported' | 'simulated';
-  /** Versions that were downloaded and do not run here. */
-  readonly unusable?: readonly string[];
-  /** The agent knows `PbmGoal.storagePaths`. */
-  readonly confinesPbm?: boolean;
-  /** The agent takes, lists and deletes snapshots. */
-  readonly snapshots?: boolean;
-  readonly warnings?: readonly HostWarning[];
-  readonly labels: Readonly<Record<string, string>>;
-  /** The agent's certificate and CA bundle. Absent for older agents. */
-  readonly identity?: HostIdentity;
-}
+  withoutMember: unchecked<boolean>(),
+});
+export type ServiceFacts = z.output<typeof serviceFacts>;
 
 /** A setting of the host that its administrator should change. */
-export interface HostWarning {
+const hostWarning = object({
   /** With `PublicRoutes`, the host cannot serve exposed databases. */
-  readonly code: string;
-  readonly message: string;
-  readonly fix: string;
-}
+  code: text,
+  message: text,
+  fix: text,
+});
+export type HostWarning = z.output<typeof hostWarning>;
 
-export interface HostIdentity {
-  readonly notAfter: Millis;
+const hostIdentity = object({
+  notAfter: number,
   /** Fingerprint of the issuing CA; null if it is not a trusted one. */
-  readonly issuer: string | null;
+  issuer: text.nullable(),
   /** As `CaInfo.trust`. */
-  readonly trust: string;
-}
+  trust: text,
+});
+export type HostIdentity = z.output<typeof hostIdentity>;
 
-/** The status of a platform operation. `unknown`: the platform has no record of it. */
-export type OperationFacts =
-  | { readonly kind: 'running'; readonly detail: string }
-  | { readonly kind: 'succeeded'; readonly result: Readonly<Record<string, string | number>> }
-  | { readonly kind: 'failed'; readonly code: string; readonly message: string }
-  | { readonly kind: 'cancelled'; readonly message: string }
-  | { readonly kind: 'unknown' };
+/** An agent's report on its host, sent on connecting and after changes. */
+export const hostFacts = object({
+  name: text,
+  /** The address for peers and clients. A host name, except in a single local installation. */
+  address: text,
+  /** As in `ObservedHost`. Absent if the agent opens no public routes. */
+  publicAddresses: list(text).exactOptional(),
+  agentVersion: text,
+  /** Read it with `supports`. A newer agent may list unknown names. */
+  features: list(text).exactOptional(),
+  os: text,
+  cpus: number,
+  memoryBytes: number,
+  diskTotalBytes: number,
+  diskFreeBytes: number,
+  /** Machine identity for failure domains, best effort. */
+  fingerprint: text.nullable(),
+  /** Executables found: product to versions, `mongod: ['8.0.32-14']`. */
+  executables: record(list(text)),
+  /** Absent for older agents, which know no PBM or storage commands. */
+  backups: z.enum(['supported', 'simulated']).exactOptional(),
+  /** Versions that were downloaded and do not run here. */
+  unusable: list(text).exactOptional(),
+  /** The agent knows `PbmGoal.storagePaths`. */
+  confinesPbm: flag.exactOptional(),
+  /** The agent takes, lists and deletes snapshots. */
+  snapshots: flag.exactOptional(),
+  warnings: list(hostWarning).exactOptional(),
+  /** Exact versions its install sources offer. Null until the first probe ends; absent for older agents. */
+  installable: list(text).nullable().exactOptional(),
+  labels: record(text),
+  /** The agent's certificate and CA bundle. Absent for older agents. */
+  identity: hostIdentity.exactOptional(),
+});
+export type HostFacts = z.output<typeof hostFacts>;
+
+/** The status of a platform operation. */
+export const operationFacts = union('kind', {
+  running: { detail: text },
+  succeeded: { result: opaque<Readonly<Record<string, string | number>>>() },
+  failed: { code: text, message: text },
+  cancelled: { message: text },
+  /** The platform has no record of it. */
+  unknown: {},
+});
+export type OperationFacts = z.output<typeof operationFacts>;

@@ -1,7 +1,19 @@
 /** The contract for jobs that recover data from a snapshot and the saved oplog. They run beside the member, also while it is down. */
-import type { Secret } from '../base/secret.ts';
-import { type Bytes, MIB, type Millis } from '../base/units.ts';
-import type { PbmStorage } from './pbm.ts';
+import { z } from 'zod';
+import { type Bytes, MIB } from '../base/units.ts';
+import {
+  flag,
+  list,
+  number,
+  object,
+  opaque,
+  record,
+  secretText,
+  text,
+  type UnionOf,
+  union,
+} from './schema.ts';
+import { storage } from './storage.ts';
 
 /** A job gives up when less memory than this is left. */
 export const MEMORY_RESERVE: Bytes = 32 * MIB;
@@ -12,82 +24,92 @@ export const JOB_MEMORY: Readonly<Record<'normal' | 'small' | 'withoutReplay', B
   withoutReplay: 192 * MIB,
 };
 
-export interface RecoverySource {
+const recoverySource = object({
   /** The source database's directory, which holds the repository and the oplog. */
-  readonly storage: PbmStorage;
-  readonly password: Secret<string>;
+  storage,
+  password: secretText,
   /** restic's id. */
-  readonly snapshot: string;
+  snapshot: text.regex(/^[0-9a-f]{8,64}$/),
   /** The name under which the oplog is saved. */
-  readonly replicaSet: string;
+  replicaSet: text,
   /** The time of the snapshot's last write. */
-  readonly restoreTo: Millis;
+  restoreTo: number,
   /** The source's storage options that differ from their defaults. Absent: those of the member. */
-  readonly fileLayout?: Readonly<Record<string, string>>;
-}
+  fileLayout: record(text).exactOptional(),
+});
+export type RecoverySource = z.output<typeof recoverySource>;
+
+const extendedJsonConfig: z.ZodType<Readonly<Record<string, unknown>>> = object({
+  _id: text,
+  version: number,
+  members: list(opaque(), 50),
+});
 
 /** Members that are prepared with equal seeds form a replica set without initial sync. */
-export interface ReplicaSetSeed {
-  /** The replica set configuration in Extended JSON, with `settings.replicaSetId`. */
-  readonly config: Readonly<Record<string, unknown>>;
-  readonly term: number;
+const replicaSetSeed = object({
+  /** The replica set configuration, with `settings.replicaSetId`. */
+  config: extendedJsonConfig,
+  term: z.int(),
   /** The time of the only oplog entry, unless the data is newer. */
-  readonly at: Millis;
-}
+  at: number,
+});
+export type ReplicaSetSeed = z.output<typeof replicaSetSeed>;
 
-interface Recovery {
-  readonly source: RecoverySource;
+const jobFields = {
+  source: recoverySource,
   /** Rounded down to the second. Writes made in that second are not restored. Absent: no saved oplog is replayed. */
-  readonly time?: Millis;
+  time: number.exactOptional(),
   /** The result is not compared with the oplog or with the snapshot's settings record. */
-  readonly skipChecks?: boolean;
-}
+  skipChecks: flag.exactOptional(),
+};
 
-export type RecoveryJob =
+const recoveryJob = union('kind', {
   /** Creates a data directory that is set aside under this number. It has the snapshot's users, and no PBM collections. */
-  | (Recovery & {
-      readonly kind: 'directory';
-      readonly directory: number;
-      readonly seed: ReplicaSetSeed;
-    })
+  directory: { ...jobFields, directory: z.int().min(1), seed: replicaSetSeed },
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
-  | (Recovery & { readonly kind: 'check' })
+  check: jobFields,
   /** Copies `db.collection` into the running database under a name that does not exist there. */
-  | (Recovery & { readonly kind: 'collection'; readonly from: string; readonly to: string });
+  collection: { ...jobFields, from: text, to: text },
+});
+export type RecoveryJob = z.output<typeof recoveryJob>;
 
-export type RecoveryCommand =
+export const recoveryCommands = {
   /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, and changes no other. */
-  | { readonly kind: 'startRecovery'; readonly requestId: string; readonly job: RecoveryJob }
+  startRecovery: { requestId: text, job: recoveryJob },
   /** Stops and forgets the job, and deletes its directory unless the member has switched to it. A copied collection stays. */
-  | { readonly kind: 'cancelRecovery'; readonly requestId: string };
+  cancelRecovery: { requestId: text },
+};
+export type RecoveryCommand = UnionOf<typeof recoveryCommands>;
 
 export const RECOVERY_STAGES = ['files', 'oplog', 'replay', 'finish', 'copy', 'indexes'] as const;
 export type RecoveryStage = (typeof RECOVERY_STAGES)[number];
 
 /** `source`: any member would fail. `member`: another member may succeed. `transient`: another attempt may succeed. */
-export type RecoveryFault = 'source' | 'member' | 'transient';
+const recoveryFault = z.enum(['source', 'member', 'transient']);
+export type RecoveryFault = z.output<typeof recoveryFault>;
 
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
-export interface RecoveryReport {
-  readonly requestId: string;
-  readonly kind: RecoveryJob['kind'];
-  readonly directory?: number;
+export const recoveryReport = object({
+  requestId: text,
+  kind: z.enum(['directory', 'check', 'collection']),
+  directory: number.exactOptional(),
   /** A job that was running when its agent stopped has failed with the fault `transient`. */
-  readonly state: 'running' | 'succeeded' | 'failed';
-  readonly stage: RecoveryStage;
+  state: z.enum(['running', 'succeeded', 'failed']),
+  stage: z.enum(RECOVERY_STAGES),
   /** The stage in words, the result, or the redacted error. */
-  readonly message: string;
+  message: text,
   /** Progress within the stage. The total is 0 if it is unknown. */
-  readonly doneBytes: Bytes;
-  readonly totalBytes: Bytes;
-  readonly fault?: RecoveryFault;
+  doneBytes: number,
+  totalBytes: number,
+  fault: recoveryFault.exactOptional(),
   /** It gave up to leave the member enough memory. */
-  readonly outOfMemory?: boolean;
+  outOfMemory: flag.exactOptional(),
   /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
-  readonly position?: string;
+  position: text.exactOptional(),
   /** How the result differs from the source, such as an index that was still being built. */
-  readonly warnings?: readonly string[];
-}
+  warnings: list(text).exactOptional(),
+});
+export type RecoveryReport = z.output<typeof recoveryReport>;
 
 export const isRecoveryCommand = (command: { readonly kind: string }): command is RecoveryCommand =>
   command.kind === 'startRecovery' || command.kind === 'cancelRecovery';

@@ -1,15 +1,18 @@
 /** Changes of a member's options without a restart. */
-import type { Secret } from '../base/secret.ts';
+import { login } from './login.ts';
+import { number, opaque, text, type UnionOf } from './schema.ts';
 
-/** Sets the options that differ on the running process, reads them back, and only then stores them. */
-export interface ApplySettingsCommand {
-  readonly kind: 'applySettings';
-  /** Only for a router, which accepts no keyfile login from a client. */
-  readonly as?: { readonly user: string; readonly db: string; readonly password: Secret<string> };
-  readonly configVersion: number;
-  readonly userConfig: Readonly<Record<string, unknown>>;
-  readonly hash: string;
-}
+export const settingsCommands = {
+  /** Sets the options that differ on the running process, reads them back, and only then stores them. */
+  applySettings: {
+    /** Only for a router, which accepts no keyfile login from a client. */
+    as: login.exactOptional(),
+    configVersion: number,
+    userConfig: opaque(),
+    hash: text,
+  },
+};
+export type ApplySettingsCommand = UnionOf<typeof settingsCommands>;
 
 /** The server rejects a value. The member keeps its previous settings. */
 export const SETTING_REFUSED = 'SettingRefused';

@@ -2,9 +2,9 @@
 
 import { BelayError } from '../base/error.ts';
 import type { Agents } from '../channel/agents.ts';
-import { type MonitorQuery, type MonitorResults, monitorResults } from '../channel/monitor.ts';
 import { decode } from '../channel/wire.ts';
 import { type Feature, lacks } from '../protocol/features.ts';
+import { type MonitorQuery, type MonitorResults, monitorResults } from '../protocol/monitor.ts';
 
 const MAX_QUERIES_PER_HOST = 16;
 

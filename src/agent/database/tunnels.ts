@@ -4,8 +4,8 @@ import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { SECOND } from '../../base/units.ts';
-import { TUNNEL_POLL, type TunnelReply, type TunnelRequest } from '../../channel/tunnel.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { TUNNEL_POLL, type TunnelReply, type TunnelRequest } from '../../protocol/tunnel.ts';
 import { clientCertificate } from './mongo.ts';
 
 const MAX_TUNNELS = 128;

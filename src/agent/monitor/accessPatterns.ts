@@ -1,6 +1,7 @@
 /** Sorts the fields of a query into equality, sort and range conditions, the order of a good compound index. */
-import type { AccessPattern } from '../../channel/queries.ts';
+
 import { isMap, type Loose, listAt } from '../../model/paths.ts';
+import type { AccessPattern } from '../../protocol/queryStatistics.ts';
 
 const MAX_FIELDS = 8;
 const MAX_FIELD_LENGTH = 200;

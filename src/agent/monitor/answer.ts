@@ -1,4 +1,4 @@
-import type { MonitorQuery, MonitorResult } from '../../channel/monitor.ts';
+import type { MonitorQuery, MonitorResult } from '../../protocol/monitor.ts';
 import type { Layout } from '../layout.ts';
 import type { Member } from '../member.ts';
 import { safeLogLine } from './logLine.ts';

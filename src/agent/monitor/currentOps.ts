@@ -2,9 +2,9 @@
 import { createHash } from 'node:crypto';
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import { BelayError } from '../../base/error.ts';
-import { MAX_CURRENT_OPS } from '../../channel/queries.ts';
 import { listAt, mapAt, textAt } from '../../model/paths.ts';
 import type { CurrentOp } from '../../protocol/queries.ts';
+import { MAX_CURRENT_OPS } from '../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT } from '../../system/clock.ts';
 import { shapeOf } from './queryShape.ts';
 import { INTERNAL_NAMESPACE, OWN_APP, planOf } from './slowEntries.ts';

@@ -2,9 +2,9 @@
 import type { Document, MongoClient } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { IndexPage, IndexUsage, ShardKeys } from '../../channel/queries.ts';
 import { codeOf } from '../../driver/command.ts';
 import { readDatabaseNames } from '../../driver/statistics.ts';
+import type { IndexPage, IndexUsage, ShardKeys } from '../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT } from '../../system/clock.ts';
 import { collationOf } from './queryShape.ts';
 

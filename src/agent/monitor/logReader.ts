@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { type Bytes, KIB, MIB, type Millis } from '../../base/units.ts';
-import { LOG_CURSOR, type LogPage, type LogRange, MAX_LOG_LINES } from '../../channel/monitor.ts';
 import { logTime } from '../../protocol/logEntry.ts';
+import { LOG_CURSOR, type LogPage, type LogRange, MAX_LOG_LINES } from '../../protocol/monitor.ts';
 import { LOGS_KEPT } from '../limits.ts';
 
 const PAGE: Bytes = MIB;

@@ -1,6 +1,7 @@
 /** Reduces a command to its shape. Only field names and known operators are copied, so no value can get through. */
-import type { AccessPattern, Collation, QueryShape } from '../../channel/queries.ts';
+
 import { isMap, type Loose, listAt, mapAt } from '../../model/paths.ts';
+import type { AccessPattern, Collation, QueryShape } from '../../protocol/queryStatistics.ts';
 import { accessPatterns } from './accessPatterns.ts';
 
 const MAX_SHAPE = 1_000;

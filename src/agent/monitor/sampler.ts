@@ -4,7 +4,6 @@ import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import { hash } from '../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { type MemberStatistics, SAMPLE_INTERVAL, SAMPLES_KEPT, type Sample } from '../../channel/monitor.ts';
 import {
   type Activity,
   type Oplog,
@@ -13,6 +12,7 @@ import {
   readOplog,
 } from '../../driver/statistics.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
+import { type MemberStatistics, SAMPLE_INTERVAL, SAMPLES_KEPT, type Sample } from '../../protocol/monitor.ts';
 import { bounded } from '../../system/clock.ts';
 import type { Space } from '../host/space.ts';
 

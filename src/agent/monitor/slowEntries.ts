@@ -1,8 +1,8 @@
 /** Picks the applications' slow operations from a mongod log. */
 import type { Millis } from '../../base/units.ts';
-import type { Execution, QueryShape } from '../../channel/queries.ts';
 import { type Loose, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { logTime } from '../../protocol/logEntry.ts';
+import type { Execution, QueryShape } from '../../protocol/queryStatistics.ts';
 import { shapeOf } from './queryShape.ts';
 
 const SLOW_QUERY = 51803;

@@ -11,7 +11,7 @@ import {
   queryShape,
   queryTotals,
   type SlowShapes,
-} from '../../channel/queries.ts';
+} from '../../protocol/queryStatistics.ts';
 import type { SlowEntry } from './slowEntries.ts';
 
 const trackedShape = z.object({

@@ -2,9 +2,9 @@
 import { createHash } from 'node:crypto';
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { pbmJob } from '../../channel/pbm.ts';
 import { decode, reveal } from '../../channel/wire.ts';
 import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
+import { pbmJob } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
 
 const REPORTED = 32;

@@ -2,10 +2,10 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError } from '../../base/error.ts';
-import { pbmGoal } from '../../channel/pbm.ts';
 import { decode, reveal } from '../../channel/wire.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import type { PbmCommand, PbmFacts, PbmGoal } from '../../protocol/pbm.ts';
+import { pbmGoal } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../commands/context.ts';
 import { FsyncLock } from '../snapshot/fsyncLock.ts';

@@ -1,9 +1,9 @@
 /** The file `NAME.snapshot.json`, beside the repository. */
 
 import { SECOND } from '../../base/units.ts';
-import { snapshotMetadata } from '../../channel/snapshot.ts';
 import type { PbmBackup } from '../../protocol/pbm.ts';
 import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
+import { snapshotMetadata } from '../../protocol/snapshot.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { readParsed } from '../storage/layout.ts';
 

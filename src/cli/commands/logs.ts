@@ -1,8 +1,8 @@
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import type { LogPage } from '../../channel/monitor.ts';
 import { readableEntry } from '../../protocol/logEntry.ts';
+import type { LogPage } from '../../protocol/monitor.ts';
 import { objectPath } from '../connection/client.ts';
 import type { Context } from '../context.ts';
 import { statusOf } from '../display/rows.ts';

@@ -2,13 +2,13 @@
 import { BSON, type Document, type MongoClient } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import { SECOND } from '../../base/units.ts';
-import type { MemberStatistics } from '../../channel/monitor.ts';
 import { type LagMemory, settleLag } from '../../driver/lag.ts';
 import { ReplicationMonitor } from '../../driver/replication.ts';
 import { knownPrimary, readHello, readStatus, replicaSetIdOf } from '../../driver/replies.ts';
 import { readActivity, readOplog } from '../../driver/statistics.ts';
 import type { Reading, WatchObservation } from '../../mongodb/plan/external/watch/health.ts';
 import type { PeerFacts, ReplSetConfig } from '../../protocol/facts.ts';
+import type { MemberStatistics } from '../../protocol/monitor.ts';
 import {
   type Access,
   adminCommand,

@@ -6,7 +6,6 @@ import { err, ok, type Result } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
-import type { MemberStatistics } from '../../channel/monitor.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
 import { withTransitionTimes } from '../../engine/status.ts';
@@ -26,6 +25,7 @@ import {
 } from '../../mongodb/plan/external/watch/health.ts';
 import { knownHosts, watchedStatus } from '../../mongodb/plan/external/watch/status.ts';
 import { eventsFor, type FreshHealth, knownStatus } from '../../mongodb/plan/index.ts';
+import type { MemberStatistics } from '../../protocol/monitor.ts';
 import type { Secrets } from '../../security/types.ts';
 import type { SetProbe } from './probe.ts';
 

@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
 import { BelayError } from '../../base/error.ts';
 import type { Agents, MemberRef } from '../../channel/agents.ts';
-import type { TunnelReply, TunnelRequest } from '../../channel/tunnel.ts';
 import { lacks } from '../../protocol/features.ts';
+import type { TunnelReply, TunnelRequest } from '../../protocol/tunnel.ts';
 
 const MAX_CONNECTIONS = 12;
 

@@ -3,12 +3,12 @@
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
-import type { MemberStatistics } from '../../channel/monitor.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
+import type { MemberStatistics } from '../../protocol/monitor.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import type { WatchedMetrics, Watcher } from '../external/watcher.ts';
 import { batches, labels, render } from './exposition.ts';

@@ -1,9 +1,9 @@
 /** The metrics of databases and hosts. A stored status can be stale, so health also needs a connected agent's report. */
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
-import type { MemberStatistics } from '../../channel/monitor.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
+import type { MemberStatistics } from '../../protocol/monitor.ts';
 import type { Family, Labelled } from './exposition.ts';
 
 export interface MemberRow extends Labelled {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { hostFacts } from '../../../test/support/channel/facts.ts';
-import type { AccessPattern, IndexUsage, QueryShape } from '../../channel/queries.ts';
 import { protocolError } from '../../channel/wire.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
+import type { AccessPattern, IndexUsage, QueryShape } from '../../protocol/queryStatistics.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import { adviseIndexes, unusedIndexes } from './indexAdvice.ts';
 import { QueryReports } from './reports.ts';

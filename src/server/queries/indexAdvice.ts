@@ -1,5 +1,6 @@
 /** Decides which indexes to suggest, and which are unused. */
 import { formatMoment } from '../../base/units.ts';
+import type { SlowQuery, UnusedIndex } from '../../protocol/queries.ts';
 import type {
   AccessPattern,
   Collation,
@@ -7,8 +8,7 @@ import type {
   IndexUsage,
   QueryShape,
   ShardKeys,
-} from '../../channel/queries.ts';
-import type { SlowQuery, UnusedIndex } from '../../protocol/queries.ts';
+} from '../../protocol/queryStatistics.ts';
 
 type Index = Pick<IndexUsage, 'key' | 'collation' | 'unique'>;
 type Advice = Pick<SlowQuery, 'suggestions' | 'note'>;

@@ -2,6 +2,13 @@
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatLimit, formatMoment, HOUR, type Millis, SECOND } from '../../base/units.ts';
+import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import type {
+  CurrentOpReport,
+  MissingMember,
+  SlowQueryReport,
+  UnusedIndexReport,
+} from '../../protocol/queries.ts';
 import {
   addTotals,
   type IndexPage,
@@ -11,14 +18,7 @@ import {
   p95Millis,
   type ShardKeys,
   type SlowShapes,
-} from '../../channel/queries.ts';
-import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import type {
-  CurrentOpReport,
-  MissingMember,
-  SlowQueryReport,
-  UnusedIndexReport,
-} from '../../protocol/queries.ts';
+} from '../../protocol/queryStatistics.ts';
 import type { AgentMonitor } from '../agentMonitor.ts';
 import { adviseIndexes, unusedIndexes } from './indexAdvice.ts';
 import { type Answers, askMembers } from './members.ts';

@@ -8,7 +8,7 @@ import {
   MAX_LOG_LINES,
   monitorResults,
   SAMPLE_INTERVAL,
-} from '../../channel/monitor.ts';
+} from '../../protocol/monitor.ts';
 import { namespacesWith } from '../../security/grants.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import type { ApiDeps } from '../deps.ts';

@@ -2,7 +2,7 @@
 import type { MongoClient } from 'mongodb';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
-import type { Sample } from '../../../src/channel/monitor.ts';
+import type { Sample } from '../../../src/protocol/monitor.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { PROFILING, routeOf, runWorkload, startEndlessQuery } from '../../support/slowQueries.ts';

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
-import type { Sample } from '../../../src/channel/monitor.ts';
+import type { Sample } from '../../../src/protocol/monitor.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';

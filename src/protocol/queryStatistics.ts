@@ -1,6 +1,6 @@
 /** What agents report about slow queries and indexes. */
 import { z } from 'zod';
-import { flag, list, number, text } from './wire.ts';
+import { flag, list, number, text } from './schema.ts';
 
 /** Per member. */
 export const MAX_SHAPES = 200;

@@ -1,0 +1,23 @@
+/** The operations with which an agent creates, changes and deletes runtimes, volumes and routes on its host. */
+import type { z } from 'zod';
+import { routeFields } from './exposure.ts';
+import { serviceSpec } from './goalConfig.ts';
+import { flag, number, type ObjectOf, port, text, union } from './schema.ts';
+
+/** Rechecked on the host before an effect, because the control plane's observation may be stale. */
+export const preconditionFields = {
+  /** Refused with `MemberIsPrimary` (retryable) until the member steps down. */
+  unlessPrimary: flag.exactOptional(),
+};
+export type Precondition = ObjectOf<typeof preconditionFields>;
+
+export const hostOperation = union('kind', {
+  import: { id: text, spec: serviceSpec },
+  deploy: { id: text, serviceId: text, spec: serviceSpec, ...preconditionFields },
+  growVolume: { id: text, volumeId: text, clusterUid: text, member: text, sizeBytes: number },
+  openRoute: { id: text, serviceId: text, clusterUid: text, ...routeFields, firstPort: port },
+  closeRoute: { id: text, serviceId: text, clusterUid: text },
+  deleteRuntime: { id: text, serviceId: text, clusterUid: text },
+  deleteVolume: { id: text, volumeId: text, clusterUid: text, member: text },
+});
+export type HostOperation = z.output<typeof hostOperation>;

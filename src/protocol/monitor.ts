@@ -1,0 +1,95 @@
+/** Requests for samples, logs, query statistics and database names. Agents answer them on demand, so monitoring causes no report and no reconcile. */
+import { z } from 'zod';
+import { type Millis, SECOND } from '../base/units.ts';
+import { login } from './login.ts';
+import { currentOp } from './queries.ts';
+import { indexPage, MAX_CURRENT_OPS, shardKeys, slowShapes } from './queryStatistics.ts';
+import { flag, list, number, type ObjectOf, text, union } from './schema.ts';
+
+export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
+/** One hour. */
+export const SAMPLES_KEPT = 240;
+export const MAX_LOG_LINES = 1_000;
+const MAX_DATABASES = 100_000;
+/** A log file's id and a byte offset in it. */
+export const LOG_CURSOR: RegExp = /^([0-9a-f]{1,16})-(\d{1,15})$/;
+
+const cursor = text.regex(LOG_CURSOR).nullable();
+
+/** `cursor` continues an earlier page, in place of `since`. */
+const rangeFields = { since: number, until: number.nullable(), cursor };
+export type LogRange = ObjectOf<typeof rangeFields>;
+
+export const monitorQuery = union('kind', {
+  latest: {},
+  databases: { serviceId: text },
+  samples: { serviceId: text, since: number },
+  log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
+  logRange: { serviceId: text, ...rangeFields },
+  slowQueries: { serviceId: text, since: number },
+  indexes: { serviceId: text, only: list(text).nullable(), after: text.nullable() },
+  shardKeys: { serviceId: text },
+  currentOps: { serviceId: text, internal: flag },
+  killOp: { serviceId: text, id: text, login: login.nullable() },
+});
+export type MonitorQuery = z.output<typeof monitorQuery>;
+
+/** Null if unknown. */
+const measured = number.nullable();
+
+/** Older agents leave it out. */
+const optional = measured.default(null);
+
+const sample = z.object({
+  at: number.describe("Milliseconds since the epoch, on the member's host."),
+  operationsPerSecond: measured,
+  connections: measured,
+  lagSeconds: measured,
+  diskFreeBytes: measured,
+  diskTotalBytes: measured,
+  readLatencyMillis: optional.describe('Mean; null without reads.'),
+  writeLatencyMillis: optional.describe('Mean; null without writes.'),
+  cpuPercent: optional.describe('Of one core.'),
+  memoryBytes: optional.describe('Resident.'),
+  cacheBytes: optional.describe('Used in the WiredTiger cache.'),
+  cacheLimitBytes: optional,
+});
+export type Sample = Readonly<z.output<typeof sample>>;
+
+const statistics = z.object({
+  serviceId: text,
+  /** Since the process started. */
+  operations: measured,
+  connections: measured,
+  oplogSeconds: measured,
+  oplogUsedRatio: measured,
+});
+export type MemberStatistics = Readonly<z.output<typeof statistics>>;
+
+const logPage = z.object({
+  lines: list(text, MAX_LOG_LINES),
+  cursor: text.describe('Position after these lines.'),
+  more: flag.describe('More lines can be read at once.'),
+  gap: flag.describe('The requested position no longer exists, so some lines are missing.'),
+});
+export type LogPage = Readonly<z.output<typeof logPage>>;
+
+const resultSchemas = {
+  /** Leaves out members without a recent measurement. */
+  latest: list<MemberStatistics>(statistics),
+  databases: list(text, MAX_DATABASES),
+  samples: list<Sample>(sample, SAMPLES_KEPT),
+  log: logPage,
+  logRange: logPage,
+  slowQueries: slowShapes,
+  indexes: indexPage,
+  shardKeys,
+  currentOps: list(currentOp, MAX_CURRENT_OPS),
+  killOp: currentOp,
+};
+export type MonitorResults = ObjectOf<typeof resultSchemas>;
+export type MonitorResult = MonitorResults[keyof MonitorResults];
+
+/** The mapped type ties each kind of query to its result, also in generic code. */
+export const monitorResults: { readonly [K in keyof MonitorResults]: z.ZodType<MonitorResults[K]> } =
+  resultSchemas;
