@@ -53,74 +53,122 @@ import { planHealth } from './repair/unhealthyMembers.ts';
 import { explainBlocks } from './status/advice/explain.ts';
 import { definitionOf } from './steps.ts';
 
-/** Runs last, whatever the barriers. It adds steps beside the others' action, or makes that action wait. */
-interface ConcurrentPlanner {
-  readonly concurrent: (input: PlannerInput, others: Plan) => Plan;
-}
+/**
+ * Work that needs no healthy database, and that a broken one must not hide: following platform operations, protecting
+ * the external members of an adoption, revoking public access, and deletion.
+ */
+const URGENT: readonly Planner[] = [
+  planPending,
+  planAdoptionChecks,
+  planBackupCleanup,
+  planRoutes,
+  planDeletion,
+];
+
+/**
+ * A restore replaces the members' data and a suspension stops them. Later phases would take either for a failure and
+ * undo it. A restore is also the way out of damage that blocks those phases. Expiring certificates are renewed before
+ * the restore's barrier, because it needs working connections.
+ */
+const RESTORE_AND_SUSPEND: readonly Planner[] = [
+  planTtlExpiry,
+  planDataDirectories,
+  planUrgentRenewals,
+  planActiveRestore,
+  planQueuedRestore,
+  planSuspension,
+  planSuspend,
+];
+
+/**
+ * What must be settled before a member is created: the credentials exist, and the data and services are this
+ * database's. Repairs need the credentials, and may be what lets the later phases proceed.
+ */
+const CHECK_AND_REPAIR: readonly Planner[] = [
+  planCredentials,
+  planRepairs,
+  planIdentity,
+  planForcedReconfig,
+  planOwnership,
+];
+
+/**
+ * Gives every member a volume, a runtime, a binary and a config, and reports those that do not start. This needs no
+ * primary, and everything after it needs running processes.
+ */
+const START_MEMBERS: readonly Planner[] = [
+  planVolumes,
+  planUnusedRuntimes,
+  planResources,
+  planProvisioning,
+  planOtherPort,
+  planDeploy,
+  planSuppliedCertificates,
+  planFirstPublish,
+  planRepairsDuringBootstrap,
+  planChangedBeforeBootstrap,
+  (input) => planStarting(input, autoReplaceNote),
+];
+
+/**
+ * Turns running members into a database: initiates or takes over the replica sets, then creates users and adds shards.
+ * Later phases send their commands as the system users.
+ */
+const BOOTSTRAP: readonly Planner[] = [
+  planTakeover,
+  planInitiate,
+  planFirstUser,
+  planSystemUsers,
+  planPasswordRotation,
+  planShards,
+  planUsers,
+];
+
+/**
+ * Changes who is in each replica set, and who is primary. It precedes the rollout, which may need new voters to keep a
+ * majority and should not restart members that are leaving. The oplog grows first, because an initial sync may need it.
+ */
+const MEMBERSHIP: readonly Planner[] = [
+  planOplog,
+  planMembership,
+  planHorizons,
+  planRetirement,
+  planStepDown,
+  planSwitchover,
+];
+
+/**
+ * Changes to a formed database. Those that need no restart come first: an upgrade may be waiting for the feature
+ * compatibility version. The balancer stops before the rollout restarts a member.
+ */
+const CHANGES: readonly Planner[] = [planFcv, planClone, planSettings, planBalancer, planRollout];
+
+/** These only wait or block. They come last, so that the status names the work in progress before its symptoms. */
+const REPORTS: readonly Planner[] = [planHealth, planDamageReports, planExposureObstacles];
 
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
-const PLANNERS: readonly (readonly [string, Planner | ConcurrentPlanner])[] = [
-  ['pending', planPending],
-  ['adoption checks', planAdoptionChecks],
-  ['backup cleanup', planBackupCleanup],
-  ['routes', planRoutes],
-  ['deletion', planDeletion],
-  ['TTL expiry', planTtlExpiry],
-  ['data directories', planDataDirectories],
-  ['urgent renewals', planUrgentRenewals],
-  ['restore', planActiveRestore],
-  ['queued restore', planQueuedRestore],
-  ['suspension', planSuspension],
-  ['suspend', planSuspend],
-  ['credentials', planCredentials],
-  ['repairs', planRepairs],
-  ['identity', planIdentity],
-  ['forced reconfiguration', planForcedReconfig],
-  ['ownership', planOwnership],
-  ['volumes', planVolumes],
-  ['unused runtimes', planUnusedRuntimes],
-  ['resources', planResources],
-  ['import', planProvisioning],
-  ['other port', planOtherPort],
-  ['deploy', planDeploy],
-  ['supplied certificates', planSuppliedCertificates],
-  ['publish', planFirstPublish],
-  ['repairs during bootstrap', planRepairsDuringBootstrap],
-  ['changes before bootstrap', planChangedBeforeBootstrap],
-  ['starting', (input) => planStarting(input, autoReplaceNote)],
-  ['takeover', planTakeover],
-  ['initiate', planInitiate],
-  ['first user', planFirstUser],
-  ['system users', planSystemUsers],
-  ['logins', planPasswordRotation],
-  ['shards', planShards],
-  ['users', planUsers],
-  ['oplog', planOplog],
-  ['membership', planMembership],
-  ['horizons', planHorizons],
-  ['retirement', planRetirement],
-  ['hand-over for maintenance', planStepDown],
-  ['switchover', planSwitchover],
-  ['fcv', planFcv],
-  ['clone', planClone],
-  ['settings', planSettings],
-  ['balancer', planBalancer],
-  ['rollout', planRollout],
-  ['health', planHealth],
-  ['damage', planDamageReports],
-  ['exposure', planExposureObstacles],
-  ['backups', { concurrent: (input, others) => planBackups({ ...input, definitionOf }, others) }],
-  ['kept data', { concurrent: planExpiry }],
-  ['collection restores', { concurrent: planCollectionRestores }],
+const PLANNERS: readonly Planner[] = [
+  ...URGENT,
+  ...RESTORE_AND_SUSPEND,
+  ...CHECK_AND_REPAIR,
+  ...START_MEMBERS,
+  ...BOOTSTRAP,
+  ...MEMBERSHIP,
+  ...CHANGES,
+  ...REPORTS,
+];
+
+/** These run afterwards, whatever the barriers. Each adds steps beside the others' action, or makes that action wait. */
+const CONCURRENT: readonly ((input: PlannerInput, others: Plan) => Plan)[] = [
+  (input, others) => planBackups({ ...input, definitionOf }, others),
+  planExpiry,
+  planCollectionRestores,
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */
 export function plan(observed: Observed, desired: Desired, state: State, now: Millis): Plan {
   const input: PlannerInput = { observed, desired, state, now, all: views(state, observed) };
-  return PLANNERS.reduce(
-    (others, [, planner]) => ('concurrent' in planner ? planner.concurrent(input, others) : others),
-    planSequential(input),
-  );
+  return CONCURRENT.reduce((others, planner) => planner(input, others), planSequential(input));
 }
 
 /** The plan without concurrent work, whose results a preview cannot predict. */
@@ -128,8 +176,8 @@ export function planSequential(input: PlannerInput): Plan {
   const { observed, desired } = input;
   if (desired.paused && desired.deleting === null) return collect(input, [pausedBlock(desired)]);
   const decisions: Decision[] = [];
-  for (const [, planner] of PLANNERS) {
-    const verdict = 'concurrent' in planner ? null : planner(input);
+  for (const planner of PLANNERS) {
+    const verdict = planner(input);
     if (verdict === null) continue;
     decisions.push(...verdict.decisions);
     if (verdict.barrier) break;
