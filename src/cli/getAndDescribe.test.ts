@@ -25,11 +25,11 @@ test('get in every form', async () => {
   await cli.api.clock.advance(5 * SECOND);
   const table = await cli.belay(['get', 'mongodb']);
   expect(table.out).toBe(
-    'NAME    TYPE        VERSION    MEMBERS  PHASE  AGE\norders  ReplicaSet  8.0.32-14  3/3      Ready  10 s\n',
+    'NAME    TYPE        VERSION    MEMBERS  PHASE  AGE   STATUS\norders  ReplicaSet  8.0.32-14  3/3      Ready  10 s  Ready\n',
   );
   const wide = await cli.belay(['get', 'mdb', 'orders', '-o', 'wide']);
   expect(wide.out).toMatch(
-    /READY {2}PRIMARY {3}LAG {2}SHARDS .*NOW {2}AGE\n.*True {3}orders-0 {2}0 s {2}–( +–){4} {4}10 s\n/,
+    /READY {2}PRIMARY {3}LAG {2}SHARDS .*NOW {2}AGE +STATUS\n.*True {3}orders-0 {2}0 s {2}–( +–){4} {4}10 s {2}Ready\n/,
   );
   expect((await cli.belay(['get', 'mongodb/orders', '-o', 'name'])).out).toBe('mongodb/orders\n');
   expect(JSON.parse((await cli.belay(['get', 'mongodb', 'orders', '-o', 'json'])).out)).toMatchObject({
@@ -94,7 +94,7 @@ test('get -w prints what is there as a table, then a line for each change that s
   expect(lines[0]).toMatch(/^NAME +TYPE/);
   expect(lines.filter((line) => line.startsWith('NAME'))).toHaveLength(1);
   expect(lines.at(-1)).toMatch(/deleted$/);
-  const essence = lines.map((line) => line.replace(/\d+ s$/, ''));
+  const essence = lines.map((line) => line.replace(/\d+ s +(?=\w+$)/, ''));
   essence.forEach((line, at) => {
     if (at > 0) expect(line).not.toBe(essence[at - 1]);
   });
@@ -141,7 +141,7 @@ test('describe of a degraded set: what is down, how many more may go, what you c
   expect(out).toMatch(
     /\nPhase {8}Degraded: 2 of 3 voters healthy, majority 2: one more failure stops writes\n/,
   );
-  expect(out).toMatch(/\nConditions\n {2}Ready +False +MemberUnreachable +2 of 3 voters healthy/);
+  expect(out).toMatch(/\nConditions\n {2}Ready +False +MemberUnreachable +see above/);
   expect(out).toMatch(/\n {2}orders-0 +PRIMARY +healthy +8\.0\.32-14 .*priority 1 {2}votes 1/);
   expect(out).toMatch(/\n {2}orders-1 +.* unknown .*host db2 .*agent last seen \d\d:\d\d:\d\d /);
   expect(out).toMatch(/\nNext steps\n {2}start host db2 and its agent\n {4}if the host is being repaired/);

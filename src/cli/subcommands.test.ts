@@ -243,7 +243,7 @@ test('a wait that runs out exits 3 and says what was waited for', async () => {
   expect(err).toMatch(
     /^error WaitTimedOut: timed out after 50 ms waiting for Ready on mongodb\/orders; phase \w+: no host has joined/,
   );
-  expect(err).toContain('fix: for details, run: belay describe mongodb orders');
+  expect(err).toContain('fix: add a host: belay host token; for details, run: belay describe mongodb orders');
 });
 
 test('waiting for what is not there fails at once; for its absence it is over at once', async () => {

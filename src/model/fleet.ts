@@ -1,6 +1,9 @@
 /** The fleet summary: one small row per database. */
 import type { MongoDB, MongoDBType } from './kinds/mongodb.ts';
-import type { Condition, Phase } from './meta.ts';
+import type { Phase } from './meta.ts';
+import { isUnhealthy, type StatusLabel, type Summary, summarize } from './summary.ts';
+
+export { isProblem } from './summary.ts';
 
 /** Most urgent first. */
 export const HEALTH_LEVELS = ['unhealthy', 'warning', 'changing', 'healthy', 'suspended'] as const;
@@ -14,6 +17,10 @@ export interface FleetRow {
   readonly version: string;
   readonly phase: Phase;
   readonly health: HealthLevel;
+  /** The word shown for the database, such as Down, Blocked or Ready. More may be added. */
+  readonly label: StatusLabel;
+  /** The number of warnings. */
+  readonly warnings: number;
   /** The most urgent problem, or the current activity. */
   readonly message: string;
   readonly readyMembers: number;
@@ -30,34 +37,22 @@ export interface FleetPage {
   readonly namespaces: readonly string[];
 }
 
-/** Reasons for a false condition that mean a feature is not in use at present. */
-const NOT_IN_USE = ['NotConfigured', 'NotCreated', 'Private', 'Suspended', 'Deleting', 'Restoring'];
-
-/** Ready and Progressing only repeat the phase. */
-export function isProblem({ type, status, reason }: Condition): boolean {
-  if (type === 'Blocked') return status === 'True';
-  return status === 'False' && type !== 'Ready' && type !== 'Progressing' && !NOT_IN_USE.includes(reason);
-}
-
-function healthOf({ metadata, status }: MongoDB): Pick<FleetRow, 'health' | 'message'> {
-  const { phase, message = 'waiting for the first reconcile' } = status ?? {};
-  if (phase === 'Failed' || phase === 'Degraded') return { health: 'unhealthy', message };
-  if (phase === 'Suspended') return { health: 'suspended', message };
-  const problem = status?.conditions?.find(
-    (condition) => isProblem(condition) && (phase === 'Ready' || condition.type !== 'BackupReady'),
-  );
-  if (problem !== undefined) return { health: 'warning', message: problem.message };
-  const drill = status?.drills?.lastFailed;
-  if (drill !== undefined) return { health: 'warning', message: `restore drill failed: ${drill.message}` };
-  if (phase !== 'Ready') return { health: 'changing', message };
-  if (status?.observedGeneration !== metadata.generation)
-    return { health: 'changing', message: 'the latest change has not been reconciled yet' };
-  const warning = status?.warnings?.[0];
-  return warning === undefined ? { health: 'healthy', message } : { health: 'warning', message: warning };
+function levelOf(
+  { status }: MongoDB,
+  { label, message, warnings }: Summary,
+): Pick<FleetRow, 'health' | 'message'> {
+  if (isUnhealthy(label) || status?.phase === 'Degraded') return { health: 'unhealthy', message };
+  if (status?.phase === 'Suspended') return { health: 'suspended', message };
+  if (label === 'Blocked') return { health: 'warning', message };
+  // The other warnings count only once no change is in progress.
+  const warning = warnings.find((text) => label === 'Ready' || !status?.warnings?.includes(text));
+  if (warning !== undefined) return { health: 'warning', message: warning };
+  return { health: label === 'Ready' ? 'healthy' : 'changing', message };
 }
 
 export function fleetRow(database: MongoDB): FleetRow {
   const { metadata, spec, status } = database;
+  const summary = summarize(database);
   return {
     namespace: metadata.namespace,
     name: metadata.name,
@@ -65,7 +60,9 @@ export function fleetRow(database: MongoDB): FleetRow {
     platform: spec.platform,
     version: status?.version ?? spec.version,
     phase: status?.phase ?? 'Pending',
-    ...healthOf(database),
+    label: summary.label,
+    warnings: summary.warnings.length,
+    ...levelOf(database, summary),
     readyMembers: status?.readyMembers ?? 0,
     totalMembers: status?.totalMembers ?? 0,
     lastBackup: status?.backup?.lastSuccessful?.restoreTo ?? null,

@@ -55,7 +55,7 @@ test.each(['restore create orders --backup good --name undo --no-wait', 'apply -
     const stdin = documentOf('Restore', 'undo', { backup: 'good' });
     expect(await run(line, { stdin })).toMatchObject({
       code: 2,
-      err: expect.stringMatching(/destroys the contents of all databases.*--yes/s),
+      err: expect.stringMatching(/replaces the contents of all databases.*--yes/s),
     });
     expect((await run(line, { stdin, ...answers(false) })).code).toBe(1);
     expect(await stored('Restore', 'undo')).toBeNull();

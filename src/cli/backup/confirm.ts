@@ -4,7 +4,7 @@ import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { listAt, textAt } from '../../model/paths.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
-import { planText } from '../commands/plan.ts';
+import { lossText, planText } from '../commands/plan.ts';
 import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import type { Context } from '../context.ts';
 import { inLine, table } from '../display/output.ts';
@@ -28,7 +28,7 @@ export async function confirmRestore(context: Context, document: unknown): Promi
   const plan = await planOf(context, document);
   if (plan.destroys === undefined) return;
   if (context.io.ask !== null && !context.quiet) context.terminal.err(planText(plan));
-  await confirm(context, `restore destroys ${plan.destroys}`, 'add --yes to confirm');
+  await confirm(context, `restore ${lossText(plan)}`, 'add --yes to confirm');
 }
 
 export async function confirmBackupDeletion(

@@ -4,6 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { textAt } from '../../model/paths.ts';
+import { nextSteps, nextStepText } from '../../model/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { type ApiKind, type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
@@ -121,7 +122,8 @@ export function refuseHeld({ terminal }: Context, database: ApiObject | null): v
   const hold = conditions.find(
     ({ type, reason }) => type === 'Ready' && ['RestoreFailed', 'RestoreOutcomeUnknown'].includes(reason),
   );
-  if (hold === undefined || phase === 'Reconciling') return;
-  terminal.err(inLine(`mongodb/${database?.metadata.name} ${hold.reason}: ${hold.message}`));
+  if (database === null || hold === undefined || phase === 'Reconciling') return;
+  terminal.err(inLine(`mongodb/${database.metadata.name} ${hold.reason}: ${hold.message}`));
+  for (const step of nextSteps(database)) terminal.err(inLine(`fix: ${nextStepText(step)}`));
   throw new Exit(EXIT.failed);
 }

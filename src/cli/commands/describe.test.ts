@@ -54,9 +54,32 @@ test('a watched member that is down gets no promised restart and no log command'
   expect(text).not.toMatch(/restarts it|belay logs/);
 });
 
-test('a long message that the conditions repeat is printed once', async () => {
-  const message = `cart-2 stopped: its data files are damaged: ${'WiredTiger error '.repeat(8)}`.trim();
-  const conditions = ['Ready', 'Blocked'].map((type) => ({ type, status: 'False', reason: 'X', message }));
-  const text = await described('MongoDB', { phase: 'Degraded', message, conditions });
-  expect(text.split(message)).toHaveLength(2);
+test('the cause and the remedies of an outage come first, and once', async () => {
+  const message = 'writes are stopped: cart-2 has damaged data files';
+  const block = { reason: 'ProcessFailed', members: ['cart-2'], message: 'cart-2 cannot open WiredTiger.wt' };
+  const text = await described('MongoDB', {
+    phase: 'Degraded',
+    message,
+    now: `ProcessFailed: ${block.message}`,
+    health: { state: 'Down', reads: 'Available', writes: 'Unavailable', problems: [] },
+    blocks: [block],
+    conditions: [
+      { type: 'Ready', status: 'False', reason: 'Degraded', message },
+      { type: 'Progressing', status: 'False', ...block },
+      { type: 'Blocked', status: 'True', ...block },
+    ],
+    members: [{ name: 'cart-2', message: block.message }],
+    remedies: [{ description: 'continue alone', command: 'belay force-reconfig cart', losesData: true }],
+    connectionString: 'mongodb://db1',
+    warnings: ['all members share one host'],
+  });
+  expect(text.split('\n').slice(6, 12)).toEqual([
+    'Status       Down (1 warning); reads available, writes unavailable',
+    `Phase        Degraded: ${message}`,
+    `Problem      ${block.message}`,
+    'Next steps',
+    '  continue alone (can lose data):   belay force-reconfig cart',
+    'Connect      mongodb://db1',
+  ]);
+  for (const once of [message, block.message]) expect(text.split(once)).toHaveLength(2);
 });

@@ -1,19 +1,29 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
+import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { seriesOf } from '../../model/series.ts';
+import {
+  activityOf,
+  isSummarized,
+  labelText,
+  memberNote,
+  needsAttention,
+  nextSteps,
+  nextStepText,
+  type Summary,
+  summarize,
+} from '../../model/summary.ts';
 import { backupFields } from '../backup/display.ts';
 import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, placeOf, structured, targetOf } from '../context.ts';
-import { age, asText, inLine, table } from '../display/output.ts';
+import { age, asText, inBlock, inLine, painter, table } from '../display/output.ts';
 import { lag, type MemberRow, rowsOf, type StatusRow, statusOf } from '../display/rows.ts';
 import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
 
 /** Events shown with a description. */
 const EVENTS = '15';
-/** A longer message is printed once. */
-const LONG_MESSAGE = 120;
 
 /** `belay describe KIND NAME`: the object's details, next steps and events. */
 export async function describe(context: Context, words: readonly string[]): Promise<void> {
@@ -29,28 +39,24 @@ export async function describe(context: Context, words: readonly string[]): Prom
     context.terminal.out(`${kind.plural}/${name}`);
     return;
   }
-  // Secrets have no history: nothing of them is kept but names and values.
+  // Secrets have no events.
   const events =
     kind.kind === 'Secret'
       ? []
       : (await context.client.get<ApiList>(`${path}/events`, { limit: EVENTS })).items;
   const format = structured(context);
-  context.terminal.out(
-    format === null
-      ? await describeText(
-          kind.kind,
-          object,
-          events,
-          context.now(),
-          await heldOf(context, kind.kind, object),
-          await hostHeldOf(context, kind.kind, object),
-        )
-      : await asText({ object, events }, format),
+  if (format !== null) return context.terminal.out(await asText({ object, events }, format));
+  context.terminal.outRaw(
+    await describeText(kind.kind, object, events, context.now(), {
+      memberLocks: await memberLocksOf(context, kind.kind, object),
+      hostLock: await hostLockOf(context, kind.kind, object),
+      paint: await painter(context.terminal),
+    }),
   );
 }
 
-/** Members somebody has in maintenance, with who and until when: what is down there is no fault. */
-async function heldOf(
+/** The maintenance lock of each member that has one. */
+async function memberLocksOf(
   context: Context,
   kind: string,
   { metadata }: ApiObject,
@@ -68,35 +74,52 @@ async function heldOf(
   );
 }
 
-/** Whose maintenance a host as a whole is in; null: nobody's. */
-async function hostHeldOf(context: Context, kind: string, { metadata }: ApiObject): Promise<string | null> {
+/** The maintenance lock on a whole host. */
+async function hostLockOf(context: Context, kind: string, { metadata }: ApiObject): Promise<string | null> {
   if (kind !== 'Host') return null;
   const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
   const held = items.find(({ host }) => host === metadata.name)?.held ?? null;
   return held === null ? null : inMaintenance(held);
 }
 
-/** The text of a description. `held`: by name of a member, in whose maintenance it is; `hostHeld`: the same of a host as a whole. */
+interface DescribeOptions {
+  readonly memberLocks?: ReadonlyMap<string, string>;
+  readonly hostLock?: string | null;
+  readonly paint?: (label: string) => string;
+}
+
+/** Control characters in the object are escaped. */
 export async function describeText(
   kind: string,
   object: ApiObject,
   events: readonly ApiObject[],
   now: number,
-  held: ReadonlyMap<string, string> = new Map(),
-  hostHeld: string | null = null,
+  { memberLocks = new Map(), hostLock = null, paint = (label) => label }: DescribeOptions = {},
 ): Promise<string> {
   const status = statusOf(object);
-  return [
-    ...headLines(kind, object, status, now),
+  const summary = kind === 'MongoDB' ? summarize(object) : null;
+  const advice = adviceLines(kind, object, status, events, hostLock !== null);
+  const urgent = summary !== null && needsAttention(summary.label);
+  const rest = [
+    ...phaseLines(kind, object, summary, now),
+    ...(urgent ? advice : []),
+    ...detailLines(status, summary),
     ...backupFields(object, now).map(([label, value]) => pair(label, value)),
     ...(await specLines(kind, object)),
-    ...conditionLines(status),
-    ...(kind === 'MongoDB' ? [...setLines(status), ...memberLines(status, now, held)] : []),
+    ...conditionLines(status, summary),
+    ...(summary === null ? [] : [...setLines(status), ...memberLines(object, summary, now, memberLocks)]),
     ...hostLines(kind, object),
-    ...(kind === 'Host' ? [...held].map(([member, text]) => pair('Maintenance', `${member}: ${text}`)) : []),
-    ...(hostHeld === null ? [] : [pair('Maintenance', hostHeld)]),
-    ...adviceLines(kind, object, status, events, held, hostHeld !== null),
+    ...(kind === 'Host'
+      ? [...memberLocks].map(([member, text]) => pair('Maintenance', `${member}: ${text}`))
+      : []),
+    ...(hostLock === null ? [] : [pair('Maintenance', hostLock)]),
+    ...(urgent ? [] : advice),
     ...eventLines(events, now),
+  ];
+  return [
+    ...headLines(kind, object, status, now),
+    ...(summary === null ? [] : [statusLine(object, summary, paint)]),
+    ...rest.map(inBlock),
   ].join('\n');
 }
 
@@ -120,16 +143,43 @@ function headLines(kind: string, object: ApiObject, status: StatusRow, now: numb
       pair('Deleting', `since ${metadata.deletionTimestamp} (${age(metadata.deletionTimestamp, now)} ago)`),
     );
   if (kind === 'MongoDB') lines.push(pair('Type', `${spec['type']}, ${spec['version']}${tlsText(spec)}`));
-  if (kind === 'Operation') return [...lines, ...operationLines(object, status, now)];
-  lines.push(pair('Phase', `${status.phase ?? 'Pending'}${status.message ? `: ${status.message}` : ''}`));
-  if (status.now !== undefined && !status.now.endsWith(status.message ?? '–'))
-    lines.push(pair('Now', status.now));
-  if (status.connectionString) lines.push(pair('Connect', status.connectionString));
-  if (status.publicConnectionString) lines.push(pair('Public', status.publicConnectionString));
-  lines.push(...runningLines(status), ...overrideLines(status));
-  for (const warning of status.warnings ?? []) lines.push(pair('Warning', warning));
   return lines;
 }
+
+function statusLine({ status }: ApiObject, summary: Summary, paint: (label: string) => string): string {
+  const { health }: Partial<MongoDBStatus> = status ?? {};
+  const service =
+    health === undefined || health.state === 'Inactive' || summary.label === 'Ready'
+      ? ''
+      : inLine(`; reads ${health.reads}, writes ${health.writes}`.toLowerCase());
+  return `${pair('Status', '')}${paint(inLine(labelText(summary)))}${service}`;
+}
+
+function phaseLines(
+  kind: string,
+  object: ApiObject,
+  summary: Summary | null,
+  now: number,
+): readonly string[] {
+  const status = statusOf(object);
+  if (object.metadata.creationTimestamp === undefined) return [];
+  if (kind === 'Operation') return operationLines(object, status, now);
+  const message = summary?.message ?? status.message;
+  const activity = activityOf(object);
+  return [
+    pair('Phase', `${status.phase ?? 'Pending'}${message ? `: ${message}` : ''}`),
+    ...(summary?.details ?? []).map((detail) => pair('Problem', detail)),
+    ...(activity === undefined ? [] : [pair('Now', activity)]),
+  ];
+}
+
+const detailLines = (status: StatusRow, summary: Summary | null): readonly string[] => [
+  ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
+  ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
+  ...runningLines(status),
+  ...overrideLines(status),
+  ...(summary?.warnings ?? status.warnings ?? []).map((warning) => pair('Warning', warning)),
+];
 
 function runningLines({ operations = [] }: StatusRow): readonly string[] {
   return operations
@@ -176,18 +226,16 @@ function tlsText(spec: Readonly<Record<string, unknown>>): string {
   return mode === undefined ? '' : `, TLS ${mode}`;
 }
 
-/** What was asked for; a database's spec is long, and `belay get -o yaml` has it. */
+/** A database's spec is too long; `belay get -o yaml` shows it. */
 async function specLines(kind: string, object: ApiObject): Promise<readonly string[]> {
   if (kind === 'MongoDB' || Object.keys(object.spec).length === 0) return [];
   const text = await asText(object.spec, 'yaml');
   return ['Spec', ...text.split('\n').map((line) => `  ${line}`)];
 }
 
-function conditionLines(status: StatusRow): readonly string[] {
+function conditionLines(status: StatusRow, summary: Summary | null): readonly string[] {
   const conditions = status.conditions ?? [];
   if (conditions.length === 0) return [];
-  const isRepeated = (message: string): boolean =>
-    message.length > LONG_MESSAGE && status.message?.includes(message) === true;
   return [
     'Conditions',
     table(
@@ -196,13 +244,13 @@ function conditionLines(status: StatusRow): readonly string[] {
         `  ${c.type}`,
         c.status,
         c.reason,
-        isRepeated(c.message) ? 'see Phase' : c.message,
+        summary !== null && isSummarized(summary, c) ? 'see above' : c.message,
       ]),
     ),
   ];
 }
 
-/** Sets of a sharded cluster, with what their loss would mean; one set alone is told of by its members. */
+/** The replica sets, routers and balancer of a sharded cluster. */
 function setLines(status: StatusRow): readonly string[] {
   const sets = status.replicaSets ?? [];
   if (sets.length < 2) return [];
@@ -215,24 +263,29 @@ function setLines(status: StatusRow): readonly string[] {
     s.featureCompatibilityVersion === undefined ? '' : `FCV ${s.featureCompatibilityVersion}`,
   ]);
   const routers = (status.members ?? []).filter((m) => m.role === 'router');
-  const well = routers.filter((m) => m.health === 'healthy').length;
+  const healthy = routers.filter((m) => m.health === 'healthy').length;
   return [
     'Sets',
     table(null, rows),
-    pair('Routers', `${well} of ${routers.length} can reach the config servers`),
+    pair('Routers', `${healthy} of ${routers.length} can reach the config servers`),
     pair('Balancer', balancerText(status)),
   ];
 }
 
-/** Who holds it off, and what it will be again: off alone looks like a person's wish. */
+/** Distinguishes a balancer that Belay stopped from one that a user stopped. */
 function balancerText({ balancer = 'unknown', balancerBefore }: StatusRow): string {
   if (balancer === 'on' || balancerBefore === undefined) return balancer;
   const then = balancerBefore === 'on' ? 'will be re-enabled afterwards' : 'was already off and stays off';
   return `${balancer}: stopped by Belay during a rolling change; it ${then}`;
 }
 
-function memberLines(status: StatusRow, now: number, held: ReadonlyMap<string, string>): readonly string[] {
-  const members = status.members ?? [];
+function memberLines(
+  object: ApiObject,
+  summary: Summary,
+  now: number,
+  locks: ReadonlyMap<string, string>,
+): readonly string[] {
+  const members = statusOf(object).members ?? [];
   if (members.length === 0) return [];
   const rows = members.map((m) => [
     `  ${m.name}`,
@@ -246,15 +299,15 @@ function memberLines(status: StatusRow, now: number, held: ReadonlyMap<string, s
       : `${m.host.includes(':') ? `[${m.host}]` : m.host}:${m.port}`,
     ...(m.votes === undefined ? ['', ''] : [`priority ${m.priority}`, votesText(m)]),
     m.lagMillis === undefined || m.state !== 'SECONDARY' ? '' : `lag ${lag(m.lagMillis)}`,
-    held.get(m.name) ??
+    locks.get(m.name) ??
       (m.lastSeen === undefined
-        ? (m.message ?? '')
+        ? (memberNote(object, summary, m) ?? '')
         : `agent last seen ${m.lastSeen.slice(11, 19)} (${age(m.lastSeen, now)} ago)`),
   ]);
   return ['Members', table(null, rows)];
 }
 
-/** Its votes, and what else sets it apart from an ordinary member of the set. */
+/** The member's votes and non-default settings. */
 function votesText({ votes, hidden, secondaryDelaySecs = 0, tags = {} }: MemberRow): string {
   const tagged = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
   return [
@@ -306,15 +359,11 @@ function adviceLines(
   object: ApiObject,
   status: StatusRow,
   events: readonly ApiObject[],
-  held: ReadonlyMap<string, string>,
-  isHostHeld: boolean,
+  isHostLocked: boolean,
 ): readonly string[] {
   const { namespace, name } = object.metadata;
-  const advice = kind === 'MongoDB' ? [...remedyLines(status)] : [];
-  if (kind === 'MongoDB' && advice.length === 0) advice.push(...memberAdvice(object, status, held));
-  const blocked = status.conditions?.find((c) => c.type === 'Blocked' && c.status === 'True');
-  if (blocked !== undefined && status.remedies === undefined) advice.push(`  ${inLine(blocked.message)}`);
-  if (kind === 'Host' && !isHostHeld && (object.status as HostStatus | undefined)?.connected !== true)
+  const advice = kind === 'MongoDB' ? [...remedyLines(object)] : [];
+  if (kind === 'Host' && !isHostLocked && (object.status as HostStatus | undefined)?.connected !== true)
     advice.push(`  start the agent on the host, or create a join token:   belay host token ${name}`);
   if (kind === 'Operation' && status.finishedAt === undefined) {
     advice.push(`  wait:   ${belay(namespace, 'wait', 'operation', name)}`);
@@ -333,43 +382,28 @@ function adviceLines(
       ...fcvAdvice(object, status),
     );
   if (kind === 'MongoDB' && status.phase === 'Suspended')
-    advice.push(`  resume:   ${belay(namespace, 'resume', name)}`);
+    advice.push(
+      object.spec['kubernetes'] === undefined
+        ? `  resume:   ${belay(namespace, 'resume', name)}`
+        : '  resume: apply its Kubernetes resource without spec.suspend',
+    );
   const again = belay(namespace ?? null, 'events', kind.toLowerCase(), name);
   if (events.length >= Number(EVENTS)) advice.push(`  all events:   ${again}`);
   return advice.length === 0 ? [] : ['Next steps', ...advice];
 }
 
-function remedyLines({ remedies = [], replicaSets = [] }: StatusRow): readonly string[] {
+function remedyLines(database: ApiObject): readonly string[] {
   // A lock stays pending while the other members cannot satisfy the default write concern.
+  const { replicaSets = [] } = statusOf(database);
   const lockable = replicaSets.every(({ defaultWriteConcern: w = 1 }) => w === 1);
-  return remedies.flatMap(({ action, host, description, command }) => [
-    `  ${inLine(description)}${command === undefined ? '' : `:   ${inLine(command)}`}`,
-    ...(lockable && action === 'StartAgent' && host !== undefined && command === undefined
+  return nextSteps(database).flatMap((step) => [
+    `  ${inLine(nextStepText(step, ':   '))}`,
+    ...(lockable && step.action === 'StartAgent' && step.host !== undefined && step.command === undefined
       ? [
-          `    if the host is being repaired:   ${belay(null, 'maintenance', 'create', '--host', host, '--duration', '2h')}`,
+          `    if the host is being repaired:   ${belay(null, 'maintenance', 'create', '--host', step.host, '--duration', '2h')}`,
         ]
       : []),
   ]);
-}
-
-/** Where to look for the cause of unhealthy members, while the status has no remedy. */
-const memberAdvice = (
-  { metadata: { namespace, name } }: ApiObject,
-  { members = [] }: StatusRow,
-  held: ReadonlyMap<string, string>,
-): readonly string[] =>
-  members
-    .filter((m) => m.hostName !== undefined && !held.has(m.name) && m.health === 'unhealthy')
-    .map((m) =>
-      m.external
-        ? `  check mongod and its log at ${m.host}:${m.port}; Belay does not run ${m.name}`
-        : `  ${m.name} ${unhealthyText(m)}; read its log:   ${belay(namespace, 'logs', name, m.name)}`,
-    );
-
-function unhealthyText({ state = 'DOWN' }: MemberRow): string {
-  if (state === 'DOWN') return 'is DOWN: the agent restarts it automatically';
-  if (state === 'STOPPING') return 'is shutting down';
-  return state === 'STARTUP' ? 'has not finished starting' : `is ${state} and unhealthy`;
 }
 
 /** An upgrade to another series leaves the feature compatibility version as it was. */

@@ -139,7 +139,7 @@ export function planText(answer: PlanAnswer, quiet = false): string {
 
 function ending(answer: PlanAnswer): readonly string[] {
   const { steps, refusals, changes, waits = [] } = answer;
-  const effect = answer.destroys === undefined ? effectOf(steps) : `destroys ${answer.destroys}`;
+  const effect = answer.destroys === undefined ? effectOf(steps) : lossText(answer);
   const lines: string[] = [];
   for (const refusal of refusals)
     lines.push('', `refused  ${refusal.by}: ${refusal.detail}`, `         ${refusal.fix}`);
@@ -201,3 +201,7 @@ function effectOf(steps: PlanAnswer['steps']): string {
   ];
   return effects.length === 0 ? 'nothing goes down' : effects.join(', ');
 }
+
+/** The effect of a restore on the current data. */
+export const lossText = ({ destroys, undoable }: PlanAnswer): string =>
+  `${undoable ? 'replaces' : 'destroys'} ${destroys}`;

@@ -1,13 +1,14 @@
 /** The creation of a database as a short log, for output that is not a terminal. */
+import { blocksOf, nextSteps, nextStepText } from '../../model/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { statusOf } from './rows.ts';
 
-/** The milestones that the database has reached, in order, and why it is blocked. */
+/** The milestones that the database has reached, in order, and its blocks with their remedies. */
 export function milestones(object: ApiObject): readonly string[] {
-  const { members = [], replicaSets = [], conditions = [] } = statusOf(object);
+  const { members = [], replicaSets = [] } = statusOf(object);
   const all = (reached: (member: (typeof members)[number]) => boolean): boolean =>
     members.length > 0 && members.every(reached);
-  const blocked = conditions.find(({ type, status }) => type === 'Blocked' && status === 'True');
+  const blocks = blocksOf(object.status);
   const lines = [
     all(({ stage = 'planned' }) => stage !== 'planned') &&
       `✔ provisioned ${members.map(({ name }) => name).join(', ')}`,
@@ -18,7 +19,8 @@ export function milestones(object: ApiObject): readonly string[] {
       stage === 'ready' && `✔ created the system users of ${name}`,
       registered === true && `✔ added ${name} as a shard`,
     ]),
-    blocked !== undefined && `! blocked: ${blocked.message}`,
+    ...blocks.map(({ message }) => `! blocked: ${message}`),
+    ...(blocks.length === 0 ? [] : nextSteps(object)).map((step) => `  fix: ${nextStepText(step)}`),
   ];
   return lines.filter((line) => line !== false).map((line) => `  ${line}`);
 }

@@ -73,20 +73,29 @@ export function table(
   return all.map((row, index) => line(row, headings !== null && index === 0 ? (c) => c : paint)).join('\n');
 }
 
-const RED = /^(Degraded|Failed|Missing|Unknown)$/;
-const GREEN = /^(Ready|True|Succeeded)$/;
-const YELLOW = /^(Pending|Reconciling|Deleting|Waiting|Running|Cancelled)$/;
+type Color = 'red' | 'yellow' | 'magenta' | 'cyan' | 'green';
 
-/** Colours words that say how something stands; the identity without colours. */
+/** The states of all kinds, and the labels of a database. */
+const COLORS: ReadonlyMap<string, Color> = new Map(
+  Object.entries({
+    red: ['Down', 'Failed', 'Missing'],
+    yellow: ['Degraded', 'Unknown', 'Cancelled'],
+    magenta: ['Blocked'],
+    cyan: ['Pending', 'Reconciling', 'Interrupted', 'Deleting', 'Waiting', 'Running'],
+    green: ['Ready', 'True', 'Succeeded'],
+  }).flatMap(([color, words]) => words.map((word) => [word, color as Color] as const)),
+);
+
+/** Colours a cell that is a state, and the count of warnings after it. */
 export async function painter(terminal: Terminal): Promise<(cell: string) => string> {
   if (!terminal.color) return (cell) => cell;
   const { default: picocolors } = await import('picocolors');
   const colors = picocolors.createColors(true);
   return (cell) => {
-    const word = cell.trimEnd();
-    if (RED.test(word)) return colors.red(cell);
-    if (GREEN.test(word)) return colors.green(cell);
-    return YELLOW.test(word) ? colors.yellow(cell) : cell;
+    const [, word = '', count, padding] = /^(\w+)( \(.*\))?( *)$/.exec(cell) ?? [];
+    const color = COLORS.get(word);
+    if (color === undefined) return cell;
+    return count === undefined ? colors[color](cell) : colors[color](word) + colors.yellow(count) + padding;
   };
 }
 

@@ -91,3 +91,20 @@ test('a watched replica set shows no provisioning, system users or pending upgra
   expect(progressLines(watched)).toEqual(['  orders-ext-0   PRIMARY    lag –']);
   expect(rowsOf('MongoDB', [watched], false, false, 0).rows[0]).toContain('8.0.23');
 });
+
+test('a wait prints the block once, and the remedies', () => {
+  const message = 'orders-0 cannot start';
+  const status = {
+    phase: 'Reconciling',
+    message,
+    now: message,
+    members: [{ name: 'orders-0', external: true, state: 'DOWN', message }],
+    blocks: [{ members: ['orders-0'], message }],
+    remedies: [{ description: 'read its log', command: 'belay logs orders orders-0' }],
+  };
+  expect(progressLines({ kind: 'MongoDB', metadata: { name: 'orders' }, status } as never)).toEqual([
+    '  orders-0   DOWN',
+    '  Blocked    orders-0 cannot start',
+    '  fix        read its log:   belay logs orders orders-0',
+  ]);
+});

@@ -1,8 +1,19 @@
-/** Following an object to its goal: who is where, what it waits for, until when. Progress goes to stderr. */
+/** Watches an object until it reaches a goal, and prints its progress to stderr. */
 
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatLimit, type Millis } from '../../base/units.ts';
+import { textAt } from '../../model/paths.ts';
+import {
+  activityOf,
+  blocksOf,
+  labelOf,
+  memberNote,
+  needsAttention,
+  nextSteps,
+  nextStepText,
+  summarize,
+} from '../../model/summary.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
 import type { ApiKind, Context } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -34,20 +45,35 @@ function tailOf(member: MemberRow): string {
 const withoutName = (text: string, name: string): string =>
   text.startsWith(`${name} `) ? text.slice(name.length + 1) : text;
 
-/** All lines of an object's progress: members, the set, and what is done or waited for now. */
+/** The members and replica sets of a database, followed by its activity or its problems. */
 export function progressLines(object: ApiObject): readonly string[] {
   if (object.kind === 'Operation') return operationLines(object);
+  if (object.kind !== 'MongoDB') return [phaseLine(object)];
   const status = statusOf(object);
-  const members = status.members ?? [];
-  const sets = status.replicaSets ?? [];
-  if (object.kind === 'Backup' || (sets.length === 0 && members.length === 0)) return [phaseLine(object)];
+  const { members = [], replicaSets: sets = [] } = status;
+  const summary = summarize(object);
   const width = Math.max(3, ...members.map((m) => m.name.length));
-  const lines = members.map((m) => memberLine(m, width));
+  const lines = members.map((m) =>
+    memberLine({ ...m, message: memberNote(object, summary, m) ?? '' }, width),
+  );
   if (!members.some(({ external }) => external))
     for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
-  const now = status.now ?? (status.phase === 'Ready' ? undefined : status.message);
-  if (now !== undefined && now !== '') lines.push(`  ${'now'.padEnd(width)}   ${now}`);
-  return lines;
+  const urgent = needsAttention(summary.label);
+  if (lines.length === 0 && !urgent) return [phaseLine(object)];
+  const now = urgent ? activityOf(object) : (status.now ?? (status.phase === 'Ready' ? '' : status.message));
+  if (now) lines.push(`  ${'now'.padEnd(width)}   ${now}`);
+  return [...lines, ...problemLines(object, width)];
+}
+
+/** The cause and the remedies, if the database needs attention. */
+function problemLines(database: ApiObject, width: number, shown = ''): readonly string[] {
+  const { label, message, details } = summarize(database);
+  if (!needsAttention(label)) return [];
+  const causes = [message, ...details].filter((text) => !shown.includes(text));
+  return [
+    ...causes.map((text, index) => `  ${(index === 0 ? label : '').padEnd(width)}   ${text}`),
+    ...nextSteps(database).map((step) => `  ${'fix'.padEnd(width)}   ${nextStepText(step, ':   ')}`),
+  ];
 }
 
 function setLine(set: SetRow, name: string, width: number): string {
@@ -60,7 +86,7 @@ function setLine(set: SetRow, name: string, width: number): string {
   return `  ${name.padEnd(width)}   ${initiated}  ${users}${shard}`;
 }
 
-/** Members it is done with, the one it works on, what it waits for and until when. */
+/** The completed members, the current member, the state and the next retry. */
 function operationLines(object: ApiObject): readonly string[] {
   const { state = 'Waiting', message = '', completedMembers = [], ...status } = statusOf(object);
   const { currentMember, progressPercent, attempts, nextTryAt, cancelRequested } = status;
@@ -70,7 +96,7 @@ function operationLines(object: ApiObject): readonly string[] {
   const lines = completedMembers.map((m) => `  ${m.padEnd(width)}   ✔ done`);
   if (state === 'Running' && currentMember !== undefined)
     lines.push(`  ${currentMember.padEnd(width)}   · ${withoutName(message, currentMember)}`);
-  // How it ended is the verb's own last line.
+  // The command prints the result itself.
   const text =
     state === 'Waiting' || (state === 'Running' && currentMember === undefined) ? `   ${message}` : '';
   lines.push(`  ${'state'.padEnd(width)}   ${state}${percent}${stopping}${text}`.trimEnd());
@@ -86,13 +112,13 @@ function phaseLine(object: ApiObject): string {
   return `  ${object.metadata.name}   ${phase === 'Deleting' ? phase : state}${message ? `   ${message}` : ''}`;
 }
 
-/** Without what changes by itself all the time, so that a log of progress does not repeat itself. */
+/** The lag changes constantly, which would repeat the line in a log. */
 const withoutLag = (line: string): string => line.replace(/ {2}lag \S+( \S+)?$/, '');
 
-/** How far a line's rest is moved in, and the least that is left for it on a narrow terminal. */
+/** The indentation of a continuation line, and the minimum width of its text. */
 const [INDENT, LEAST] = [6, 20] as const;
 
-/** A line in pieces that fit, broken between words where it can be: its end often says what to do. */
+/** Wraps between words where possible. */
 function wrapped(line: string, width: number): readonly string[] {
   if (line.length <= width || width < INDENT + LEAST) return [line.slice(0, width)];
   const space = line.lastIndexOf(' ', width);
@@ -101,7 +127,7 @@ function wrapped(line: string, width: number): readonly string[] {
   return [line.slice(0, end).trimEnd(), ...wrapped(`${' '.repeat(INDENT)}${rest}`, width)];
 }
 
-/** Draws a block of lines over the last one on a terminal; elsewhere prints only lines that say something new. */
+/** On a terminal, redraws the block of lines. Elsewhere, prints only the lines that changed. */
 export function makePainter(terminal: Terminal): (lines: readonly string[]) => void {
   let drawn = 0;
   let before: readonly string[] = [];
@@ -113,10 +139,10 @@ export function makePainter(terminal: Terminal): (lines: readonly string[]) => v
       before = lines;
       return;
     }
-    // More lines than the screen has could not be drawn over again.
+    // Lines that scroll off the screen cannot be redrawn. The last ones have the activity and the remedies.
     const shown = lines
       .flatMap((line) => wrapped(line, terminal.columns - 1))
-      .slice(0, Math.max(1, terminal.rows - 2));
+      .slice(-Math.max(1, terminal.rows - 2));
     if (shown.length === 0) return;
     const up = drawn > 0 ? `\u001b[${drawn}A\u001b[J` : '';
     terminal.errRaw(`${up}${shown.join('\n')}`);
@@ -129,15 +155,15 @@ export interface FollowOptions {
   readonly namespace: string;
   readonly name: string;
   readonly timeoutMillis: Millis;
-  /** Whether it is there; null: the object does not exist. */
+  /** Whether the goal is reached. Null means that the object does not exist. */
   readonly reached: (object: ApiObject | null) => boolean;
-  /** In words, for the message when the wait runs out. */
+  /** The goal, for error messages. */
   readonly goal: string;
 }
 
 /**
- * Watches until the goal is reached. `WaitTimedOut` says what was still being waited for; `NotFound` when there is no
- * such object and its absence is not the goal. Ctrl-C ends the verb with 130.
+ * Throws `WaitTimedOut` with the last status, and `NotFound` if the object does not exist and its absence is not the
+ * goal. Ctrl-C exits with 130.
  */
 export async function follow(context: Context, options: FollowOptions): Promise<ApiObject | null> {
   const { kind, namespace, name } = options;
@@ -147,8 +173,15 @@ export async function follow(context: Context, options: FollowOptions): Promise<
   const path = objectPath(kind.plural, kind.namespaced ? namespace : null);
   const query = { fieldSelector: `metadata.name=${name}` };
   let last: ApiObject | null = null;
+  /** The object itself, or the database that it refers to. */
+  let database: ApiObject | null = null;
   const done = (): boolean => {
-    if (last !== null && !context.quiet) paint(progressLines(last));
+    if (last !== null && !context.quiet) {
+      const own = progressLines(last);
+      paint(
+        database === null || database === last ? own : [...own, ...problemLines(database, 5, own.join())],
+      );
+    }
     return options.reached(last);
   };
   for await (const event of context.client.watch(path, query, AbortSignal.any([timeout, interrupted]))) {
@@ -165,12 +198,26 @@ export async function follow(context: Context, options: FollowOptions): Promise<
       );
     }
     last = event.type === 'DELETED' ? null : event.object;
+    database = last?.kind === 'MongoDB' ? last : await obstructingDatabase(context, last);
     if (done()) return last;
-    // It is gone, and that was not what was waited for: nothing will come any more.
     if (last === null) throw gone(options);
   }
   if (interrupted.aborted) throw new Exit(EXIT.interrupted);
-  throw timedOut(options, last);
+  throw timedOut(options, last, database);
+}
+
+/** The database of an unfinished operation, job or user, if it is down or blocked. Only it has the remedies. */
+async function obstructingDatabase({ client }: Context, object: ApiObject | null): Promise<ApiObject | null> {
+  const name = textAt(object?.spec, 'mongodbResourceRef', 'name');
+  if (object === null || name === undefined) return null;
+  const { state, phase } = statusOf(object);
+  if (!['Waiting', 'Running', 'Pending', 'Reconciling'].includes(state ?? phase ?? 'Pending')) return null;
+  const namespace = textAt(object.spec, 'mongodbResourceRef', 'namespace') || object.metadata.namespace;
+  // The wait does not depend on it, and the caller may have no role in its namespace.
+  const database = await client.get<ApiObject>(objectPath('mongodb', namespace, name)).catch(() => null);
+  return database !== null && (labelOf(database) === 'Down' || blocksOf(database.status).length > 0)
+    ? database
+    : null;
 }
 
 const gone = ({ kind, name, goal }: FollowOptions): BelayError =>
@@ -181,7 +228,10 @@ const gone = ({ kind, name, goal }: FollowOptions): BelayError =>
 function timedOut(
   { kind, namespace, name, goal, timeoutMillis }: FollowOptions,
   last: ApiObject | null,
+  database: ApiObject | null,
 ): BelayError {
+  const [step] = database !== null && needsAttention(labelOf(database)) ? nextSteps(database) : [];
+  const remedy = step === undefined ? '' : `${inLine(nextStepText(step))}; `;
   const { phase, message, now, state: stands } = last === null ? {} : statusOf(last);
   const state =
     last === null
@@ -192,7 +242,7 @@ function timedOut(
     `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${state}`,
     {
       retry: 'later',
-      fix: `for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,
+      fix: `${remedy}for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,
     },
   );
 }

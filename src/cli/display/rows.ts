@@ -1,7 +1,8 @@
-/** How each kind looks as a row. Values are text; `–` stands for nothing. */
+/** The table columns of each kind. `–` marks an empty cell. */
 import { formatDuration } from '../../base/units.ts';
 import type { Condition } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
+import { labelText, type NextStep, summarize } from '../../model/summary.ts';
 import { BACKUP_COLUMNS } from '../backup/display.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { age } from './output.ts';
@@ -49,14 +50,9 @@ export interface SetRow {
   readonly registered?: boolean;
 }
 
-/** What the command line reads of a status. */
+/** The status fields that the CLI reads, of any kind. */
 export interface StatusRow {
-  readonly remedies?: readonly {
-    readonly action?: string;
-    readonly host?: string;
-    readonly description: string;
-    readonly command?: string;
-  }[];
+  readonly remedies?: readonly NextStep[];
   readonly phase?: string;
   readonly message?: string;
   readonly now?: string;
@@ -86,16 +82,16 @@ export interface StatusRow {
   readonly replicaSets?: readonly SetRow[];
   /** Of a sharded cluster. */
   readonly balancer?: string;
-  /** What the balancer was before Belay began to hold it off. */
+  /** The balancer state before Belay stopped it. */
   readonly balancerBefore?: string;
-  /** Of a database: what runs, and what just ended. */
+  /** The running and recently finished operations of a database. */
   readonly operations?: readonly {
     readonly name: string;
     readonly type: string;
     readonly state: string;
     readonly requestedBy?: string;
   }[];
-  /** Changes go on outside the maintenance windows. */
+  /** Allows changes outside the maintenance windows. */
   readonly windowOverride?: {
     readonly until: string;
     readonly operation: string;
@@ -128,7 +124,7 @@ export function worstLag(object: ApiObject): string {
     .map((m) => m.lagMillis as number);
   return lags.length === 0 ? '–' : lag(Math.max(...lags));
 }
-/** A lag for people; under a second it is none. */
+/** Shows a lag of less than a second as 0 s. */
 export const lag = (millis: number): string => (millis < 1000 ? '0 s' : formatDuration(millis));
 
 const progress = (o: ApiObject): string => {
@@ -143,7 +139,7 @@ interface TaskStatus {
 const actionsOf = (o: ApiObject) => (o.status as TaskStatus | undefined)?.actions ?? [];
 const heldOf = (o: ApiObject) => actionsOf(o).filter((a) => a.state !== 'pending');
 
-/** What runs, and an arrow to what is wanted while that differs; before anything runs only what is wanted. */
+/** The desired version, preceded by the running versions that differ from it. */
 function versions(o: ApiObject): string {
   const wanted = dash(o.spec['version']);
   const running = (statusOf(o).members ?? []).flatMap((m) => (m.version === undefined ? [] : [m.version]));
@@ -155,17 +151,17 @@ function versions(o: ApiObject): string {
 const isSharded = (o: ApiObject): boolean => o.spec['type'] === 'ShardedCluster';
 const count = (o: ApiObject, field: string): string => dash(o.spec[field]);
 
-/** Shards that a router has added, of those there should be. */
+/** Registered and desired shards. */
 const shards = (o: ApiObject): string => {
   const registered = (statusOf(o).replicaSets ?? []).filter((s) => s.registered === true).length;
   return isSharded(o) ? `${registered}/${count(o, 'shardCount')}` : '–';
 };
-/** Routers that reach the config servers, of those there should be. */
+/** Healthy and desired routers. */
 const routers = (o: ApiObject): string => {
-  const well = (statusOf(o).members ?? []).filter((m) => m.role === 'router' && m.health === 'healthy');
-  return isSharded(o) ? `${well.length}/${count(o, 'mongosCount')}` : '–';
+  const healthy = (statusOf(o).members ?? []).filter((m) => m.role === 'router' && m.health === 'healthy');
+  return isSharded(o) ? `${healthy.length}/${count(o, 'mongosCount')}` : '–';
 };
-/** Off because of us is no wish of anybody. */
+/** Distinguishes a balancer that Belay stopped from one that a user stopped. */
 const balancer = (o: ApiObject): string => {
   const { balancer: is, balancerBefore } = statusOf(o);
   return is === 'off' && balancerBefore === 'on' ? 'off (Belay)' : dash(is);
@@ -209,6 +205,8 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
         dash(statusOf(o).now ?? (statusOf(o).phase === 'Ready' ? undefined : statusOf(o).message)),
     },
     ageColumn,
+    // Last, so that scripts find the other columns at their positions.
+    { title: 'STATUS', value: (o) => labelText(summarize(o)) },
   ],
   MongoDBUser: [
     name,
@@ -311,7 +309,7 @@ const executables = (o: ApiObject): string =>
     .map(([product, versions]) => `${product} ${versions.join(' ')}`)
     .join(', ');
 
-/** Whose maintenance a host is in. */
+/** The maintenance task that has locked a host. */
 function heldBy(o: ApiObject): string | undefined {
   const held = (o.status as { maintenance?: { task: string; owner: string; until?: string } } | undefined)
     ?.maintenance;

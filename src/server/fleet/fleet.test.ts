@@ -47,7 +47,9 @@ beforeAll(async () => {
   });
   put('default/c', { observedGeneration: 0, members: [{ hostName: 'db7' }] });
   put('default/b', null);
-  put('default/d', { conditions: [{ type: 'DiskSpace', status: 'False', reason: 'Low' }] });
+  put('default/d', {
+    conditions: [{ type: 'DiskSpace', status: 'False', reason: 'Low', message: 'nearly full' }],
+  });
   put('bank/e', { phase: 'Degraded' });
   scoped = (
     await api.call('POST', '/api/v1/tokens', {
@@ -100,6 +102,14 @@ test('related objects follow their reference, within the namespaces of the calle
   expect([await total(api.token.viewer), await total(scoped)]).toEqual([2, 1]);
   put('bank/guest', null, 'MongoDBUser', { mongodbResourceRef: { name: 'orders' } });
   expect(await total(api.token.viewer)).toBe(1);
+});
+
+test('a database that is down or blocked leads its level', async () => {
+  put('order/a', { phase: 'Degraded' });
+  put('order/b', { phase: 'Reconciling', health: { state: 'Down', problems: [] } });
+  put('order/c', { warnings: ['there is no backup yet'] });
+  put('order/d', { phase: 'Reconciling', blocks: [{ message: 'no host fits' }] });
+  expect(await names('namespace=order')).toBe('b a d c');
 });
 
 test('a status warning counts as a warning, unless the database is unhealthy', async () => {

@@ -29,6 +29,10 @@ interface Entry {
   searchText: string;
 }
 
+/** Down comes before the other unhealthy databases, and Blocked before those that only have warnings. */
+const leadsLevel = ({ label, health }: FleetRow): boolean =>
+  label === 'Down' || (label === 'Blocked' && health === 'warning');
+
 export class FleetIndex {
   readonly #entries = new Map<string, Entry>();
   readonly #related = new Map<string, Map<string, StoredObject>>();
@@ -53,7 +57,11 @@ export class FleetIndex {
         continue;
       if (words.every((word) => searchText.includes(word))) groups.get(row.health)?.push(row);
     }
-    const matches = [...groups].flatMap(([level, rows]) => ((query.health ?? level) === level ? rows : []));
+    const matches = [...groups].flatMap(([level, rows]) =>
+      (query.health ?? level) === level
+        ? [...rows.filter(leadsLevel), ...rows.filter((row) => !leadsLevel(row))]
+        : [],
+    );
     return {
       items: matches.slice(query.offset, query.offset + query.limit),
       total: matches.length,

@@ -4,7 +4,10 @@ import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect } from 'react';
 import { formatCount } from '../../base/units.ts';
 import type { MongoDB } from '../../model/index.ts';
+import { needsAttention, nextSteps, summarize } from '../../model/summary.ts';
+import { NextSteps } from '../database/Status.tsx';
 import { Topology } from '../database/Topology.tsx';
+import { labelTone } from '../ui/format.ts';
 import { Card, Loaded, Notice, SmallButton, State } from '../ui/parts.tsx';
 import { Changes, Steps } from './PlanView.tsx';
 import { isActive, progressOf, type Run, saveRun } from './run.ts';
@@ -23,9 +26,8 @@ export function Watch({ database, run }: { database: MongoDB; run: Run }): React
       saveRun(database, { ...run, result: data });
   }, [database, run, data]);
   const progress = run.result ?? data;
-  const blocked = database.status?.conditions.find(
-    ({ type, status }) => type === 'Blocked' && status === 'True',
-  );
+  const summary = summarize(database);
+  const urgent = needsAttention(summary.label);
   return (
     <div className="split reverse">
       <Card
@@ -56,10 +58,15 @@ export function Watch({ database, run }: { database: MongoDB; run: Run }): React
                   <Notice tone={succeeded ? 'good' : 'bad'} title={succeeded ? 'Complete' : 'Not completed'}>
                     {message}
                   </Notice>
-                ) : blocked ? (
-                  <Notice tone="bad" title={`Blocked with ${counted}`}>
-                    {blocked.message}
-                  </Notice>
+                ) : urgent ? (
+                  <>
+                    <Notice tone={labelTone(summary.label)} title={`${summary.label} with ${counted}`}>
+                      {[summary.message, ...summary.details].map((text) => (
+                        <div key={text}>{text}</div>
+                      ))}
+                    </Notice>
+                    <NextSteps steps={nextSteps(database)} />
+                  </>
                 ) : (
                   <Notice tone="info" title={counted}>
                     {message ?? 'starting'}

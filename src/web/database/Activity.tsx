@@ -1,11 +1,13 @@
 import type { ReactNode } from 'react';
+import { Link } from 'wouter';
 import type { BelayEvent, Operation } from '../../model/index.ts';
+import { blocksOf } from '../../model/summary.ts';
 import { objectPath, request, useAction, useGet, useRelated } from '../api/client.ts';
 import type { JournalEntry, List } from '../api/types.ts';
 import { isActive, useRun } from '../change/run.ts';
 import { journalLabel } from '../change/steps.ts';
 import { Watch } from '../change/Watch.tsx';
-import { capitalize, utc, words } from '../ui/format.ts';
+import { capitalize, databaseUrl, utc, words } from '../ui/format.ts';
 import {
   Ago,
   byUid,
@@ -27,10 +29,15 @@ export function Activity({ database }: DatabaseProps): ReactNode {
   const events = useGet<List<BelayEvent>>(`${path}/events`, 3000);
   const journal = useGet<List<JournalEntry>>(`${path}/operations`, 3000);
   const now = database.status?.now;
+  const blocked = blocksOf(database.status).length > 0;
   return (
     <>
       {now && (run === null || run.result) && (
-        <Notice tone="info" title="Now">
+        <Notice
+          tone={blocked ? 'blocked' : 'info'}
+          title={blocked ? 'Blocked' : 'Now'}
+          actions={blocked && <Link href={databaseUrl(database.metadata)}>See what to do</Link>}
+        >
           {now}
         </Notice>
       )}

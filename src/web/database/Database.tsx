@@ -12,7 +12,7 @@ import type { ObjectName } from '../api/types.ts';
 import { Backups } from '../backups/Backups.tsx';
 import { Change } from '../change/Change.tsx';
 import { YamlEditor } from '../change/YamlEditor.tsx';
-import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES } from '../ui/format.ts';
+import { capitalize, databaseUrl, TYPE_NAMES } from '../ui/format.ts';
 import { Card, Empty, Loaded, Notice, PageHeader, Pill } from '../ui/parts.tsx';
 import { Actions } from './Actions.tsx';
 import { Activity } from './Activity.tsx';
@@ -21,6 +21,7 @@ import { Logs } from './Logs.tsx';
 import { Overview } from './Overview.tsx';
 import { Queries } from './Queries.tsx';
 import { type DatabaseProps, managerOf, useRights } from './rights.ts';
+import { StatusBadge } from './Status.tsx';
 
 const TABS = new Map([
   ['overview', Overview],
@@ -60,7 +61,7 @@ export function Database({ tab = 'overview', ...key }: ObjectName & { tab?: stri
 
 function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
   const { metadata } = database;
-  const { type, version, phase, health } = fleetRow(database);
+  const { type, version, label, warnings } = fleetRow(database);
   const { operate } = useRights(database);
   const watched = isWatched(database);
   const tabs = watched ? WATCHED_TABS : [...TABS.keys()].filter((name) => operate || name !== 'logs');
@@ -70,7 +71,7 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
     <>
       <PageHeader
         title={metadata.name}
-        badge={<Pill tone={HEALTH_TONES[health]}>{phase}</Pill>}
+        badge={<StatusBadge label={label} warnings={warnings} />}
         actions={
           operate && (watched ? <WatchActions database={database} /> : <Actions database={database} />)
         }

@@ -1,76 +1,52 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
-import { fleetRow, isProblem } from '../../model/fleet.ts';
-import type { Condition, MemberStatus } from '../../model/index.ts';
+import type { Condition } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
+import { isProblem, isSummarized, needsAttention, nextSteps, summarize } from '../../model/summary.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
-import { databaseUrl, HEALTH_TONES, type Tone, words } from '../ui/format.ts';
-import { Ago, Card, Copyable, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
+import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
+import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
 import { Charts } from './Charts.tsx';
 import type { DatabaseProps } from './rights.ts';
+import { NextSteps } from './Status.tsx';
 import { Topology } from './Topology.tsx';
 
 function toneOf(condition: Condition): Tone {
-  if (isProblem(condition)) return 'bad';
+  if (isProblem(condition)) return condition.type === 'Blocked' ? 'blocked' : 'bad';
   if (condition.status === 'True') return condition.type === 'Progressing' ? 'info' : 'good';
   return condition.type === 'Ready' ? 'warn' : 'neutral';
 }
 
-/** The messages of the other conditions include their fix. */
-function adviceFor({ name, hostName, health, state }: MemberStatus): string {
-  if (health === 'unknown') return `${name} is not reporting. Check ${hostName} and its agent.`;
-  return state === 'DOWN'
-    ? `${name} is down, and its agent restarts it automatically. If it stays down, read its log.`
-    : `${name} is unhealthy. If this persists, read its log.`;
-}
+const lines = (texts: readonly string[]): ReactNode => texts.map((text) => <div key={text}>{text}</div>);
 
 export function Overview({ database }: DatabaseProps): ReactNode {
-  const { conditions = [], warnings = [], members = [], remedies = [] } = database.status ?? {};
-  const { health, phase, message } = fleetRow(database);
-  const failing = members.filter(
-    (member) =>
-      member.stage === 'active' && member.health !== 'healthy' && !member.maintenance && !member.external,
+  const { conditions = [] } = database.status ?? {};
+  const summary = summarize(database);
+  const { label, message, details, warnings } = summary;
+  const urgent = needsAttention(label);
+  const warningNotice = warnings.length > 0 && (
+    <Notice tone="warn" title="Warnings">
+      {lines(warnings)}
+    </Notice>
   );
-  const blocked = conditions.find((condition) => condition.type === 'Blocked' && isProblem(condition));
   return (
     <>
-      {health !== 'healthy' && (
+      {label !== 'Ready' && (
         <Notice
-          tone={HEALTH_TONES[health]}
-          title={health === 'warning' ? 'Needs attention' : phase}
+          tone={labelTone(label)}
+          title={label}
           actions={<Link href={databaseUrl(database.metadata, 'activity')}>See what Belay is doing</Link>}
         >
-          {message}
-          {blocked && !blocked.message.includes(message) && <div>{blocked.message}</div>}
-          {health === 'unhealthy' &&
-            failing.map((member) => <div key={member.name}>{adviceFor(member)}</div>)}
+          {lines([message, ...details])}
         </Notice>
       )}
-      {remedies.length > 0 && (
-        <Card title="What to do">
-          <Table
-            rows={remedies}
-            rowKey={({ description, command }) => `${description} ${command}`}
-            empty={null}
-            columns={{
-              Remedy: ({ description }) => description,
-              Risk: ({ losesData }) => losesData && <Pill tone="bad">Can lose data</Pill>,
-              Command: ({ command }) => command && <Copyable text={command} />,
-            }}
-          />
-        </Card>
-      )}
+      {!urgent && warningNotice}
+      <NextSteps steps={nextSteps(database)} />
       <Adoption database={database} />
       <Topology database={database} />
+      {urgent && warningNotice}
       {!isWatched(database) && <Charts database={database} />}
       <Card title="Conditions">
-        {warnings.length > 0 && (
-          <Notice tone="warn" title="Warnings">
-            {warnings.map((text) => (
-              <div key={text}>{text}</div>
-            ))}
-          </Notice>
-        )}
         <Table
           rows={conditions}
           rowKey={({ type }) => type}
@@ -79,7 +55,8 @@ export function Overview({ database }: DatabaseProps): ReactNode {
             Condition: ({ type }) => <span className="nowrap">{words(type)}</span>,
             Status: (condition) => <Pill tone={toneOf(condition)}>{condition.status}</Pill>,
             Reason: ({ reason }) => <code>{reason}</code>,
-            Details: (condition) => condition.message,
+            Details: (condition) =>
+              isSummarized(summary, condition) ? <span className="muted">see above</span> : condition.message,
             Since: ({ lastTransitionTime }) => <Ago time={lastTransitionTime} />,
           }}
         />

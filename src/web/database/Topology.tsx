@@ -3,6 +3,7 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { formatDuration } from '../../base/units.ts';
 import type { MemberStatus } from '../../model/index.ts';
+import { memberNote, summarize } from '../../model/summary.ts';
 import { Votes } from '../change/PlanView.tsx';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { databaseUrl, type Tone } from '../ui/format.ts';
@@ -12,6 +13,7 @@ import { type DatabaseProps, useRights } from './rights.ts';
 const ROLES = { replica: 'Replica set', config: 'Config servers', shard: 'Shard' };
 
 export function Topology({ database }: DatabaseProps): ReactNode {
+  const summary = summarize(database);
   const {
     members = [],
     replicaSets = [],
@@ -45,7 +47,12 @@ export function Topology({ database }: DatabaseProps): ReactNode {
   const cards = (group: readonly MemberStatus[]): ReactNode => (
     <ul className="members">
       {group.map((member) => (
-        <Member key={member.name} member={member} menu={operate && !member.external && menu(member)} />
+        <Member
+          key={member.name}
+          member={member}
+          note={memberNote(database, summary, member)}
+          menu={operate && !member.external && menu(member)}
+        />
       ))}
     </ul>
   );
@@ -94,7 +101,15 @@ function toneOf({ health, stage, state, maintenance }: MemberStatus): Tone {
   return stage === 'active' && maintenance === undefined ? 'bad' : 'warn';
 }
 
-function Member({ member, menu }: { member: MemberStatus; menu: ReactNode }): ReactNode {
+function Member({
+  member,
+  note,
+  menu,
+}: {
+  member: MemberStatus;
+  note: string | undefined;
+  menu: ReactNode;
+}): ReactNode {
   const {
     name,
     state,
@@ -132,7 +147,7 @@ function Member({ member, menu }: { member: MemberStatus; menu: ReactNode }): Re
       </div>
       <div className="muted small">{facts.filter(Boolean).join(' · ')}</div>
       {progressPercent !== undefined && <Progress aria-label="Initial sync" value={progressPercent} />}
-      {member.message && <div className="small">{member.message}</div>}
+      {note && <div className="small">{note}</div>}
       {lastSeen && (
         <div className="small">
           Last seen <Ago time={lastSeen} />

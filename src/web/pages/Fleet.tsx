@@ -7,8 +7,9 @@ import { formatCount } from '../../base/units.ts';
 import { type FleetPage, type FleetRow, HEALTH_LEVELS } from '../../model/fleet.ts';
 import { get, withQuery } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
+import { StatusBadge } from '../database/Status.tsx';
 import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES, TYPE_OPTIONS } from '../ui/format.ts';
-import { Ago, Empty, Loaded, PageHeader, Pages, Pill, Table } from '../ui/parts.tsx';
+import { Ago, Empty, Loaded, PageHeader, Pages, Table } from '../ui/parts.tsx';
 
 const PAGE_SIZE = 25;
 
@@ -19,10 +20,8 @@ const COLUMNS: Readonly<Record<string, (row: FleetRow) => ReactNode>> = {
       <div className="muted small">{row.namespace}</div>
     </>
   ),
-  Status: (row) => (
-    <Pill tone={HEALTH_TONES[row.health]}>{row.health === 'warning' ? 'Warning' : row.phase}</Pill>
-  ),
-  Details: (row) => <span className={row.health === 'healthy' ? 'muted' : ''}>{row.message}</span>,
+  Status: (row) => <StatusBadge label={row.label} warnings={row.warnings} />,
+  Details: (row) => <span className={row.label === 'Ready' ? 'muted' : ''}>{row.message}</span>,
   Type: (row) => (
     <span className="nowrap">
       {TYPE_NAMES[row.type]}

@@ -1,8 +1,9 @@
 import type { HealthLevel } from '../../model/fleet.ts';
 import type { MongoDBType } from '../../model/kinds/mongodb.ts';
+import { SEVERITIES, type Severity, type StatusLabel } from '../../model/summary.ts';
 import type { ObjectName } from '../api/types.ts';
 
-export type Tone = 'good' | 'warn' | 'bad' | 'info' | 'neutral';
+export type Tone = 'good' | 'warn' | 'bad' | 'blocked' | 'info' | 'neutral';
 
 export const HEALTH_TONES: Readonly<Record<HealthLevel, Tone>> = {
   unhealthy: 'bad',
@@ -11,6 +12,17 @@ export const HEALTH_TONES: Readonly<Record<HealthLevel, Tone>> = {
   healthy: 'good',
   suspended: 'neutral',
 };
+
+const SEVERITY_TONES: Readonly<Record<Severity, Tone>> = {
+  outage: 'bad',
+  failure: 'bad',
+  fault: 'warn',
+  blocked: 'blocked',
+  progress: 'info',
+  ready: 'good',
+  idle: 'neutral',
+};
+export const labelTone = (label: StatusLabel): Tone => SEVERITY_TONES[SEVERITIES[label]];
 
 export const TYPE_NAMES: Readonly<Record<MongoDBType, string>> = {
   ReplicaSet: 'Replica set',

@@ -181,7 +181,8 @@ test('the topology follows a failover', async () => {
   }
   await check('fleet');
   // The test hosts share one machine, which the status warns about.
-  await sees(/^Warning$/, row('orders'));
+  await sees(/^Ready$/, row('orders'));
+  await sees(/^\d+ warnings?$/, row('orders'));
   await sees('3/3', row('orders'));
   await page.keyboard.press('/');
   await page.keyboard.type('absent');
