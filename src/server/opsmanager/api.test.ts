@@ -391,6 +391,34 @@ test('TEN-07 a database has one owner, and stays until it is deleted explicitly'
   expect((await om.send('DELETE', at)).status).toBe(202);
 });
 
+const operate = (namespace: string, type: string): Promise<Document> =>
+  rest('POST', `/namespaces/${namespace}/operations`, {
+    spec: { type, mongodbResourceRef: { name: 'orders' } },
+  });
+
+test('only the automation config suspends and resumes the database of a project', async () => {
+  const { id, at } = await project('stopped', config());
+  expect(JSON.stringify(await operate('stopped', 'Suspend'))).toMatch(
+    /Refused.*kubectl patch mongodb orders.*true/,
+  );
+  await om.call('PUT', `${at}/automationConfig`, { ...config(), belay: { spec: { suspend: true } } });
+  await om.until(id, ({ belay }) => belay.ready, 20_000);
+  expect(JSON.stringify(await operate('stopped', 'Resume'))).toMatch(
+    /Refused.*kubectl patch mongodb orders.*false/,
+  );
+});
+
+test('a database that an earlier release suspended misses its goal until it is resumed', async () => {
+  const { id } = await project('left', config());
+  const key = { kind: 'MongoDB', namespace: 'left', name: 'orders' };
+  await server.controlPlane.store.update(key, { spec: { ...(await specOf('left')), suspend: true } });
+  const { belay, processes } = await om.until(id, ({ belay }) => belay.phase === 'Suspended', 20_000);
+  expect(belay).toMatchObject({ databaseReady: false, blocked: true, reason: 'SuspendedOutsideConfig' });
+  expect(processes[0]?.errorString).toContain('belay resume orders -n left');
+  expect(await operate('left', 'Resume')).toMatchObject({ kind: 'Operation' });
+  await expect.poll(async () => (await specOf('left')).suspend, { timeout: 20_000 }).toBe(false);
+});
+
 test('B4.1 TEN-01 backup settings become a policy, and use only the storages of the project', async () => {
   const { id, at } = await project('backups/a', config());
   const spec = { type: 'Filesystem', path: '/backups' };
@@ -484,7 +512,7 @@ test('a write with an unknown outcome is audited', async () => {
 test('B4.4 a retained database explains a refusal, and its members stay listed until they have left', async () => {
   const { id, at } = await project('retained', config());
   const before = await observeProject(
-    server.controlPlane.store,
+    server.controlPlane,
     (await readProject(server.controlPlane.store, id))!,
   );
   const goal = { ...before.project.goal, processes: before.project.goal.processes.slice(0, 1) };

@@ -100,7 +100,7 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
     method: 'GET',
     path: '/automationStatus',
     action: 'getAutomationStatus',
-    handle: async ({ deps, project }) => automationStatus(await observeProject(deps.store, project)),
+    handle: async ({ deps, project }) => automationStatus(await observeProject(deps, project)),
   },
 ];
 

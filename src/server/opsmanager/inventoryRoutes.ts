@@ -171,13 +171,16 @@ export async function clusterSummaries(store: Store, project: Project): Promise<
   const database = await databaseOf(store, project);
   if (database === null || project.goal.processes.length === 0) return [];
   const { type, backup, security } = database.spec as MongoDBSpec;
-  const { phase, members = [] } = knownStatus(database.status) ?? {};
-  const healthy = members.filter(({ health }) => health === 'healthy').length;
+  const { phase, health, members = [] } = knownStatus(database.status) ?? {};
+  const serves =
+    health === undefined
+      ? phase === 'Ready' || phase === 'Degraded' || phase === 'Reconciling'
+      : health.state === 'Healthy' || health.state === 'Degraded';
   const summary = {
     clusterId: clusterId(project),
     name: deploymentName(project),
     type: type === 'ShardedCluster' ? 'sharded cluster' : 'replica set',
-    availability: healthy === 0 ? 'dead' : phase === 'Ready' ? 'available' : 'warning',
+    availability: !serves ? 'dead' : phase === 'Ready' ? 'available' : 'warning',
     versions: [...new Set(members.flatMap(({ version }) => version ?? []))],
     backupEnabled: backup?.enabled === true,
     authEnabled: true,

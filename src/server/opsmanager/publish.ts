@@ -45,7 +45,10 @@ const configSecret = (id: string, { version, restored, revision }: Goal): string
   `${projectSecrets(id)}${restored?.version ?? version}-${revision}`;
 
 /** Throws `Conflict` if a newer version has replaced the project's. */
-export async function readPublished({ secrets }: ApiDeps, { id, goal }: Project): Promise<Published> {
+export async function readPublished(
+  { secrets }: Pick<ApiDeps, 'secrets'>,
+  { id, goal }: Project,
+): Promise<Published> {
   if (goal.revision === null) return { config: withDefaults({}), resources: {} };
   const stored = await secrets.get(configSecret(id, goal));
   if (stored === null) throw new BelayError('Conflict', 'the automation config was changed concurrently');
@@ -53,7 +56,7 @@ export async function readPublished({ secrets }: ApiDeps, { id, goal }: Project)
 }
 
 export async function readLatest(
-  deps: ApiDeps,
+  deps: Pick<ApiDeps, 'store' | 'secrets'>,
   project: Project,
 ): Promise<Published & { readonly version: number }> {
   try {

@@ -107,7 +107,7 @@ async function advance(work: Work): Promise<ProjectStatus> {
     ...written,
     ...(await runRequests(deps, { ...project, status: written }, work.checkLease)),
   };
-  const observation = await observeProject(deps.store, { ...project, status });
+  const observation = await observeProject(deps, { ...project, status });
   const { ready, reason } = automationStatus(observation).belay;
   if (reason === RAISE_FCV && observation.database !== null) await raiseFcv(work, observation.database);
   return ready ? { ...status, achieved: { version, processes: processes.map(({ name }) => name) } } : status;

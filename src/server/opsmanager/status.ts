@@ -1,18 +1,23 @@
 /** The automation status, computed from stored objects so that every control plane gives the same answer. */
-import type { Store, StoredObject } from '../../engine/store.ts';
+import { belay } from '../../base/commandLine.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
+import { activityOf, blocksOf, isUnhealthy, nextStepText, summarize } from '../../model/summary.ts';
 import { userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
+import type { ApiDeps } from '../deps.ts';
 import { databaseOf, ownObject } from './objects.ts';
 import { describeRequests, operationsOf, pendingRequests } from './processRequests.ts';
 import type { ProcessAddress, Project } from './projects.ts';
+import { isSuspendedOutsideConfig } from './suspension.ts';
 
 export interface ProjectObservation {
   readonly project: Project;
   readonly database: StoredObject | null;
+  readonly suspendedOutsideConfig: boolean;
   readonly users: readonly StoredObject[];
   /** The Operations of restart and resync requests. Read only while a request is pending. */
   readonly operations: readonly StoredObject[];
@@ -47,7 +52,14 @@ export interface AutomationStatus {
   readonly belay: Obstacle &
     Pick<
       MongoDBStatus,
-      'phase' | 'version' | 'featureCompatibilityVersion' | 'backup' | 'remedies' | 'warnings'
+      | 'phase'
+      | 'health'
+      | 'blocks'
+      | 'version'
+      | 'featureCompatibilityVersion'
+      | 'backup'
+      | 'remedies'
+      | 'warnings'
     > & {
       readonly ready: boolean;
       /** The goal is reached, apart from users. */
@@ -57,15 +69,22 @@ export interface AutomationStatus {
 }
 
 export const RAISE_FCV = 'RaiseFCV';
+const REFUSED = 'Refused';
 
 /** The objects are read after the project, so they are at least as new as its applied version. */
-export async function observeProject(store: Store, project: Project): Promise<ProjectObservation> {
+export async function observeProject(
+  deps: Pick<ApiDeps, 'store' | 'secrets'>,
+  project: Project,
+): Promise<ProjectObservation> {
+  const { store } = deps;
+  const database = await databaseOf(store, project);
   const users = await Promise.all(
     project.status.users.map((name) => ownObject(store, project, 'MongoDBUser', name)),
   );
   return {
     project,
-    database: await databaseOf(store, project),
+    database,
+    suspendedOutsideConfig: await isSuspendedOutsideConfig(deps, project, database),
     users: users.filter((user) => user !== null),
     operations: pendingRequests(project).length === 0 ? [] : await operationsOf(store, project),
   };
@@ -74,6 +93,20 @@ export async function observeProject(store: Store, project: Project): Promise<Pr
 const waiting = (reason: string, message: string): Obstacle => ({ reason, message, blocked: false });
 const APPLYING = waiting('ApplyConfig', 'applying the new automation config');
 const REACHED = waiting('GoalReached', 'the deployment matches the automation config');
+
+const SUSPENDED: Obstacle = {
+  reason: 'SuspendedOutsideConfig',
+  message: 'the database is suspended, although its automation config does not ask for it',
+  blocked: true,
+};
+
+const resumeRemedy = ({ metadata }: StoredObject): NonNullable<MongoDBStatus['remedies']>[number] => ({
+  reason: SUSPENDED.reason,
+  action: 'Manual',
+  description: "resume it with Belay's CLI, for example in the control plane's pod",
+  command: belay(metadata.namespace, 'resume', metadata.name),
+  losesData: false,
+});
 
 const isApplied = ({ goal, status }: Project): boolean => status.appliedVersion === goal.version;
 const isObserved = ({ metadata, status }: StoredObject): boolean =>
@@ -88,11 +121,16 @@ export const memberOf = (
   knownStatus(database?.status)?.members.find((member) => member.host === hostname && member.port === port);
 
 export function automationStatus(observation: ProjectObservation): AutomationStatus {
-  const { project, database } = observation;
+  const { project, database, suspendedOutsideConfig } = observation;
   const status = knownStatus(database?.status);
   const users = observation.users.map((user) => userStatus(project, user));
-  const ofDatabase = databaseObstacle(project, database) ?? requestObstacle(observation);
+  const ofDatabase = suspendedOutsideConfig
+    ? SUSPENDED
+    : (databaseObstacle(project, database) ?? requestObstacle(observation));
+  const remedies = suspendedOutsideConfig && database !== null ? [resumeRemedy(database)] : status?.remedies;
   const obstacle = ofDatabase ?? (isStopped(database) ? null : userObstacle(users));
+  // The message of a refused config has its own fix.
+  const fix = obstacle?.reason === REFUSED ? [] : (remedies ?? []).map((remedy) => nextStepText(remedy));
   const observed = isApplied(project) && (database === null || isObserved(database));
   const leaving = removedProcesses(project, database).filter(
     (process) => ofDatabase !== null && (!observed || memberOf(database, process) !== undefined),
@@ -101,9 +139,12 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
     goalVersion: project.goal.version,
     processes: [
       ...project.goal.processes.map((process) =>
-        processStatus(project, process, processObstacle(observation, process, obstacle)),
+        processStatus(project, process, processObstacle(observation, process, obstacle), fix),
       ),
-      ...leaving.map((process) => ({ ...processStatus(project, process, obstacle), plan: ['RemoveMember'] })),
+      ...leaving.map((process) => ({
+        ...processStatus(project, process, obstacle, fix),
+        plan: ['RemoveMember'],
+      })),
     ],
     belay: {
       ready: obstacle === null,
@@ -114,7 +155,9 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       version: status?.version,
       featureCompatibilityVersion: status?.featureCompatibilityVersion,
       backup: status?.backup,
-      remedies: status?.remedies,
+      health: status?.health,
+      blocks: status?.blocks,
+      remedies,
       users,
     },
   };
@@ -139,8 +182,7 @@ function removedProcesses({ goal }: Project, database: StoredObject | null): rea
 function databaseObstacle(project: Project, database: StoredObject | null): Obstacle | null {
   const { goal } = project;
   const { failure } = project.status;
-  if (failure?.version === goal.version)
-    return { reason: 'Refused', message: failure.message, blocked: true };
+  if (failure?.version === goal.version) return { reason: REFUSED, message: failure.message, blocked: true };
   if (!isApplied(project)) return APPLYING;
   if (database === null) return goal.processes.length === 0 ? null : APPLYING;
   const status = knownStatus(database.status);
@@ -148,7 +190,7 @@ function databaseObstacle(project: Project, database: StoredObject | null): Obst
   if (status === null || !(isObserved(database) || status.observedGeneration === 0)) return APPLYING;
   const settled = isObserved(database) && database.metadata.deletionTimestamp === null;
   if (!settled || status.phase !== (isStopped(database) ? 'Suspended' : 'Ready'))
-    return plannerObstacle(status);
+    return plannerObstacle(database, status);
   return isStopped(database) ? null : fcvObstacle(goal.featureCompatibilityVersion, status);
 }
 
@@ -167,12 +209,17 @@ const fcvObstacle = (wanted: string | null, status: MongoDBStatus): Obstacle | n
     ? null
     : waiting(RAISE_FCV, `raising the feature compatibility version to ${wanted}`);
 
-function plannerObstacle({ conditions, phase = 'Pending', message = '', now }: MongoDBStatus): Obstacle {
-  const active = (type: string) => conditions.find((c) => c.type === type && c.status === 'True');
-  const block = active('Blocked');
-  if (block !== undefined) return { reason: block.reason, message: block.message, blocked: true };
-  const detail = phase === 'Degraded' && now !== undefined ? `${message}; ${now}` : message;
-  return waiting(active('Progressing')?.reason ?? phase, detail);
+function plannerObstacle({ metadata }: StoredObject, status: MongoDBStatus): Obstacle {
+  const { label, message, details } = summarize({ metadata, status });
+  const [block] = blocksOf(status);
+  if (block !== undefined)
+    return { reason: block.reason, message: [message, ...details].join('; '), blocked: true };
+  const progress = status.conditions.find((c) => c.type === 'Progressing' && c.status === 'True');
+  const activity = isUnhealthy(label) ? activityOf({ metadata, status }) : undefined;
+  return waiting(
+    progress?.reason ?? status.phase ?? 'Pending',
+    activity === undefined ? message : `${message}; ${activity}`,
+  );
 }
 
 function userStatus(project: Project, object: StoredObject): UserStatus {
@@ -213,6 +260,7 @@ function processStatus(
   { goal, status: { achieved } }: Project,
   { name, hostname }: ProcessAddress,
   obstacle: Obstacle | null,
+  remedies: readonly string[],
 ): ProcessStatus {
   const earlier = achieved.processes.includes(name) ? Math.min(achieved.version, goal.version - 1) : -1;
   return {
@@ -221,6 +269,8 @@ function processStatus(
     lastGoalVersionAchieved: obstacle === null ? goal.version : earlier,
     plan: obstacle === null ? [] : [obstacle.reason],
     errorCode: obstacle?.blocked ? 1 : 0,
-    errorString: obstacle?.blocked ? obstacle.message : '',
+    errorString: obstacle?.blocked
+      ? [obstacle.message, remedies.join('; or ')].filter(Boolean).join('; ')
+      : '',
   };
 }

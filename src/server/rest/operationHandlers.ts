@@ -22,6 +22,7 @@ import {
   pruneOperations,
 } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
+import { refuseSuspensionInProject } from '../opsmanager/suspension.ts';
 import { kubernetesOf } from '../pods/podIndex.ts';
 import { planOperation } from '../preview/planning.ts';
 import { noteAudit } from './auditRequest.ts';
@@ -36,6 +37,7 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
   authorizeDocument({ by: call.identity, dryRun: mode !== null }, document, null);
   const admitted = await admitOperation(deps, document);
   refuseReplaceInPods(admitted);
+  await refuseSuspensionInProject(deps, admitted);
   if (mode === 'plan') return planOperation(deps, admitted);
   const input = newOperation(admitted, call.identity?.name ?? 'somebody');
   if (mode === 'validate') return admitted.operation;

@@ -1,0 +1,53 @@
+/** Only its automation config suspends the database of a project. Earlier releases also accepted `belay suspend`. */
+import { BelayError } from '../../base/error.ts';
+import type { StoredObject } from '../../engine/store.ts';
+import type { MongoDBSpec } from '../../model/index.ts';
+import { kubectl } from '../../model/kubectl.ts';
+import { booleanAt, listAt } from '../../model/paths.ts';
+import { KEPT_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
+import { desiredFrom } from '../../mongodb/plan/index.ts';
+import type { AdmittedOperation } from '../admission/operationDocuments.ts';
+import type { ApiDeps } from '../deps.ts';
+import { type Project, readProject } from './projects.ts';
+import { readLatest } from './publish.ts';
+
+/** The database is suspended although its applied config does not ask for it. Read the database after the project. */
+export async function isSuspendedOutsideConfig(
+  deps: Pick<ApiDeps, 'store' | 'secrets'>,
+  project: Project,
+  database: StoredObject | null,
+): Promise<boolean> {
+  const { goal, status } = project;
+  if (database === null || !(database.spec as MongoDBSpec).suspend) return false;
+  if (goal.processes.length === 0 || status.appliedVersion !== goal.version) return false;
+  const { config, version } = await readLatest(deps, project);
+  return (
+    version === goal.version &&
+    booleanAt(config, 'belay', 'spec', 'suspend') !== true &&
+    !listAt(config, 'processes').some((process) => booleanAt(process, 'disabled') === true)
+  );
+}
+
+/** Refuses a Suspend or Resume that would make the database differ from its automation config. */
+export async function refuseSuspensionInProject(
+  deps: ApiDeps,
+  { operation, cluster }: AdmittedOperation,
+): Promise<void> {
+  const { type } = operation.spec;
+  const { metadata } = cluster;
+  const spec = cluster.spec as MongoDBSpec;
+  if ((type !== 'Suspend' && type !== 'Resume') || spec.kubernetes === undefined) return;
+  const suspend = type === 'Suspend';
+  const project = suspend ? null : await readProject(deps.store, spec.kubernetes.project);
+  if (project !== null && (await isSuspendedOutsideConfig(deps, project, cluster))) return;
+  const { namespace, name, kubernetesNamespace = namespace } = scopeOf(desiredFrom({ metadata, spec }));
+  const patch = JSON.stringify({ spec: { suspend } });
+  throw new BelayError('Refused', `MongoDB ${namespace}/${name} is managed through Kubernetes`, {
+    retry: 'never',
+    fix:
+      metadata.annotations[KEPT_ANNOTATION] === undefined
+        ? `set spec.suspend of its resource: ${kubectl(kubernetesNamespace, 'patch', 'mongodb', name, '--type=merge', '-p', patch)}`
+        : 'its resource was deleted; apply it again with kubectl',
+  });
+}
