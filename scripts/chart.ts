@@ -4,6 +4,7 @@ import { Document, isMap, parse, visit } from 'yaml';
 import { z } from 'zod';
 import { operatorMongodbSpec, operatorUserSpec } from '../src/model/convert/mongodbComSchema.ts';
 import { backupObjectSchema, backupStorageSchema, restoreSchema } from '../src/model/kinds/backup.ts';
+import { healthSchema } from '../src/model/kinds/health.ts';
 import { roleSchema } from '../src/model/kinds/role.ts';
 import { flatMongodbJsonSchema, jsonSchema } from '../src/model/schema.ts';
 import {
@@ -33,6 +34,8 @@ interface Resource {
   /** The belay.dev/v1 kind, which describes the fields that have the same meaning in both. */
   readonly native?: Schema | undefined;
   readonly columns?: Readonly<Record<string, string>>;
+  /** Columns after Age, which leave the others at their positions. */
+  readonly addedColumns?: Readonly<Record<string, string>>;
   readonly rules?: readonly object[];
   readonly scale?: { readonly specReplicasPath: string; readonly statusReplicasPath: string };
 }
@@ -53,9 +56,20 @@ const RESOURCES: readonly Resource[] = [
     names: { kind: 'MongoDB', plural: 'mongodb', shortNames: ['mdb'] },
     description: 'A standalone server, replica set or sharded cluster.',
     spec: operatorMongodbSpec,
-    status: phaseStatus,
+    status: phaseStatus.extend({
+      health: z
+        .object({
+          state: z
+            .string()
+            .optional()
+            .describe(healthSchema.shape.state.description ?? ''),
+        })
+        .optional()
+        .describe('Whether the database serves applications, whatever change is in progress.'),
+    }),
     native: flatMongodbJsonSchema(),
     columns: { Version: '.status.version', Type: '.spec.type' },
+    addedColumns: { Health: '.status.health.state' },
     rules: [{ rule: 'self.type == oldSelf.type', fieldPath: '.type', message: 'cannot be changed' }],
     scale: { specReplicasPath: '.spec.members', statusReplicasPath: '.status.members' },
   },
@@ -177,6 +191,9 @@ function structural(schema: Schema, native?: Schema): Schema {
 const toJson = (schema: z.ZodType): Schema =>
   z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' }) as Schema;
 
+const textColumns = (columns: Readonly<Record<string, string>>): readonly object[] =>
+  Object.entries(columns).map(([name, jsonPath]) => ({ name, type: 'string', jsonPath }));
+
 function definition({
   group,
   names,
@@ -186,6 +203,7 @@ function definition({
   status,
   native,
   columns,
+  addedColumns = {},
   rules,
   scale,
 }: Resource): object {
@@ -203,8 +221,9 @@ function definition({
     storage: true,
     subresources: status && { status: {}, scale },
     additionalPrinterColumns: [
-      ...Object.entries(shown).map(([name, jsonPath]) => ({ name, type: 'string', jsonPath })),
+      ...textColumns(shown),
       { name: 'Age', type: 'date', jsonPath: '.metadata.creationTimestamp' },
+      ...textColumns(addedColumns),
       ...(status ? [{ name: 'Message', type: 'string', jsonPath: '.status.message', priority: 1 }] : []),
     ],
     schema: { openAPIV3Schema: { description, type: 'object', required: ['spec'], properties } },

@@ -10,11 +10,12 @@ import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
 import type { Metrics } from '../metrics.ts';
 import { Multimap } from '../multimap.ts';
+import { healthEvent, healthIn, withRemedy } from '../plan/health.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
 import { reconcileDrill } from './drills.ts';
-import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
+import { finalizeMongoDB, reconcileMongoDB, withHealth } from './mongodb.ts';
 import { reconcileOperation } from './operations.ts';
 import { whyPassive } from './ownership.ts';
 import type { Context } from './reader.ts';
@@ -29,7 +30,7 @@ interface Controller {
 }
 
 const CONTROLLERS: Partial<Record<Kind, Controller>> = {
-  MongoDB: { reconcile: withRecoveryRecord(reconcileMongoDB), finalize: finalizeMongoDB },
+  MongoDB: { reconcile: withHealth(withRecoveryRecord(reconcileMongoDB)), finalize: finalizeMongoDB },
   MongoDBUser: { reconcile: reconcileUser, finalize: removeUser },
   BackupStorage: { reconcile: reconcileStorage, finalize: finalizeStorage },
   Backup: { reconcile: reconcileJob, finalize: finalizeJob },
@@ -181,10 +182,20 @@ async function report(scope: Scope, outcome: Outcome): Promise<boolean> {
     statusOf(scope.resource, outcome, { ...scope.status, warnings: unlessEmpty(warnings) }, Date.now()),
   );
   const changed = before?.['phase'] !== phase || valueAt(before, ['conditions', 0, 'reason']) !== reason;
-  if (changed)
-    await scope.event(phase === 'Failed' || phase === 'Unsupported' ? 'Warning' : 'Normal', reason, message);
+  const health = healthIn(scope.resource.status);
+  const isFault = phase === 'Failed' || phase === 'Unsupported' || health?.state === 'Down';
+  const events = [
+    healthEvent(healthIn(before), health),
+    changed ? ({ type: isFault ? 'Warning' : 'Normal', reason, message } as const) : undefined,
+  ].filter((event) => event !== undefined);
+  for (const { type, reason, message } of events)
+    await scope.event(
+      type,
+      reason,
+      type === 'Warning' ? withRemedy(message, scope.status['remedies']) : message,
+    );
   const added = warnings.filter((warning) => !listAt(before, 'warnings').includes(warning));
   if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
   const wording = (text: unknown): string => String(text).replace(/\d+/g, '');
-  return changed || wording(before?.['message']) !== wording(outcome.message);
+  return events.length > 0 || wording(before?.['message']) !== wording(outcome.message);
 }

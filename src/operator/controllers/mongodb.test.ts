@@ -2,9 +2,9 @@ import { expect, test, vi } from 'vitest';
 import { resourceOf } from '../../../test/support/operator.ts';
 import { goalSchema } from '../plan/automationConfig.ts';
 import * as next from '../plan/next.ts';
-import { pending } from '../plan/status.ts';
+import { failed, Halt, pending } from '../plan/status.ts';
 import * as connection from './connect.ts';
-import { reconcileMongoDB } from './mongodb.ts';
+import { reconcileMongoDB, withHealth } from './mongodb.ts';
 import type { Context } from './reader.ts';
 import { Scope } from './scope.ts';
 
@@ -40,3 +40,15 @@ test('the status of a database that is not ready has the remedies of the control
 test.each([undefined, null])('remedies that are %s are removed from the status', async (none) =>
   expect(Object.entries(await statusWith(none))).toContainEqual(['remedies', undefined]),
 );
+
+test.each([
+  ['Down', new Halt(failed('InvalidSpec', 'spec.members'))],
+  ['Unknown', new Error('connection refused')],
+])('the health becomes %s when a reconcile ends with %s', async (state, error) => {
+  const resource = { ...resourceOf(), status: { health: { state: 'Healthy', problems: [] } } };
+  const project = { goal: async () => ({ belay: { health: { state: 'Down', problems: [] } } }) };
+  const sessions = new Map([[resource.metadata.uid, { project }]]);
+  const scope = new Scope({ sessions } as unknown as Context, resource, () => {});
+  await expect(withHealth(() => Promise.reject(error))(scope)).rejects.toBe(error);
+  expect(scope.status).toMatchObject({ health: { state } });
+});

@@ -2,11 +2,19 @@
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
 import { listAt, textAt, withoutNulls } from '../../model/paths.ts';
+import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { hostnamesOf, otherDeployment, roleId, withoutDeployment } from '../plan/automationConfig.ts';
+import {
+  type Goal,
+  hostnamesOf,
+  otherDeployment,
+  roleId,
+  withoutDeployment,
+} from '../plan/automationConfig.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
+import { healthIn, UNREAD_HEALTH } from '../plan/health.ts';
 import { configuredSettings } from '../plan/mergeOpsManager.ts';
 import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
 import { controllerOf, idOf, type KubeObject, ownerLabels } from '../plan/objects.ts';
@@ -14,7 +22,7 @@ import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
 import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
-import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { connect, reconnect } from './connect.ts';
@@ -112,7 +120,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
       plan.resizing.map((statefulsetName) => ({ phase: 'PVC Resize - PVC Is Resizing', statefulsetName })),
     ),
     backup: withoutNulls(observed.goal.belay?.backup ?? undefined),
-    remedies: observed.goal.belay?.remedies ?? undefined,
+    ...diagnosis(observed.goal),
   });
   for (const action of plan.actions) await perform(scope, action);
   // The maintenance service can only choose the order if it is told about all outdated pods.
@@ -133,6 +141,32 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   });
   return plan.outcome;
 }
+
+const diagnosis = ({ belay }: Goal): Record<string, unknown> => ({
+  health: withoutNulls(belay?.health ?? undefined),
+  blocks: withoutNulls(belay?.blocks ?? undefined),
+  remedies: belay?.remedies ?? undefined,
+});
+
+/** Keeps the health current when a reconcile ends before it reads the project, as it does for an invalid spec. */
+export const withHealth =
+  (reconcile: (scope: Scope) => Promise<Outcome>) =>
+  async (scope: Scope): Promise<Outcome> => {
+    const refresh = async (error?: unknown): Promise<void> => {
+      if ('health' in scope.status || healthIn(scope.resource.status) === undefined) return;
+      // Another request to an unreachable server would only delay the status.
+      const answered = error === undefined || error instanceof Halt || hasStatus(error, 400, 409, 412, 422);
+      const project = answered ? scope.context.sessions.get(scope.resource.metadata.uid)?.project : undefined;
+      const goal = await project?.goal().catch(() => undefined);
+      Object.assign(scope.status, goal === undefined ? { health: UNREAD_HEALTH } : diagnosis(goal));
+    };
+    const outcome = await reconcile(scope).catch(async (error) => {
+      await refresh(error);
+      throw error;
+    });
+    await refresh();
+    return outcome;
+  };
 
 /** For a MongoDB that has not been deployed. What Ops Manager's rules refuse, Belay's refuse too. */
 async function discoverServer(scope: Scope): Promise<Server> {

@@ -8,6 +8,7 @@ import { type Loose, mapAt } from '../../model/paths.ts';
 import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import { ownershipConflict, specHash, stamped } from '../plan/apply.ts';
+import { EVENT_MESSAGE_LIMIT } from '../plan/health.ts';
 import {
   controllerOf,
   idOf,
@@ -175,7 +176,7 @@ export class Scope extends Reader {
         source: { component: OPERATOR },
         type,
         reason,
-        message: message.slice(0, 1_000),
+        message: message.slice(0, EVENT_MESSAGE_LIMIT),
         firstTimestamp: now,
         lastTimestamp: now,
         count: 1,

@@ -4,6 +4,7 @@ import { memberSettings, seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
 import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
+import { reportedHealthSchema } from './health.ts';
 import { merge } from './merge.ts';
 import { memberInOpsManager, opsManagerAuth, optionsInOpsManager } from './mergeOpsManager.ts';
 import { idOf, type KubeObject, range } from './objects.ts';
@@ -29,6 +30,9 @@ export const goalSchema = z.object({
       version: z.string().nullish(),
       featureCompatibilityVersion: z.string().nullish(),
       backup: z.unknown().optional(),
+      phase: z.string().nullish(),
+      health: reportedHealthSchema.nullish(),
+      blocks: z.unknown().optional(),
       remedies: z.unknown().optional(),
       users: z
         .array(

@@ -191,6 +191,12 @@ function outcomeOf(
       ? failed(goal.belay.reason || 'Blocked', message)
       : pending('GoalStateNotReached', message);
   }
+  // A control plane of an earlier release reports the goal as reached after `belay suspend`.
+  if (goal.belay?.phase === 'Suspended')
+    return failed(
+      'SuspendedOutsideConfig',
+      'the database is suspended, although spec.suspend is not set; set it, then remove it',
+    );
   if (waiting !== undefined) return waiting;
   const unlisted = database.groups.find(({ name, size }) => podsFor(name, hostnamesOf(config)) !== size);
   if (unlisted !== undefined && agents !== 'any')

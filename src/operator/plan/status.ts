@@ -1,6 +1,7 @@
 /** The outcome of a reconcile and the status that reports it. */
 import { formatMoment, type Millis } from '../../base/units.ts';
-import { type Loose, textAt, valueAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { availability, healthIn } from './health.ts';
 import type { KubeObject } from './objects.ts';
 
 export interface Outcome {
@@ -33,10 +34,16 @@ export function statusOf(
 ): Loose {
   const { phase, reason, message } = outcome;
   const observedGeneration = metadata.generation;
-  const condition = valueAt(status, ['conditions', 0]);
-  const isReady = outcome.ready ? 'True' : 'False';
   const since = (same: boolean, time: string | undefined): string =>
     (same ? time : undefined) ?? formatMoment(now);
+  const condition = (type: string, draft: { readonly status: string }): Loose => {
+    const before = listAt(status, 'conditions').find((other) => textAt(other, 'type') === type);
+    const unchanged = textAt(before, 'status') === draft.status;
+    const lastTransitionTime = since(unchanged, textAt(before, 'lastTransitionTime'));
+    return { type, ...draft, observedGeneration, lastTransitionTime };
+  };
+  const readiness = { status: outcome.ready ? 'True' : 'False', reason, message: message ?? '' };
+  const health = healthIn({ ...status, ...fields });
   return {
     ...status,
     ...fields,
@@ -45,17 +52,8 @@ export function statusOf(
     observedGeneration,
     lastTransition: since(status?.['phase'] === phase, textAt(status, 'lastTransition')),
     conditions: [
-      {
-        type: 'Ready',
-        status: isReady,
-        reason,
-        message: message ?? '',
-        observedGeneration,
-        lastTransitionTime: since(
-          textAt(condition, 'status') === isReady,
-          textAt(condition, 'lastTransitionTime'),
-        ),
-      },
+      condition('Ready', readiness),
+      ...(health === undefined ? [] : [condition('Available', availability(health))]),
     ],
   };
 }

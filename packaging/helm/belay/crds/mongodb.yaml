@@ -18,6 +18,7 @@ spec:
         - {name: Version, type: string, jsonPath: .status.version}
         - {name: Type, type: string, jsonPath: .spec.type}
         - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+        - {name: Health, type: string, jsonPath: .status.health.state}
         - {name: Message, type: string, jsonPath: .status.message, priority: 1}
       schema:
         openAPIV3Schema:
@@ -434,3 +435,9 @@ spec:
                   description: Risks, and fields that have no effect.
                   type: array
                   items: {type: string}
+                health:
+                  description: Whether the database serves applications, whatever change is in progress.
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                  properties:
+                    state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created yet, suspended or being deleted.", type: string}

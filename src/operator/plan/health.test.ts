@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { resourceOf } from '../../../test/support/operator.ts';
+import { healthEvent, withRemedy } from './health.ts';
+import { pending, statusOf } from './status.ts';
+
+const healthy = { state: 'Healthy', problems: [] };
+const down = { state: 'Down', problems: [{ cause: 'MajorityLost', message: 'orders has no majority' }] };
+const degraded = {
+  state: 'Degraded',
+  problems: [{ cause: 'DiskFull', message: 'orders-1 has a full disk' }],
+};
+const statusWith = (health: unknown, before = {}, now = 0) =>
+  statusOf({ ...resourceOf(), status: before }, pending('GoalStateNotReached', 'waiting'), { health }, now);
+
+test.each([
+  [healthy, 'True', 'Healthy'],
+  [degraded, 'True', 'DiskFull'],
+  [down, 'False', 'MajorityLost'],
+  [{ state: 'Inactive', problems: [] }, 'False', 'Inactive'],
+  [{ state: 'OfANewerRelease', problems: [] }, 'Unknown', 'OfANewerRelease'],
+])('Available follows Ready and reports %j', (health, status, reason) =>
+  expect(statusWith(health)['conditions']).toMatchObject([
+    { type: 'Ready' },
+    { type: 'Available', status, reason },
+  ]),
+);
+
+test('a server that reports no health gets no Available condition', () =>
+  expect(statusWith(undefined, statusWith(healthy))['conditions']).toMatchObject([{ type: 'Ready' }]));
+
+test('each condition keeps its own transition time', () => {
+  const before = statusWith(healthy);
+  expect(statusWith(healthy, before, 60_000)).toEqual(before);
+  expect(statusWith(down, before, 60_000)['conditions']).toMatchObject([
+    { lastTransitionTime: '1970-01-01T00:00:00Z' },
+    { lastTransitionTime: '1970-01-01T00:01:00Z' },
+  ]);
+});
+
+test('a lost majority is one Warning, and its end one Normal Event', () => {
+  const states = [undefined, healthy, down, down, healthy, healthy];
+  expect(states.flatMap((health, i) => healthEvent(states[i - 1], health) ?? [])).toMatchObject([
+    { type: 'Warning', reason: 'MajorityLost', message: 'The database is Down: orders has no majority' },
+    { type: 'Normal', reason: 'Healthy' },
+  ]);
+});
+
+test('an Event has the first remedy, but never a part of its command', () => {
+  const remedies = [{ description: 'continue alone', command: 'kubectl create -f -', losesData: true }];
+  expect(withRemedy('down', remedies)).toContain('continue alone (can lose data): kubectl create -f -');
+  expect(withRemedy('x'.repeat(950), remedies)).toMatch(/x\. See status\.remedies$/);
+});

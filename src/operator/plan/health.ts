@@ -1,0 +1,91 @@
+/** The health that the control plane reports for a MongoDB, as a status field, a condition and Events. */
+import { z } from 'zod';
+import { nextStepText } from '../../model/summary.ts';
+
+/** Loose, because a newer control plane may add fields and values. */
+export const reportedHealthSchema = z.looseObject({
+  state: z.string(),
+  problems: z.array(z.looseObject({ cause: z.string(), message: z.string() })),
+});
+export type ReportedHealth = z.output<typeof reportedHealthSchema>;
+
+/** Replaces the last known health while the operator cannot read the current one. */
+export const UNREAD_HEALTH: ReportedHealth = {
+  state: 'Unknown',
+  reads: 'Unknown',
+  writes: 'Unknown',
+  replicaSets: [],
+  problems: [
+    {
+      cause: 'NotObserved',
+      members: [],
+      expected: false,
+      message: 'the operator cannot read the status from the control plane',
+    },
+  ],
+};
+
+export const healthIn = (status: Readonly<Record<string, unknown>> | undefined): ReportedHealth | undefined =>
+  reportedHealthSchema.safeParse(status?.['health']).data;
+
+const AVAILABLE: Readonly<Record<string, 'True' | 'False'>> = {
+  Healthy: 'True',
+  Degraded: 'True',
+  Down: 'False',
+  Interrupted: 'False',
+  Inactive: 'False',
+};
+
+interface Reported {
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** Whether the database accepts writes. */
+export function availability({ state, problems }: ReportedHealth): Reported & { readonly status: string } {
+  const [problem] = state === 'Healthy' ? [] : problems;
+  return {
+    status: AVAILABLE[state] ?? 'Unknown',
+    reason: problem?.cause ?? state,
+    message: problem?.message ?? '',
+  };
+}
+
+/** A Warning for each new fault, and a Normal Event when the faults have ended. */
+export function healthEvent(
+  before: ReportedHealth | undefined,
+  health: ReportedHealth | undefined,
+): (Reported & { readonly type: 'Normal' | 'Warning' }) | undefined {
+  if (health === undefined) return undefined;
+  const { state } = health;
+  const { reason, message } = availability(health);
+  if (before?.state === state && availability(before).reason === reason) return undefined;
+  if (state === 'Down' || state === 'Degraded')
+    return {
+      type: 'Warning',
+      reason,
+      message: [`The database is ${state}`, message].filter(Boolean).join(': '),
+    };
+  return state === 'Healthy' && ['Down', 'Degraded', 'Unknown'].includes(before?.state ?? '')
+    ? { type: 'Normal', reason, message: 'The database is Healthy' }
+    : undefined;
+}
+
+/** Longer messages are cut. */
+export const EVENT_MESSAGE_LIMIT = 1_000;
+
+const remediesSchema = z.array(
+  z.object({
+    description: z.string(),
+    command: z.string().optional(),
+    losesData: z.boolean().default(false),
+  }),
+);
+
+/** Adds the safest remedy to an Event's message, unless its command would be cut. */
+export function withRemedy(message: string, remedies: unknown): string {
+  const [first] = remediesSchema.safeParse(remedies).data ?? [];
+  if (first === undefined) return message;
+  const text = `${message}. First of status.remedies: ${nextStepText(first)}`;
+  return text.length <= EVENT_MESSAGE_LIMIT ? text : `${message}. See status.remedies`;
+}
