@@ -1,6 +1,6 @@
 /** The fleet benchmark with two control planes on PostgreSQL. It ends by killing one of them. */
 import { startPostgres } from '../test/support/store/postgres.ts';
-import { FLEET_OPTIONS, playFleet } from './fleet.ts';
+import { FLEET_OPTIONS, runFleet } from './fleet.ts';
 import type { BenchResult } from './lib.ts';
 
 export const name = 'takeover';
@@ -8,7 +8,7 @@ export const name = 'takeover';
 export async function run(): Promise<readonly BenchResult[]> {
   const postgres = await startPostgres();
   try {
-    return await playFleet({ ...FLEET_OPTIONS, storeUrl: postgres.url });
+    return await runFleet({ ...FLEET_OPTIONS, storeUrl: postgres.url });
   } finally {
     await postgres.stop();
   }
