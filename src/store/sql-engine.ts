@@ -1,5 +1,6 @@
-/** What the engine remembers, in SQL: states, journal, events, and the batch that joins them. */
+/** The engine's data in SQL: states, journal, events, and the batch that commits them together. */
 
+import { type Selectable, sql } from 'kysely';
 import { equalValues } from '../base/equal.ts';
 import type {
   Batch,
@@ -15,7 +16,7 @@ import type {
 import type { Db, Tx } from './dialect.ts';
 import { alreadyExists, notFound, stateConflict } from './errors.ts';
 import { encodeJson } from './json.ts';
-import { rowByKey } from './lookup.ts';
+import { precompiled, rowByKey } from './lookup.ts';
 import { applyRelease, applyStatus, normalEvent, settles, subjectOf } from './rules.ts';
 import type { EventsTable, JournalTable } from './schema.ts';
 import { checkFence } from './sql-leases.ts';
@@ -24,6 +25,9 @@ import { deleteSealedRows } from './sql-security.ts';
 import { chunks, type Write } from './write.ts';
 
 const stateRow = rowByKey('states', 'uid');
+const openIntentRows = precompiled<Selectable<JournalTable>>(
+  sql`select * from journal where cluster_uid = ${''} and outcome is null order by seq`,
+);
 
 /** Everything of a batch, or nothing. `LeaseLost`, `StateConflict`, `AlreadyExists`, `NotFound` (never). */
 export async function applyBatch(write: Write, batch: Batch): Promise<number | null> {
@@ -141,14 +145,7 @@ async function trimCluster({ tx, limits }: Write, uid: string): Promise<void> {
 
 /** Steps without an outcome, oldest first. */
 export async function readOpenIntents(db: Db, clusterUid: string): Promise<readonly JournalEntry[]> {
-  const rows = await db
-    .selectFrom('journal')
-    .selectAll()
-    .where('cluster_uid', '=', clusterUid)
-    .where('outcome', 'is', null)
-    .orderBy('seq')
-    .execute();
-  return rows.map(decodeJournal);
+  return (await openIntentRows(db, [clusterUid])).map(decodeJournal);
 }
 
 /** The newest steps, oldest of them first. */
