@@ -23,7 +23,7 @@ const complete = async (...words: readonly string[]): Promise<readonly string[]>
   return out === '' ? [] : out.trimEnd().split('\n');
 };
 
-test('verbs, kinds, names of real objects, options and their values complete', async () => {
+test('completes subcommands, kinds, object names, options and option values', async () => {
   expect(await complete('ge')).toEqual(['get']);
   expect(await complete('')).toContain('apply');
   expect(await complete('')).not.toContain('complete');
@@ -43,17 +43,17 @@ test('verbs, kinds, names of real objects, options and their values complete', a
   expect(await complete('completion', '')).toEqual(['bash', 'zsh', 'fish']);
 });
 
-test('what is not known completes to nothing, and a control plane that is away does not disturb', async () => {
+test('unknown words and an unreachable control plane give no completions and no error', async () => {
   expect(await complete('nothing', 'x')).toEqual([]);
   expect(await complete('get', 'nokind', '')).toEqual([]);
   expect(await complete('explain', '')).toEqual([]);
-  const away = await cli.belay(['complete', '--', 'get', 'mongodb', ''], {
+  const unreachable = await cli.belay(['complete', '--', 'get', 'mongodb', ''], {
     env: { BELAY_SERVER: 'http://127.0.0.1:1' },
   });
-  expect(away).toEqual({ code: 0, out: '', err: '' });
+  expect(unreachable).toEqual({ code: 0, out: '', err: '' });
 });
 
-test('the scripts are what the shells understand', async () => {
+test('the completion scripts are valid shell code', async () => {
   for (const shell of ['bash', 'zsh', 'fish']) {
     const { code, out } = await cli.belay(['completion', shell]);
     expect({ shell, code }).toEqual({ shell, code: 0 });
@@ -66,7 +66,7 @@ test('the scripts are what the shells understand', async () => {
 
 // ── advice ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Words behind the program's name in prose. */
+/** Words that follow "belay" in prose and are not subcommands. */
 const PROSE = new Set([
   'process',
   'store',
@@ -87,7 +87,7 @@ const PROSE = new Set([
   'was',
 ]);
 
-function verbsOf(command: Command): ReadonlyMap<string, Command> {
+function subcommandsOf(command: Command): ReadonlyMap<string, Command> {
   return new Map(command.commands.map((c) => [c.name(), c]));
 }
 
@@ -100,7 +100,7 @@ function sources(folder: string): readonly string[] {
   });
 }
 
-/** What a text advises to type: `belay host token NAME`. */
+/** The commands that a text suggests, such as `belay host token NAME`. */
 function advised(file: string): readonly string[] {
   const text = readFileSync(file, 'utf8').replace(/^\s*(\*|\/\/|\/\*\*).*$/gm, '');
   return [
@@ -118,15 +118,18 @@ test('every command that a message advises exists, with its options', () => {
     for (const advice of advised(file)) {
       const [first = '', second = ''] = advice.split(' ');
       if (PROSE.has(first)) continue;
-      const verb = verbsOf(program).get(first);
-      const below = verb === undefined ? undefined : verbsOf(verb).get(second);
-      const options = (below ?? verb)?.options.flatMap((o) => [o.long, o.short]) ?? [];
+      const subcommand = subcommandsOf(program).get(first);
+      const child = subcommand === undefined ? undefined : subcommandsOf(subcommand).get(second);
+      const options = (child ?? subcommand)?.options.flatMap((o) => [o.long, o.short]) ?? [];
       const unknown = [...advice.matchAll(/ (--?[a-z][a-z-]*)/g)]
         .map(([, o = '']) => o)
         .filter((o) => o !== '--help' && !options.includes(o));
-      const isGroup = verb !== undefined && verb.commands.length > 0 && verb.registeredArguments.length === 0;
-      const groupAlone = isGroup && below === undefined;
-      if (verb === undefined || groupAlone || unknown.length > 0)
+      const isGroup =
+        subcommand !== undefined &&
+        subcommand.commands.length > 0 &&
+        subcommand.registeredArguments.length === 0;
+      const groupAlone = isGroup && child === undefined;
+      if (subcommand === undefined || groupAlone || unknown.length > 0)
         wrong.push(`${file.replace(/^.*\/src\//, '')}: belay ${advice}`);
       checked++;
     }

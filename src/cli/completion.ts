@@ -1,4 +1,4 @@
-/** Shell completion: short scripts that ask this program, so that names of real objects complete too. */
+/** Shell completion. The scripts call `belay complete`, so that object names are completed too. */
 import type { Command, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { type ApiList, type ApiObject, objectPath } from './connection/client.ts';
@@ -22,7 +22,7 @@ compdef _belay belay`,
   fish: `complete -c belay -f -a '(belay complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)'`,
 };
 
-/** The script of a shell. `Usage` for shells there is none for. */
+/** Throws `Usage` for an unsupported shell. */
 export function completionScript(shell: string): string {
   const script = SCRIPTS[shell];
   if (script !== undefined) return `${script}\n`;
@@ -32,11 +32,11 @@ export function completionScript(shell: string): string {
   });
 }
 
-/** Verbs whose first word is a kind and the next ones are names. */
-const KIND_VERBS = new Set(['get', 'describe', 'wait', 'delete', 'events']);
+/** The subcommands that take a kind, then names. */
+const KIND_COMMANDS = new Set(['get', 'describe', 'wait', 'delete', 'events']);
 
-/** Verbs whose first word is the name of an object of one kind. */
-const NAME_VERBS: Readonly<Record<string, string>> = {
+/** The subcommands that take a name, with its kind. */
+const NAME_COMMANDS: Readonly<Record<string, string>> = {
   connect: 'mongodb',
   logs: 'mongodb',
   restart: 'mongodb',
@@ -64,10 +64,10 @@ const NAME_VERBS: Readonly<Record<string, string>> = {
   'restore list': 'mongodb',
   'restore describe': 'restores',
 };
-/** Of these, verbs whose second word is a member. */
-const MEMBER_VERBS = new Set(['logs', 'replace', 'resync', 'move']);
+/** The subcommands that take a member after the name. */
+const MEMBER_COMMANDS = new Set(['logs', 'replace', 'resync', 'move']);
 
-/** What may come next, for the last word; empty when nothing is known. */
+/** The completions of the last word. */
 export async function candidates(
   program: Command,
   line: readonly string[],
@@ -75,42 +75,43 @@ export async function candidates(
 ): Promise<readonly string[]> {
   const words = line[0] === '--' ? line.slice(1) : line;
   const last = words.at(-1) ?? '';
-  const fitting = (all: readonly string[]): readonly string[] => all.filter((word) => word.startsWith(last));
-  const { command, options, positional } = understand(program, words.slice(0, -1));
+  const matching = (all: readonly string[]): readonly string[] => all.filter((word) => word.startsWith(last));
+  const { command, options, positional } = parseLine(program, words.slice(0, -1));
   if (command === null) return [];
-  const waiting = options.at(-1);
-  if (waiting !== undefined && waiting.value === undefined) return fitting(await valuesOf(waiting.option));
-  if (last.startsWith('-')) return fitting(optionsOf(command));
+  const lastOption = options.at(-1);
+  if (lastOption !== undefined && lastOption.value === undefined)
+    return matching(await valuesOf(lastOption.option));
+  if (last.startsWith('-')) return matching(optionsOf(command));
   const below = command.commands.filter((c) => c.name() !== 'complete');
-  if (below.length > 0) return positional.length === 0 ? fitting(below.map((c) => c.name())) : [];
-  if (command.name() === 'completion') return positional.length === 0 ? fitting(Object.keys(SCRIPTS)) : [];
+  if (below.length > 0) return positional.length === 0 ? matching(below.map((c) => c.name())) : [];
+  if (command.name() === 'completion') return positional.length === 0 ? matching(Object.keys(SCRIPTS)) : [];
   const given = (name: string): string | undefined =>
     options.find((o) => o.option.attributeName() === name)?.value;
-  const from: From = { namespace: given('namespace'), server: given('server'), io };
-  const named = NAME_VERBS[`${command.parent?.name()} ${command.name()}`] ?? NAME_VERBS[command.name()];
+  const source: Source = { namespace: given('namespace'), server: given('server'), io };
+  const named = NAME_COMMANDS[`${command.parent?.name()} ${command.name()}`] ?? NAME_COMMANDS[command.name()];
   if (named !== undefined)
     return positional.length === 0
-      ? fitting(await names(named, from))
-      : MEMBER_VERBS.has(command.name()) && positional.length === 1
-        ? fitting(await members(positional[0] ?? '', from))
+      ? matching(await names(named, source))
+      : MEMBER_COMMANDS.has(command.name()) && positional.length === 1
+        ? matching(await members(positional[0] ?? '', source))
         : [];
-  if (!KIND_VERBS.has(command.name())) return [];
+  if (!KIND_COMMANDS.has(command.name())) return [];
   const [kind] = positional;
-  if (kind !== undefined) return fitting(await names(kind, from));
+  if (kind !== undefined) return matching(await names(kind, source));
   const slash = last.indexOf('/');
-  if (slash < 0) return fitting(await kinds());
+  if (slash < 0) return matching(await kinds());
   const word = last.slice(0, slash);
-  return fitting((await names(word, from)).map((name) => `${word}/${name}`));
+  return matching((await names(word, source)).map((name) => `${word}/${name}`));
 }
 
-interface Understood {
+interface ParsedLine {
   readonly command: Command | null;
   readonly options: readonly { readonly option: Option; readonly value: string | undefined }[];
   readonly positional: readonly string[];
 }
 
-/** Which verb a line is about, its options with their values, and its other words. */
-function understand(program: Command, words: readonly string[]): Understood {
+/** Splits a command line into its subcommand, options and positional arguments. */
+function parseLine(program: Command, words: readonly string[]): ParsedLine {
   let command = program;
   const options: { option: Option; value: string | undefined }[] = [];
   const positional: string[] = [];
@@ -136,7 +137,7 @@ function understand(program: Command, words: readonly string[]): Understood {
 const optionsOf = (command: Command): readonly string[] =>
   command.options.flatMap((o) => (o.long === undefined || o.long === null ? [] : [o.long])).concat('--help');
 
-/** Goals that `--for` knows and a person is likely to mean. */
+/** Common values of `--for`. */
 const GOALS = ['Ready', 'condition=Ready', 'phase=Suspended', 'delete'];
 
 async function valuesOf(option: Option): Promise<readonly string[]> {
@@ -149,24 +150,27 @@ async function kinds(): Promise<readonly string[]> {
   return [...KINDS.map((kind) => kind.plural), 'secrets', 'all'];
 }
 
-interface From {
+interface Source {
   readonly namespace: string | undefined;
   readonly server: string | undefined;
   readonly io: Io;
 }
 
-/** A control plane that does not answer at once must not hold up the shell. */
-const NAMES_WITHIN_MILLIS = 800;
+/** A slow control plane must not block the shell. */
+const LIST_TIMEOUT_MILLIS = 800;
 
-const names = async (kindName: string, from: From): Promise<readonly string[]> =>
-  (await listed(kindName, from)).map((object) => object.metadata.name);
+const names = async (kindName: string, source: Source): Promise<readonly string[]> =>
+  (await listObjects(kindName, source)).map((object) => object.metadata.name);
 
-async function members(cluster: string, from: From): Promise<readonly string[]> {
-  const object = (await listed('mongodb', from)).find((o) => o.metadata.name === cluster);
+async function members(cluster: string, source: Source): Promise<readonly string[]> {
+  const object = (await listObjects('mongodb', source)).find((o) => o.metadata.name === cluster);
   return object === undefined ? [] : (statusOf(object).members ?? []).map((m) => m.name);
 }
 
-async function listed(kindName: string, { namespace, server, io }: From): Promise<readonly ApiObject[]> {
+async function listObjects(
+  kindName: string,
+  { namespace, server, io }: Source,
+): Promise<readonly ApiObject[]> {
   try {
     const options = {
       ...(namespace === undefined ? {} : { namespace }),
@@ -179,7 +183,7 @@ async function listed(kindName: string, { namespace, server, io }: From): Promis
       objectPath(kind.plural, placeOf(context, kind)),
       {
         query: { limit: '200' },
-        signal: AbortSignal.timeout(NAMES_WITHIN_MILLIS),
+        signal: AbortSignal.timeout(LIST_TIMEOUT_MILLIS),
       },
     );
     return list.items;

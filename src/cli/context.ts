@@ -4,7 +4,7 @@ import { findToken, readProfile } from './connection/profile.ts';
 import { type Terminal, terminalOf } from './display/output.ts';
 import type { Io } from './io.ts';
 
-/** Options every verb takes; they may stand before or behind it. */
+/** The options of every subcommand. They can precede or follow it. */
 export interface GlobalOptions {
   readonly namespace?: string;
   readonly output?: string;
@@ -18,7 +18,7 @@ export interface GlobalOptions {
 export const OUTPUTS = ['table', 'wide', 'json', 'yaml', 'name'] as const;
 export type Output = (typeof OUTPUTS)[number];
 
-/** What a verb works with. */
+/** The dependencies and settings of a subcommand. */
 export interface Context {
   readonly client: ApiClient;
   readonly namespace: string;
@@ -29,17 +29,17 @@ export interface Context {
   readonly now: () => number;
 }
 
-/** The address `belay up` listens on when nobody says otherwise. */
+/** The default address of `belay up`. */
 export const DEFAULT_SERVER = 'http://127.0.0.1:7717';
 
-/** Puts options, environment and profile together, in this order of strength. */
+/** Options override the environment, which overrides the profile. */
 export function makeContext(options: GlobalOptions, io: Io): Context {
   const { env } = io;
   const profile = readProfile(env);
   const server = serverUrl(
     options.server ?? (env['BELAY_SERVER'] || undefined) ?? profile?.server ?? DEFAULT_SERVER,
   );
-  // A token goes to the server it was given for and to no other.
+  // The profile's token is sent only to the profile's server.
   const own = profile !== null && serverUrl(profile.server) === server ? profile : null;
   const caFile = options.caFile ?? (env['BELAY_CA_FILE'] || undefined) ?? own?.caFile;
   return {
@@ -56,11 +56,11 @@ export function makeContext(options: GlobalOptions, io: Io): Context {
   };
 }
 
-/** `json` or `yaml` when the output is for a program, else null. */
+/** `json` or `yaml`; null for the other formats. */
 export const structured = (context: Pick<Context, 'output'>): 'json' | 'yaml' | null =>
   context.output === 'json' || context.output === 'yaml' ? context.output : null;
 
-/** A kind as the API has it: those of the language, and secrets. */
+/** A kind of the API schema, or Secret. */
 export interface ApiKind {
   readonly kind: string;
   readonly plural: string;
@@ -69,42 +69,46 @@ export interface ApiKind {
 
 const SECRET: ApiKind = { kind: 'Secret', plural: 'secrets', namespaced: true };
 
-/** The kind a person means: kind, plural, singular or short name in any case. `Usage` with the nearest, or the list. */
+/** Accepts a kind, plural, singular or short name in any case. Throws `Usage` with a suggestion. */
 export async function kindOf(name: string): Promise<ApiKind> {
   if (/^secrets?$/i.test(name)) return SECRET;
   const { explain, findKind, KINDS } = await import('../model/index.ts');
   const info = findKind(name);
   if (info !== undefined)
     return { kind: info.kind, plural: info.plural, namespaced: info.scope === 'namespace' };
-  const said = explain(name.replaceAll('.', ' '));
-  throw new BelayError('Usage', said.kind === 'unknown' ? said.message : `unknown kind ${name}`, {
-    retry: 'never',
-    fix: `kinds: ${[...KINDS.map((k) => k.plural), SECRET.plural].join(', ')}`,
-  });
+  const explanation = explain(name.replaceAll('.', ' '));
+  throw new BelayError(
+    'Usage',
+    explanation.kind === 'unknown' ? explanation.message : `unknown kind ${name}`,
+    {
+      retry: 'never',
+      fix: `kinds: ${[...KINDS.map((k) => k.plural), SECRET.plural].join(', ')}`,
+    },
+  );
 }
 
-/** Namespace in the path of a kind's objects; null for kinds that have none. */
+/** Null for a kind that is not namespaced. */
 export const placeOf = (context: Context, kind: ApiKind): string | null =>
   kind.namespaced ? context.namespace : null;
 
-/** Objects a person named: `KIND NAME…`, or `KIND/NAME…` as verbs print them. */
+/** Parses `KIND NAME…` or `KIND/NAME…`. */
 export async function targetsOf(
   words: readonly string[],
 ): Promise<{ readonly kind: ApiKind; readonly names: readonly string[] }> {
   const [first = '', ...rest] = words;
   if (!first.includes('/')) {
-    if (rest.some((word) => word.includes('/'))) throw mixed();
+    if (rest.some((word) => word.includes('/'))) throw mixedKindsError();
     return { kind: await kindOf(first), names: rest };
   }
   const pairs = words.map((word) => word.split('/'));
-  if (pairs.some((pair) => pair.length !== 2 || pair.includes(''))) throw mixed();
+  if (pairs.some((pair) => pair.length !== 2 || pair.includes(''))) throw mixedKindsError();
   const kinds = await Promise.all(pairs.map(([kind = '']) => kindOf(kind)));
   const [kind] = kinds;
-  if (kind === undefined || kinds.some((k) => k.kind !== kind.kind)) throw mixed();
+  if (kind === undefined || kinds.some((k) => k.kind !== kind.kind)) throw mixedKindsError();
   return { kind, names: pairs.map(([, name = '']) => name) };
 }
 
-/** As targetsOf, for verbs about exactly one object. */
+/** Like `targetsOf`, for exactly one object. */
 export async function targetOf(
   words: readonly string[],
 ): Promise<{ readonly kind: ApiKind; readonly name: string }> {
@@ -122,7 +126,7 @@ export async function targetOf(
   return { kind, name };
 }
 
-const mixed = (): BelayError =>
+const mixedKindsError = (): BelayError =>
   new BelayError('Usage', 'expected KIND NAME… or KIND/NAME…, all of the same kind', {
     retry: 'never',
     fix: 'for example: belay get mongodb orders   or   belay get mongodb/orders',

@@ -1,4 +1,4 @@
-/** Exit codes scripts rely on (interfaces: 0 done, 1 failed, 2 usage, 3 a wait ran out, 4 refused); 130: Ctrl-C, as shells have it. */
+/** Scripts rely on these exit codes. 130 is the shell's convention for Ctrl-C. */
 export const EXIT = {
   done: 0,
   failed: 1,
@@ -9,7 +9,7 @@ export const EXIT = {
   interrupted: 130,
 } as const;
 
-/** Ends a verb with a code after everything was said already. */
+/** Ends a subcommand with an exit code and no further output. */
 export class Exit extends Error {
   readonly code: number;
   constructor(code: number) {
@@ -18,7 +18,7 @@ export class Exit extends Error {
   }
 }
 
-/** Codes of refusals: validation, safety, permission. Anything else is a failure. */
+/** The error codes of failed validation, safety and permission checks. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'Invalid',
   'Forbidden',
@@ -37,7 +37,6 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'MasterKeyWrong',
 ]);
 
-/** The exit code that fits an error's code. */
 export function exitCodeFor(code: string): number {
   if (code === 'Usage') return EXIT.usage;
   if (code === 'WaitTimedOut') return EXIT.timedOut;

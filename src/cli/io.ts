@@ -1,6 +1,6 @@
 import { setTimeout as after } from 'node:timers/promises';
 
-/** What the command line has of the outside: one record, so that tests run whole verbs in their own process. */
+/** The CLI's I/O. Tests replace it to run subcommands in process. */
 export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly out: (text: string) => void;
@@ -10,21 +10,21 @@ export interface Io {
   readonly columns: number;
   readonly rows: number;
   readonly stdin: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
-  /** Asks a person; null: there is nobody to ask. */
+  /** Asks for confirmation. Null if standard input is not a terminal. */
   readonly ask: ((question: string) => Promise<boolean>) | null;
-  /** Aborted by Ctrl-C, once somebody looks at it; until then Ctrl-C ends the process. */
+  /** Returns a signal that Ctrl-C aborts. Before the first call, Ctrl-C ends the process. */
   readonly interrupted: () => AbortSignal;
-  /** Aborted by a second Ctrl-C, once somebody looks at it; until then that ends the process. */
-  readonly insisted: () => AbortSignal;
-  /** The first end was not Ctrl-C, which a terminal tells to commands too: somebody ended this process alone. */
+  /** The same for a second Ctrl-C. */
+  readonly interruptedAgain: () => AbortSignal;
+  /** The first signal was SIGTERM or SIGHUP. Unlike Ctrl-C, it may not have reached child processes. */
   readonly terminated?: () => boolean;
-  /** Waits so long, or until the signal; never fails. */
+  /** Resolves early if the signal aborts. */
   readonly sleep: (millis: number, signal: AbortSignal) => Promise<void>;
   readonly now: () => number;
   readonly fetch: typeof fetch;
 }
 
-/** The real outside. A reader that goes away (`belay … | head`) ends the program quietly. */
+/** A closed pipe, as in `belay … | head`, ends the process without an error. */
 export function realIo(): Io {
   const { stdout, stderr, stdin } = process;
   for (const stream of [stdout, stderr])
@@ -43,8 +43,8 @@ export function realIo(): Io {
     stdin: () => stdin,
     ask: stdin.isTTY === true ? askOnTerminal : null,
     interrupted,
-    insisted,
-    terminated: () => byOthers,
+    interruptedAgain,
+    terminated: () => terminated,
     sleep,
     now: () => Date.now(),
     fetch: (...args) => fetch(...args),
@@ -57,49 +57,49 @@ async function askOnTerminal(question: string): Promise<boolean> {
   try {
     return /^y(es)?$/i.test((await lines.question(`${question} [y/N] `)).trim());
   } catch {
-    // Ctrl-C or the end of input is no yes.
+    // Ctrl-C and the end of input mean no.
     return false;
   } finally {
     lines.close();
   }
 }
 
-/** Waits so long, or until the signal. */
+/** Resolves early if the signal aborts. */
 export const sleep = (millis: number, signal: AbortSignal): Promise<void> =>
   after(millis, undefined, { signal }).catch(() => {});
 
-let stop: AbortController | null = null;
-let insist: AbortController | null = null;
-let byOthers = false;
+let firstInterrupt: AbortController | null = null;
+let secondInterrupt: AbortController | null = null;
+let terminated = false;
 
-/** One press of Ctrl-C can come twice: from the terminal, and passed on by what started us. */
-const ONE_PRESS = 500;
+/** One Ctrl-C can arrive twice: from the terminal, and forwarded by the parent process. */
+const DUPLICATE_SIGNAL_MILLIS = 500;
 
 function interrupted(): AbortSignal {
-  if (stop === null) {
+  if (firstInterrupt === null) {
     const controller = new AbortController();
-    stop = controller;
+    firstInterrupt = controller;
     let at = 0;
     const onSignal = (signal: NodeJS.Signals): void => {
-      if (controller.signal.aborted && Date.now() - at < ONE_PRESS) return;
+      if (controller.signal.aborted && Date.now() - at < DUPLICATE_SIGNAL_MILLIS) return;
       if (!controller.signal.aborted) {
-        byOthers = signal !== 'SIGINT';
+        terminated = signal !== 'SIGINT';
         controller.abort();
-      } else if (insist !== null && !insist.signal.aborted) insist.abort();
+      } else if (secondInterrupt !== null && !secondInterrupt.signal.aborted) secondInterrupt.abort();
       else {
         process.removeAllListeners(signal);
         process.kill(process.pid, signal);
       }
       at = Date.now();
     };
-    // Whoever asks us to end, or goes away with the terminal, leaves no lock behind either.
+    // SIGTERM and SIGHUP are handled too, so that locks are released.
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
   }
-  return stop.signal;
+  return firstInterrupt.signal;
 }
 
-function insisted(): AbortSignal {
+function interruptedAgain(): AbortSignal {
   interrupted();
-  insist ??= new AbortController();
-  return insist.signal;
+  secondInterrupt ??= new AbortController();
+  return secondInterrupt.signal;
 }

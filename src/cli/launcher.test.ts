@@ -1,4 +1,4 @@
-/** The real program, started as people start it. */
+/** Runs bin/belay as a process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   chmodSync,
@@ -69,13 +69,13 @@ const until = async (holds: () => boolean): Promise<void> => {
 };
 const to = (cli: CliRig) => ({ BELAY_SERVER: cli.url, BELAY_TOKEN: cli.api.token.admin });
 
-test('exit codes come through the launcher', async () => {
+test('the launcher passes exit codes through', async () => {
   expect(await belay(['--version'])).toMatchObject({ code: 0, err: '' });
   expect(await belay(['gett'])).toMatchObject({ code: 2, out: '' });
   expect(await belay(['get', 'mongodb', '--server', '127.0.0.1:1'])).toMatchObject({ code: 1 });
 });
 
-test('Node too old or missing, and none installed beside: what is needed and how to get it', async () => {
+test('a missing or old Node is reported with a fix', async () => {
   const root = join(dir, 'root');
   mkdirSync(join(root, 'bin'), { recursive: true });
   copyFileSync(BELAY, join(root, 'bin/belay'));
@@ -110,13 +110,13 @@ test('Node too old or missing, and none installed beside: what is needed and how
   expect(none).toMatchObject({ code: 1, err: expect.stringContaining('needs Node 24 or later, found none') });
 });
 
-test('a reader that goes away ends it quietly', async () => {
+test('a closed pipe ends the process without an error', async () => {
   const pipe = await start('/bin/sh', ['-c', `"${BELAY}" explain mongodb | head -1; echo "rest: $?"`]).ended;
   expect(pipe).toMatchObject({ code: 0, err: '' });
   expect(pipe.out).toMatch(/^KIND .*\nrest: 0\n$/);
 });
 
-test('Ctrl-C: a watch ends with 0, a wait with 130, both without a word', async () => {
+test('Ctrl-C silently ends a watch with 0 and a wait with 130', async () => {
   rig = await makeCli();
   await rig.belay(['apply', '-f', '-'], { stdin: ORDERS_YAML });
   const watch = start(BELAY, ['get', 'mongodb', '-w'], to(rig));
@@ -132,14 +132,14 @@ test('Ctrl-C: a watch ends with 0, a wait with 130, both without a word', async 
 });
 
 test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
-  'C6.1 S14 maintenance run ends with %s and its command, and nothing stays locked',
+  'C6.1 S14 on %s, maintenance run ends with its command and releases its locks',
   async (signal) => {
     rig = await makeCli();
     const nodes = [1, 2, 3].map((id) => `{id: ${id}, host: y${id}, state: Up}`).join(', ');
     const topology = `apiVersion: belay.dev/v1\nkind: Topology\nmetadata: {name: ydb}\nspec: {nodes: [${nodes}]}\n`;
     await rig.belay(['apply', '-f', '-'], { stdin: topology });
     await rig.api.clock.advance(1);
-    // A terminal would have told the command too; this one ends by itself.
+    // A terminal would send SIGINT to the command too; this one ends by itself.
     const work = signal === 'SIGINT' ? 'exec sleep 1' : 'exec sleep 60';
     const roll = ['maintenance', 'run', '--hosts', 'y1,y2', '--', 'sh', '-c', `echo at work; ${work}`];
     const run = start(BELAY, roll, to(rig));
@@ -150,7 +150,7 @@ test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
   },
 );
 
-test('nothing but text goes to pipes; NO_COLOR and --no-color hold', async () => {
+test('piped output has no escape sequences; NO_COLOR and --no-color are honoured', async () => {
   rig = await makeCli();
   await rig.belay(['apply', '-f', '-'], { stdin: ORDERS_YAML });
   await rig.api.clock.advance(5 * SECOND);
@@ -186,7 +186,7 @@ async function withUser(): Promise<CliRig> {
   return cli;
 }
 
-test('URI-02 CRD-02 connect --print gives a string that works as it is, whatever the password', async () => {
+test('URI-02 CRD-02 connect --print gives a working connection string for any password', async () => {
   const cli = await withUser();
   const plain = await cli.belay(['connect', 'orders', '--print']);
   expect(plain).toMatchObject({
@@ -208,7 +208,7 @@ test('URI-02 CRD-02 connect --print gives a string that works as it is, whatever
   expect(nobody).toMatchObject({ code: 1, err: expect.stringContaining('fix: users: orders-app') });
 });
 
-test('S8 connect starts mongosh with the password neither in its arguments nor in its environment, and leaves no file', async () => {
+test('S8 connect keeps the password out of argv and the environment, and leaves no file', async () => {
   const cli = await withUser();
   const tools = join(dir, 'tools');
   mkdirSync(tools);

@@ -1,4 +1,4 @@
-/** The command line: the one place where errors become words and exit codes. */
+/** The CLI's entry point. It turns errors into messages and exit codes. */
 import type { BelayError } from '../base/error.ts';
 import { helpWords } from './definitions/help.ts';
 import { asFailure } from './display/failures.ts';
@@ -10,7 +10,7 @@ import { ownVersion } from './version.ts';
 
 export { buildProgram };
 
-/** Runs a command line and gives its exit code. Never throws. */
+/** Returns the exit code. Never throws. */
 export async function run(argv: readonly string[], io: Io): Promise<number> {
   const program = buildProgram(ownVersion(), io);
   if (argv.length === 0) {
@@ -26,13 +26,13 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
     if (typeof code === 'string' && code.startsWith('commander.'))
       return exitCode === 0 ? EXIT.done : EXIT.usage;
     const error = asFailure(failure);
-    say(error, argv, io);
+    printError(error, argv, io);
     return exitCodeFor(error.code);
   }
 }
 
-/** Code, what happened and the way out; for a program that asked for JSON the same under stable names. */
-function say(error: BelayError, argv: readonly string[], io: Io): void {
+/** Prints the error's code, message and fix, as JSON under `-o json`. */
+function printError(error: BelayError, argv: readonly string[], io: Io): void {
   const { code, message, fix, problems } = error;
   const json = argv.some(
     (word, at) =>

@@ -1,4 +1,4 @@
-/** What verbs of operations ask a server for, word for word. */
+/** The exact requests that the operation subcommands send. */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { belay } from '../../test/support/cli/rig.ts';
@@ -7,7 +7,7 @@ let server: Server;
 let url: string;
 let asked: unknown[] = [];
 
-/** A control plane that takes whatever it is asked for. */
+/** A fake control plane that accepts every request. */
 async function take(request: IncomingMessage): Promise<unknown> {
   let text = '';
   for await (const chunk of request) text += String(chunk);
@@ -72,7 +72,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>]>([
   ]);
 });
 
-test('A13.1 QRM-03 force-reconfig without an acknowledgement says what is lost and what to give, and asks nobody', async () => {
+test('A13.1 QRM-03 force-reconfig without --acknowledge explains the risk and sends no request', async () => {
   asked = [];
   const env = { BELAY_SERVER: url, BELAY_TOKEN: 'blt_x', XDG_CONFIG_HOME: '/nonexistent' };
   const { code, err } = await belay(['force-reconfig', 'orders'], { env });

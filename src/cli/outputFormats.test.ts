@@ -1,4 +1,4 @@
-/** Every verb answers in the form that was asked for, on the stream a program reads. */
+/** Subcommands print the requested format on stdout. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
 import { SECOND } from '../base/units.ts';
@@ -15,13 +15,13 @@ afterAll(() => cli.close());
 const CHANGED = ORDERS_YAML.replace('members: 3', 'members: 5');
 const BAD = ORDERS_YAML.replace('members: 3', 'members: 4').replace('orders', 'other');
 
-test('plan -o json: the plan alone, and nothing on the other stream', async () => {
+test('plan -o json prints only the plan, and nothing on stderr', async () => {
   const { code, out, err } = await cli.belay(['plan', '-o', 'json', '-f', '-'], { stdin: CHANGED });
   expect([code, err]).toEqual([10, '']);
   expect(JSON.parse(out)).toMatchObject({ kind: 'MongoDB', name: 'orders', refusals: [], converges: true });
 });
 
-test('plan -o json of what is refused: in the shape of a plan, and the failure in the shape of every other', async () => {
+test('plan -o json prints a refusal as a plan, and the error in the usual format', async () => {
   const { code, out, err } = await cli.belay(['plan', '-o', 'json', '-f', '-'], {
     stdin: `${CHANGED}---\n${BAD}`,
   });
@@ -44,7 +44,7 @@ test('plan -o json of what is refused: in the shape of a plan, and the failure i
   expect(JSON.parse(apply.err)).toMatchObject({ code: 'Invalid', detail: '1 document refused' });
 });
 
-test('explain -o json and yaml: the same as data; -o name: what can be explained further', async () => {
+test('explain supports -o json and yaml, and lists subfields with -o name', async () => {
   const field = JSON.parse((await cli.belay(['explain', 'mongodb.spec.storage', '-o', 'json'])).out);
   expect(field).toMatchObject({
     kind: 'MongoDB',
@@ -73,12 +73,12 @@ test.each([
   ['convert', ['-f', '-'], /^mongodb\/orders\n$/],
   ['catalog', [], /^(\d\S+\n)+$/],
   ['get', ['mongodb'], /^mongodb\/orders\n$/],
-] as const)('%s -o name prints names and nothing else', async (verb, words, shape) => {
-  const { out } = await cli.belay([verb, ...words, '-o', 'name'], { stdin: ORDERS_YAML });
+] as const)('%s -o name prints only names', async (subcommand, words, shape) => {
+  const { out } = await cli.belay([subcommand, ...words, '-o', 'name'], { stdin: ORDERS_YAML });
   expect(out).toMatch(shape);
 });
 
-test('-o name of what is made, deleted and taken back', async () => {
+test('-o name prints created, deleted and revoked objects', async () => {
   await cli.belay(['apply', '-q', '-f', '-'], { stdin: USER_YAML.replace('orders-app', 'gone') });
   const deleted = await cli.belay(['delete', 'mongodbuser', 'gone', '--yes', '--no-wait', '-o', 'name']);
   expect(deleted.out).toBe('mongodbusers/gone\n');
@@ -87,7 +87,7 @@ test('-o name of what is made, deleted and taken back', async () => {
   expect((await cli.belay(['token', 'revoke', id, '-o', 'name'])).out).toBe(`${id}\n`);
 });
 
-test('-o name where there is no name is refused, not ignored', async () => {
+test('an unsupported -o name is refused', async () => {
   for (const words of [
     ['version'],
     ['doctor'],
@@ -101,7 +101,7 @@ test('-o name where there is no name is refused, not ignored', async () => {
   }
 });
 
-test('events: the newest last, as the help says, and what a moment amounts to after its causes', async () => {
+test('events are listed oldest first, and effects after their causes', async () => {
   cli.api.fleet.connect('db2', false);
   await cli.api.clock.advance(60 * SECOND);
   cli.api.fleet.connect('db2', true);
@@ -125,7 +125,7 @@ test('events: the newest last, as the help says, and what a moment amounts to af
   expect(last(two?.out)).toBe(last(one?.out));
 });
 
-test('CFG-02 apply of a mongodb.com/v1 document without TLS says that members run with TLS disabled; a clear no is not repeated', async () => {
+test('CFG-02 apply warns if a mongodb.com/v1 document leaves TLS off by default', async () => {
   const document = (security: string): string =>
     `apiVersion: mongodb.com/v1\nkind: MongoDB\nmetadata: { name: plain }\nspec:\n  type: ReplicaSet\n  members: 3\n  version: 8.0.32\n  opsManager: { configMapRef: { name: x } }\n  credentials: y\n${security}`;
   const silent = await cli.belay(['apply', '--dry-run', '-f', '-'], { stdin: document('') });
@@ -141,7 +141,7 @@ test('CFG-02 apply of a mongodb.com/v1 document without TLS says that members ru
   );
 });
 
-test('connect -- ARGS: mongosh connects first, then does what it was given, or stays open', () => {
+test('connect -- ARGS connects first, then runs the arguments or stays open', () => {
   const script = '/tmp/x/connect.js';
   const load = ['--eval', 'load("/tmp/x/connect.js")'];
   expect(shellArguments(script, [])).toEqual(['--shell', script]);

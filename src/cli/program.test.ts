@@ -8,33 +8,35 @@ import { age, table } from './display/output.ts';
 import { EXIT, exitCodeFor } from './exit.ts';
 import { buildProgram } from './program.ts';
 
-/** Nothing listens there: whatever answers anyway needs no control plane. */
+/** An address without a listener. */
 const NOWHERE = { env: { BELAY_SERVER: 'http://127.0.0.1:1', XDG_CONFIG_HOME: '/nonexistent' } };
 
-// ── words ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── parsing ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('no words, --help and help list the verbs; --version tells it', async () => {
+test('no arguments, --help and help list the subcommands; --version prints the version', async () => {
   for (const args of [[], ['--help'], ['help']]) {
     const { code, out } = await belay(args);
     expect({ args, code }).toEqual({ args, code: 0 });
-    for (const verb of ['get', 'apply', 'plan', 'delete', 'demo', 'up'])
-      expect(out).toMatch(new RegExp(`^ {2}${verb} `, 'm'));
+    for (const subcommand of ['get', 'apply', 'plan', 'delete', 'demo', 'up'])
+      expect(out).toMatch(new RegExp(`^ {2}${subcommand} `, 'm'));
     expect(out).not.toContain('complete ');
   }
   expect((await belay(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/);
 });
 
-function allVerbs(command: Command, above: readonly string[]): readonly (readonly string[])[] {
-  return command.commands.flatMap((c) => [[...above, c.name()], ...allVerbs(c, [...above, c.name()])]);
+function allSubcommands(command: Command, above: readonly string[]): readonly (readonly string[])[] {
+  return command.commands.flatMap((c) => [[...above, c.name()], ...allSubcommands(c, [...above, c.name()])]);
 }
 
-test('every verb explains itself with --help and by help VERB', async () => {
-  const verbs = allVerbs(buildProgram('0'), []).filter((v) => !['help', 'complete'].includes(v.at(-1) ?? ''));
-  expect(verbs.length).toBeGreaterThan(20);
-  for (const verb of verbs) {
-    const { code, out } = await belay([...verb, '--help']);
-    expect({ verb, code }).toEqual({ verb, code: 0 });
-    expect(out).toContain(`Usage: belay ${verb.join(' ')}`);
+test('every subcommand supports --help and help COMMAND', async () => {
+  const subcommands = allSubcommands(buildProgram('0'), []).filter(
+    (v) => !['help', 'complete'].includes(v.at(-1) ?? ''),
+  );
+  expect(subcommands.length).toBeGreaterThan(20);
+  for (const subcommand of subcommands) {
+    const { code, out } = await belay([...subcommand, '--help']);
+    expect({ subcommand, code }).toEqual({ subcommand, code: 0 });
+    expect(out).toContain(`Usage: belay ${subcommand.join(' ')}`);
   }
   expect((await belay(['help', 'get'])).out).toContain('Usage: belay get');
 });
@@ -46,14 +48,14 @@ test.each([
   [['-n', 'x', 'maintenance', 'lst', '-h']],
   [['maintenance', 'help', 'lst']],
   [['help', 'maintenance', 'lst']],
-])('%j names no verb, with or without help: exit 2, and what may have been meant', async (args) => {
+])('%j is an unknown subcommand: exit 2 with a suggestion', async (args) => {
   const { code, out, err } = await belay(args, NOWHERE);
   expect([code, out]).toEqual([2, '']);
   expect(err).toContain("unknown command 'lst'");
   expect(err).toContain('Did you mean list?');
 });
 
-test('help about a verb below another tells of that one', async () => {
+test('help works for a nested subcommand', async () => {
   for (const args of [
     ['help', 'maintenance', 'create'],
     ['maintenance', 'help', 'create'],
@@ -83,13 +85,13 @@ test.each([
     ['up', '--listen', 'nonsense', '--data', '/tmp/belay-unused', '--simulate'],
     'is not a valid listen address',
   ],
-])('%j is wrong usage: exit 2 and the way out', async (args, text) => {
+])('%j is a usage error: exit 2 with a fix', async (args, text) => {
   const { code, out, err } = await belay(args, NOWHERE);
   expect({ code, out }).toEqual({ code: 2, out: '' });
   expect(err).toContain(text);
 });
 
-test('codes of errors and exits', () => {
+test('error codes map to exit codes', () => {
   const expected = {
     Usage: 2,
     WaitTimedOut: 3,
@@ -113,11 +115,11 @@ test('codes of errors and exits', () => {
   expect(EXIT.changes).toBe(10);
 });
 
-test('a time limit is told as it was given, whole seconds of it', () => {
-  const told = [50, 2500, 89_999, 90_000, 60_000, 7_200_000, 5_400_000, 86_461_000, 3_599_700].map(
+test('a timeout is reported as given, in whole seconds', () => {
+  const formatted = [50, 2500, 89_999, 90_000, 60_000, 7_200_000, 5_400_000, 86_461_000, 3_599_700].map(
     formatLimit,
   );
-  expect(told).toEqual([
+  expect(formatted).toEqual([
     '50 ms',
     '2.5 s',
     '1 min 30 s',
@@ -162,7 +164,7 @@ test('explain, catalog and convert need no control plane', async () => {
   expect(wrong).toMatchObject({ code: 4, out: '', err: expect.stringContaining('cannot be converted') });
 });
 
-test('a control plane that is not there: exit 1, what was tried and how to start one', async () => {
+test('an unreachable control plane gives exit 1, its URL and how to start one', async () => {
   const { code, err } = await belay(['get', 'mongodb'], NOWHERE);
   expect(code).toBe(1);
   expect(err).toMatch(
@@ -188,9 +190,9 @@ test('a control plane that is not there: exit 1, what was tried and how to start
   expect(text.out).toMatch(/^✔ node {11}Node 2\d/);
 });
 
-// ── looks ──────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── formatting ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('tables: two blanks between columns, none at the end; columns of a watch stay wide', () => {
+test('table columns are two spaces apart, and do not shrink during a watch', () => {
   expect(
     table(
       ['A', 'LONG'],
@@ -205,7 +207,7 @@ test('tables: two blanks between columns, none at the end; columns of a watch st
   expect(table(null, [['a', 'b']], { widths })).toBe('a     b');
 });
 
-test('ages in one unit; what is no time is a dash', () => {
+test('an age has one unit, and an invalid time is a dash', () => {
   const now = Date.parse('2026-01-10T00:00:00Z');
   const ago = (seconds: number) => age(new Date(now - seconds * 1000).toISOString(), now);
   expect([0, 119, 120, 7199, 7200, 172_799, 172_800, -5].map(ago)).toEqual([

@@ -1,4 +1,4 @@
-/** The verbs and their options. Their code is loaded when they run, so that every start is quick. */
+/** Declares the subcommands. Each one's code is loaded when it runs, which keeps startup fast. */
 
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
@@ -12,17 +12,17 @@ import { apiKeyCommands } from './definitions/apiKeys.ts';
 import { certificateCommand } from './definitions/certificate.ts';
 import { drainCommand } from './definitions/drain.ts';
 import { lostHostCommand } from './definitions/lostHost.ts';
-import { maintenanceVerbs } from './definitions/maintenance.ts';
+import { maintenanceCommands } from './definitions/maintenance.ts';
 import { mcpCommand } from './definitions/mcp.ts';
 import { withNetworkFlags } from './definitions/networkFlags.ts';
 import { notificationCommands } from './definitions/notifications.ts';
-import { operationVerbs } from './definitions/operations.ts';
+import { operationCommands } from './definitions/operations.ts';
 import { operatorCommand } from './definitions/operator.ts';
 import {
+  type AddSubcommand,
   collect,
   examples,
   flag,
-  type MakeVerb,
   type Options,
   parseCount,
   parsePriority,
@@ -53,7 +53,7 @@ function outputOption(): Option {
 
 const COMMON = 'Common options:';
 
-/** Given before the verb they count for it too, as kubectl's users expect. */
+/** As in kubectl, these options can also precede the subcommand. */
 function withGlobals(command: Command): Command {
   return command
     .optionsGroup(COMMON)
@@ -67,15 +67,15 @@ function withGlobals(command: Command): Command {
     .optionsGroup('Options:');
 }
 
-/** Options of a verb over those given before it. `--no-color` counts wherever it stands. */
+/** A subcommand's options override its parents'. `--no-color` applies in any position. */
 function optionsOf(command: Command): Options {
   const own = command.opts() as Options;
-  let above: Options = {};
-  for (let at = command.parent; at !== null; at = at.parent) above = { ...(at.opts() as Options), ...above };
-  return { ...above, ...own, color: own['color'] !== false && above['color'] !== false };
+  let inherited: Options = {};
+  for (let at = command.parent; at !== null; at = at.parent)
+    inherited = { ...(at.opts() as Options), ...inherited };
+  return { ...inherited, ...own, color: own['color'] !== false && inherited['color'] !== false };
 }
 
-/** All verbs. */
 export function buildProgram(version: string, io: Io = realIo()): Command {
   const program = new Command('belay');
   withGlobals(program)
@@ -91,7 +91,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
     )
     .addHelpText('after', FOOTER)
     .exitOverride();
-  const verb: MakeVerb = (parent, spec, description, action) => {
+  const subcommand: AddSubcommand = (parent, spec, description, action) => {
     const command = withGlobals(parent.command(spec).description(description));
     command.action(async (...received: unknown[]) => {
       const options = optionsOf(command);
@@ -99,7 +99,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
         .slice(0, -2)
         .flat()
         .filter((word) => word !== undefined) as string[];
-      if (options['output'] === 'name') refuseNameless(command);
+      if (options['output'] === 'name') checkNameOutput(command);
       let context = makeContext(options as GlobalOptions, io);
       if (JSONPATH.test(context.output))
         context = (await import('./display/jsonpath.ts')).withJsonpath(
@@ -111,47 +111,47 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
     return command;
   };
   program.commandsGroup('Inspect:');
-  lookVerbs(program, verb);
+  readCommands(program, subcommand);
   program.commandsGroup('Change:');
-  changeVerbs(program, verb);
-  addAdoptionCommands(adoptCommand(program, verb), verb);
+  changeCommands(program, subcommand);
+  addAdoptionCommands(adoptCommand(program, subcommand), subcommand);
   program.commandsGroup('Operate:');
-  operationVerbs(program, verb);
-  notificationCommands(program, verb);
+  operationCommands(program, subcommand);
+  notificationCommands(program, subcommand);
   program.commandsGroup('Backups:');
-  backupCommands(program, verb);
-  restoreCommands(program, verb);
+  backupCommands(program, subcommand);
+  restoreCommands(program, subcommand);
   program.commandsGroup('Maintenance:');
-  maintenanceVerbs(program, verb);
+  maintenanceCommands(program, subcommand);
   program.commandsGroup('Access control:');
-  accessVerbs(program, verb, io);
-  apiKeyCommands(program, verb);
-  passwordCommand(program, verb);
+  credentialCommands(program, subcommand, io);
+  apiKeyCommands(program, subcommand);
+  passwordCommand(program, subcommand);
   program.commandsGroup('Local commands:');
-  localVerbs(program, verb, io);
+  localCommands(program, subcommand, io);
   program.commandsGroup('Run:');
-  processVerbs(program, io);
+  daemonCommands(program, io);
   operatorCommand(program);
   setupCommands(program, io);
-  for (const group of program.commands) pointToGroup(group);
+  for (const group of program.commands) addHelpHints(group);
   return program;
 }
 
-/** Whoever mistypes below a verb is told where its verbs are listed, and where a verb's options. */
-function pointToGroup(group: Command): void {
-  const above = `belay ${group.name()}`;
+/** After a usage error, names the help that lists the group's subcommands or the subcommand's options. */
+function addHelpHints(group: Command): void {
+  const parent = `belay ${group.name()}`;
   group.showHelpAfterError(
-    `(${group.commands.length > 0 ? `${above} --help lists the commands` : TOP_HINT})`,
+    `(${group.commands.length > 0 ? `${parent} --help lists the commands` : TOP_HINT})`,
   );
-  for (const below of group.commands)
-    below.showHelpAfterError(
-      `(${above} ${below.name()} --help lists its options, ${above} --help lists the commands)`,
+  for (const child of group.commands)
+    child.showHelpAfterError(
+      `(${parent} ${child.name()} --help lists its options, ${parent} --help lists the commands)`,
     );
 }
 const TOP_HINT = 'belay --help lists the commands';
 
-/** Verbs whose answer has no name to print. */
-const NAMELESS: ReadonlySet<string> = new Set([
+/** The subcommands that do not support `-o name`. */
+const WITHOUT_NAME_OUTPUT: ReadonlySet<string> = new Set([
   'version',
   'doctor',
   'adopt',
@@ -168,18 +168,18 @@ const NAMELESS: ReadonlySet<string> = new Set([
   'audit',
 ]);
 
-/** A form of output that would be ignored is refused, as every other wish that cannot be met. */
-function refuseNameless(command: Command): void {
-  const above = command.parent?.parent === null ? '' : `${command.parent?.name()} `;
-  const verb = `${above}${command.name()}`;
-  if (!NAMELESS.has(verb)) return;
-  throw new BelayError('Usage', `belay ${verb} does not support -o name`, {
+/** Refuses `-o name` where it would be ignored. */
+function checkNameOutput(command: Command): void {
+  const parent = command.parent?.parent === null ? '' : `${command.parent?.name()} `;
+  const name = `${parent}${command.name()}`;
+  if (!WITHOUT_NAME_OUTPUT.has(name)) return;
+  throw new BelayError('Usage', `belay ${name} does not support -o name`, {
     retry: 'never',
     fix: 'use -o json or -o yaml, or omit -o',
   });
 }
 
-/** What a verb has of its own comes first; what all of them have is told once for the program. */
+/** Lists a subcommand's own options first. The top-level help has the common options only in its footer. */
 const HELP: Partial<Help> = {
   visibleOptions(command) {
     const all = Help.prototype.visibleOptions.call(this, command);
@@ -203,11 +203,9 @@ All commands accept -n NAMESPACE, -o table|wide|json|yaml|name|jsonpath=TEMPLATE
 --ca-file FILE, --no-color and -q, before or after the command.
 To get started: belay demo   or   belay up`;
 
-// ── look ───────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-function lookVerbs(program: Command, verb: MakeVerb): void {
+function readCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(program, 'get <kind> [names...]', 'list objects, or get them by name', async (c, o, words) =>
+    subcommand(program, 'get <kind> [names...]', 'list objects, or get them by name', async (c, o, words) =>
       (await import('./commands/get.ts')).get(c, words, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
@@ -223,13 +221,13 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     "belay get mongodb orders -o jsonpath='{.status.primary}'",
     'belay get all -A',
   );
-  verb(
+  subcommand(
     program,
     'describe <kind> [name]',
     'show the details of an object and suggested next steps',
     async (c, _, words) => (await import('./commands/describe.ts')).describe(c, words),
   );
-  verb(program, 'events [kind] [name]', 'list events, oldest first', async (c, o, words) =>
+  subcommand(program, 'events [kind] [name]', 'list events, oldest first', async (c, o, words) =>
     (await import('./commands/events.ts')).events(c, words, {
       limit: o['limit'] as number,
       watch: flag(o, 'watch'),
@@ -239,10 +237,14 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     .option('--limit <number>', 'maximum number of events', parseCount, 100)
     .option('-w, --watch', 'watch for new events')
     .option('-A, --all-namespaces', 'list events in all namespaces');
-  inspectCommands(program, verb);
+  inspectCommands(program, subcommand);
   examples(
-    verb(program, 'wait <kind> [names...]', 'wait for a condition, phase or deletion', async (c, o, words) =>
-      (await import('./commands/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
+    subcommand(
+      program,
+      'wait <kind> [names...]',
+      'wait for a condition, phase or deletion',
+      async (c, o, words) =>
+        (await import('./commands/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
     )
       .option(
         '--for <condition>',
@@ -254,7 +256,7 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     'belay wait operation orders-restart-x7k2 --timeout 10m',
   );
   examples(
-    verb(
+    subcommand(
       program,
       'connect <name> [shellArguments...]',
       'open mongosh, or print the connection string',
@@ -275,16 +277,14 @@ function lookVerbs(program: Command, verb: MakeVerb): void {
     'belay connect orders --user orders-app --print',
     "belay connect orders --user orders-app -- --eval 'db.hello().primary'",
   );
-  verb(program, 'doctor', 'check the installation for problems', async (c, o) =>
+  subcommand(program, 'doctor', 'check the installation for problems', async (c, o) =>
     (await import('./commands/doctor.ts')).doctor(c, { binDir: text(o, 'binDir') }),
   ).option('--bin-dir <dir>', 'directory of MongoDB binaries');
 }
 
-// ── change ─────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-function changeVerbs(program: Command, verb: MakeVerb): void {
+function changeCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(program, 'apply', 'create or update objects from files', async (c, o) => {
+    subcommand(program, 'apply', 'create or update objects from files', async (c, o) => {
       const { apply, WAIT_DEFAULT } = await import('./commands/apply.ts');
       const timeout = o['timeout'] as number | undefined;
       const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
@@ -302,18 +302,18 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
     'belay apply -f clusters/ --dry-run',
   );
   examples(
-    verb(program, 'edit <kind> [name]', 'change an object in your editor', async (c, o, words) =>
+    subcommand(program, 'edit <kind> [name]', 'change an object in your editor', async (c, o, words) =>
       (await import('./commands/edit.ts')).edit(c, words, { yes: flag(o, 'yes') }),
     ).option('-y, --yes', 'skip the confirmation prompt for a disruptive change'),
     'belay edit mongodb orders',
   );
-  verb(program, 'plan', 'preview the steps that apply would run', async (c, o) =>
+  subcommand(program, 'plan', 'preview the steps that apply would run', async (c, o) =>
     (await import('./commands/plan.ts')).plan(c, files(o)),
   )
     .addOption(fileOption())
     .addHelpText('after', '\nExit codes: 0 no changes; 10 changes planned; 4 refused.');
   examples(
-    verb(
+    subcommand(
       program,
       'delete [kind] [names...]',
       "delete objects, including a database's data",
@@ -338,21 +338,19 @@ function changeVerbs(program: Command, verb: MakeVerb): void {
   );
 }
 
-// ── let in ─────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
+function credentialCommands(program: Command, subcommand: AddSubcommand, io: Io): void {
   const host = program.command('host').description('add, drain and give up hosts');
-  verb(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
+  subcommand(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
     (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
   )
     .option('--setup', 'print a command that installs the agent as a systemd service')
     .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
-  drainCommand(host, verb);
-  lostHostCommand(host, verb);
-  certificateCommand(program, verb);
-  mcpCommand(program, verb);
+  drainCommand(host, subcommand);
+  lostHostCommand(host, subcommand);
+  certificateCommand(program, subcommand);
+  mcpCommand(program, subcommand);
   const token = program.command('token').description('manage API tokens');
-  verb(token, 'create <name>', 'create an API token', async (c, o, [name = '']) =>
+  subcommand(token, 'create <name>', 'create an API token', async (c, o, [name = '']) =>
     (await import('./commands/tokens.ts')).createToken(
       c,
       name,
@@ -368,13 +366,13 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
     )
     .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
     .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout);
-  verb(token, 'list', 'list API tokens, without their values', async (c, o) =>
+  subcommand(token, 'list', 'list API tokens, without their values', async (c, o) =>
     (await import('./commands/tokens.ts')).listTokens(c, flag(o, 'sessions')),
   ).option('--sessions', 'list browser sessions instead');
-  verb(token, 'revoke <id>', 'revoke an API token or a browser session', async (c, _, [id = '']) =>
+  subcommand(token, 'revoke <id>', 'revoke an API token or a browser session', async (c, _, [id = '']) =>
     (await import('./commands/tokens.ts')).revokeToken(c, id),
   );
-  accessCommands(program, verb);
+  accessCommands(program, subcommand);
   stateCommands(program, io);
   const key = program.command('key').description('manage the master key that encrypts secrets');
   key
@@ -388,23 +386,24 @@ function accessVerbs(program: Command, verb: MakeVerb, io: Io): void {
     );
 }
 
-// ── without a control plane ────────────────────────────────────────────────────────────────────────────────────────
-
-function localVerbs(program: Command, verb: MakeVerb, io: Io): void {
+function localCommands(program: Command, subcommand: AddSubcommand, io: Io): void {
   examples(
-    verb(program, 'explain [field]', 'show the documentation of a kind or field', async (c, _, [what]) =>
-      (await import('./commands/local.ts')).explainKind(c, what),
+    subcommand(
+      program,
+      'explain [field]',
+      'show the documentation of a kind or field',
+      async (c, _, [what]) => (await import('./commands/local.ts')).explainKind(c, what),
     ),
     'belay explain',
     'belay explain mongodb.spec.members',
   );
-  verb(program, 'catalog', 'list the preferred Percona Server for MongoDB builds', async (c) =>
+  subcommand(program, 'catalog', 'list the preferred Percona Server for MongoDB builds', async (c) =>
     (await import('./commands/local.ts')).catalog(c),
   );
-  verb(program, 'convert', 'convert MongoDB operator resources to belay.dev/v1', async (c, o) =>
+  subcommand(program, 'convert', 'convert MongoDB operator resources to belay.dev/v1', async (c, o) =>
     (await import('./commands/local.ts')).convert(c, files(o)),
   ).addOption(fileOption());
-  verb(program, 'version', 'print the client and control plane versions', async (c) =>
+  subcommand(program, 'version', 'print the client and control plane versions', async (c) =>
     (await import('./commands/version.ts')).version(c),
   );
   examples(
@@ -426,8 +425,6 @@ function localVerbs(program: Command, verb: MakeVerb, io: Io): void {
       if (found.length > 0) io.out(`${found.join('\n')}\n`);
     });
 }
-
-// ── run ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 const storeOption = (): Option =>
   new Option(
@@ -466,7 +463,7 @@ const listen = (command: Command): Command =>
     )
     .addOption(storeOption());
 
-/** The store from the environment, where no process list shows its password, unless the option names one. */
+/** Falls back to BELAY_STORE, which keeps the password out of the process list. */
 function withStore<T extends { readonly store?: string }>(options: T, io: Io): T {
   const store = options.store ?? (io.env['BELAY_STORE'] || undefined);
   return store === undefined ? options : { ...options, store };
@@ -501,7 +498,7 @@ function stateCommands(program: Command, io: Io): void {
     .action(async (o) => (await import('./commands/state.ts')).adopt(withStore(o, io), io));
 }
 
-const installing = (command: Command): Command =>
+const withInstallFlags = (command: Command): Command =>
   command
     .option(
       '--install-sources <list>',
@@ -512,8 +509,8 @@ const installing = (command: Command): Command =>
       'location of release archives and their SHA256SUMS file (default: BELAY_INSTALL_MIRROR)',
     );
 
-function processVerbs(program: Command, io: Io): void {
-  installing(program.command('install'))
+function daemonCommands(program: Command, io: Io): void {
+  withInstallFlags(program.command('install'))
     .description(
       'install a MongoDB version, Percona Backup for MongoDB, restic or the MCP server on this machine',
     )
@@ -522,7 +519,7 @@ function processVerbs(program: Command, io: Io): void {
     .option('--mongodb <series>', 'with pbm: choose the release for this MongoDB series (default: 8.0)')
     .action(async (version, o) => (await import('./commands/install.ts')).install(version, o, io));
   listen(
-    installing(withNetworkFlags(program.command('up'))).description(
+    withInstallFlags(withNetworkFlags(program.command('up'))).description(
       'run a control plane and an agent on this machine',
     ),
   )
@@ -532,14 +529,14 @@ function processVerbs(program: Command, io: Io): void {
     .option('--address <name>', 'hostname that members on this machine advertise', 'localhost')
     .option('--no-color', 'disable coloured output')
     .action(async (o) => (await import('./daemons/up.ts')).up(withStore(o, io), io));
-  installing(program.command('demo'))
+  withInstallFlags(program.command('demo'))
     .description('run a temporary control plane and replica set')
     .option('-f, --filename <file>', 'document to apply')
     .option('--once', 'exit after a test write and read')
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--no-color', 'disable coloured output')
     .action(async (o) => (await import('./commands/demo.ts')).demo(o, io));
-  withZeropsFlags(listen(installing(program.command('server')).description('run the control plane')))
+  withZeropsFlags(listen(withInstallFlags(program.command('server')).description('run the control plane')))
     .requiredOption('--data <dir>', 'data directory for the store, CA and master key')
     .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
     .option('--tls', 'serve the API over TLS with a certificate from the control-plane CA')
@@ -561,7 +558,7 @@ function processVerbs(program: Command, io: Io): void {
       'URLs that agents use to reach this control plane (default: the listen address)',
     )
     .action(async (o) => (await import('./daemons/processes.ts')).server(withStore(o, io)));
-  installing(withNetworkFlags(program.command('agent')))
+  withInstallFlags(withNetworkFlags(program.command('agent')))
     .description('run the agent on a host')
     .requiredOption('--data <dir>', "data directory for members, volumes and the agent's certificate")
     .option('--server <url...>', 'agent endpoints of the control planes (required on first start)')
@@ -572,7 +569,7 @@ function processVerbs(program: Command, io: Io): void {
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--label <key=value>', 'label to set on this host', collect, [])
     .action(async (o) => (await import('./daemons/processes.ts')).agent(o));
-  definePodAgent(installing(program.command('pod-agent')));
+  definePodAgent(withInstallFlags(program.command('pod-agent')));
 }
 
 function files(options: Options): readonly string[] {

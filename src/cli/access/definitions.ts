@@ -1,7 +1,7 @@
 /** Definitions of the sign-in flags, `belay console` and `belay audit`. */
 import { type Command, Option } from 'commander';
 import { AUDIT_TYPES } from '../../engine/audit.ts';
-import { examples, type MakeVerb, parseCount } from '../definitions/options.ts';
+import { type AddSubcommand, examples, parseCount } from '../definitions/options.ts';
 
 export const signInFlags = (command: Command): Command =>
   command
@@ -19,12 +19,15 @@ export const signInFlags = (command: Command): Command =>
       'scopes to request (default: openid, email and, if the provider supports it, groups)',
     );
 
-export function accessCommands(program: Command, verb: MakeVerb): void {
-  verb(program, 'console', 'print a single-use link that signs you in to the web console', async (context) =>
-    (await import('./commands.ts')).consoleLink(context),
+export function accessCommands(program: Command, subcommand: AddSubcommand): void {
+  subcommand(
+    program,
+    'console',
+    'print a single-use link that signs you in to the web console',
+    async (context) => (await import('./commands.ts')).consoleLink(context),
   );
   examples(
-    verb(
+    subcommand(
       program,
       'audit [kind] [name]',
       'list audit records, newest first',

@@ -3,12 +3,12 @@ import { belay } from '../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { confirm } from '../backup/confirm.ts';
 import { remove } from '../commands/delete.ts';
-import { type AskOptions, ask } from '../commands/operations.ts';
+import { type OperationOptions, requestOperation } from '../commands/operations.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { inLine, table } from '../display/output.ts';
 
-type Options = AskOptions & { readonly yes: boolean };
+type Options = OperationOptions & { readonly yes: boolean };
 type Adoption = NonNullable<MongoDBStatus['adoption']>;
 
 export async function finish(context: Context, name: string, options: Options): Promise<void> {
@@ -19,7 +19,7 @@ export async function finish(context: Context, name: string, options: Options): 
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;
     if (!options.yes && !options.plan) await confirm(context, consequence, 'add --yes to confirm');
   }
-  await ask(context, name, { type: 'FinishAdoption' }, options);
+  await requestOperation(context, name, { type: 'FinishAdoption' }, options);
 }
 
 function clientsText({ externalMembers, clients }: Adoption): string {
@@ -36,7 +36,7 @@ function clientsText({ externalMembers, clients }: Adoption): string {
 
 /** The database is deleted only after the operation has proven that the replica set no longer needs it. */
 export async function abort(context: Context, name: string, options: Options): Promise<void> {
-  await ask(context, name, { type: 'AbortAdoption' }, options);
+  await requestOperation(context, name, { type: 'AbortAdoption' }, options);
   if (options.plan) return;
   if (options.wait) {
     // Structured output stays one document.
@@ -50,4 +50,4 @@ export async function abort(context: Context, name: string, options: Options): P
 }
 
 export const resume = (context: Context, name: string, options: Options): Promise<void> =>
-  ask(context, name, { type: 'ResumeAdoption' }, options);
+  requestOperation(context, name, { type: 'ResumeAdoption' }, options);

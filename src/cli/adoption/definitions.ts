@@ -1,10 +1,10 @@
 /** `belay adopt finish`, `abort` and `resume`. */
 import type { Command } from 'commander';
-import { examples, flag, type MakeVerb, timeOption } from '../definitions/options.ts';
+import { type AddSubcommand, examples, flag, timeOption } from '../definitions/options.ts';
 
-export function addAdoptionCommands(adopt: Command, verb: MakeVerb): void {
+export function addAdoptionCommands(adopt: Command, subcommand: AddSubcommand): void {
   const add = (name: 'finish' | 'abort' | 'resume', description: string): Command =>
-    verb(adopt, `${name} <name>`, description, async (context, options, [database = '']) =>
+    subcommand(adopt, `${name} <name>`, description, async (context, options, [database = '']) =>
       (await import('./commands.ts'))[name](context, database, {
         wait: options['wait'] !== false,
         plan: flag(options, 'plan'),

@@ -2,9 +2,9 @@
 import { type Command, Option } from 'commander';
 import {
   type Action,
+  type AddSubcommand,
   examples,
   flag,
-  type MakeVerb,
   parseCount,
   text,
   timeOption,
@@ -36,7 +36,7 @@ const waiting = (command: Command, timeout = '24h'): Command =>
     .option('--no-wait', 'do not wait for it to finish')
     .addOption(timeOption('--timeout <duration>', 'maximum time to wait', timeout));
 
-export function backupCommands(program: Command, add: MakeVerb): void {
+export function backupCommands(program: Command, add: AddSubcommand): void {
   const backup = program.command('backup').description('take, list, test and delete backups');
   examples(
     waiting(add(backup, 'create <database>', 'back up a database', run('createBackup')))
@@ -117,7 +117,7 @@ const replacing = (command: Command): Command =>
     .option('--plan', 'show the steps and what they destroy without running them')
     .option('-y, --yes', 'skip the confirmation prompt');
 
-export function restoreCommands(program: Command, add: MakeVerb): void {
+export function restoreCommands(program: Command, add: AddSubcommand): void {
   const restore = program.command('restore').description('restore or clone a database from a backup');
   const time = (): Option =>
     new Option('--time <timestamp>', 'point in time to restore to, such as 2026-11-29T10:00:00Z');

@@ -26,10 +26,10 @@ import { dryRunBody, isResolvedInBatch } from '../input/batchReferences.ts';
 import { readSources } from '../input/documents.ts';
 import { goalTest } from './wait.ts';
 
-/** What the server says of one applied document. */
-export interface ApplyAnswer {
+/** The server's response for one document. */
+export interface ApplyResponse {
   readonly outcome: 'created' | 'configured' | 'unchanged';
-  /** Null for documents that were passed over. */
+  /** Null for an ignored document. */
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly objects: readonly ApiObject[];
   readonly warnings: readonly Problem[];
@@ -40,25 +40,22 @@ export interface ApplyOptions {
   readonly dryRun: boolean;
   /** Do not ask before a restore. */
   readonly yes?: boolean;
-  /** Follow every database and user to Ready, and every maintenance task until all of it is granted, for at most this long. */
+  /** How long to wait for each object to be Ready, finished or granted. Null does not wait. */
   readonly waitMillis: Millis | null;
 }
 
-/** Documents checked at a time: enough to hide the way to the server, few enough not to be a burden. */
-const AT_ONCE = 8;
-/** Longest wait of `--wait` when nobody says. */
+/** Concurrent validation requests. */
+const CONCURRENCY = 8;
+/** The default timeout of `--wait`. */
 export const WAIT_DEFAULT: Millis = 5 * MINUTE;
 
-/**
- * `belay apply`: all documents are checked on the server first; nothing is changed unless all of them are good, so that
- * a wrong second document leaves nothing half-done.
- */
+/** `belay apply`. The server validates all documents first, so that an invalid one changes nothing. */
 export async function apply(context: Context, options: ApplyOptions): Promise<readonly ApiObject[]> {
   const { documents, problems } = await readSources(options.files, context.io.stdin);
-  const tried = await inChunks(documents, (document) =>
+  const dryRuns = await inChunks(documents, (document) =>
     attempt(context, document, true, dryRunBody(document, documents, context.namespace)),
   );
-  const refused = tried.flatMap((result) => ('report' in result ? [result.report] : []));
+  const refused = dryRuns.flatMap((result) => ('report' in result ? [result.report] : []));
   if (refused.length > 0 && !options.dryRun) await refuseViewer(context);
   const reports = [
     ...syntaxReports(problems),
@@ -71,31 +68,28 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
     throw new Exit(EXIT.refused);
   }
   await confirmRestores(context, documents, options);
-  const answers: ApplyAnswer[] = [];
+  const responses: ApplyResponse[] = [];
   for (const [index, document] of documents.entries()) {
-    const result = options.dryRun ? tried[index] : await attempt(context, document, false);
+    const result = options.dryRun ? dryRuns[index] : await attempt(context, document, false);
     if (result === undefined) continue;
     if ('report' in result) {
       await report(context, [result.report]);
       throw new Exit(EXIT.refused);
     }
-    answers.push(result.answer);
+    responses.push(result.answer);
     const warnings = result.answer.warnings.filter(
       (warning) => !isResolvedInBatch(warning, documents, context.namespace),
     );
-    await say(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
+    await printResult(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
   }
-  const objects = answers.flatMap((answer) => answer.objects);
+  const objects = responses.flatMap((response) => response.objects);
   const format = structured(context);
-  if (format !== null) context.terminal.out(await asText(one(objects), format));
+  if (format !== null) context.terminal.out(await asText(objectOrList(objects), format));
   if (options.waitMillis !== null && !options.dryRun) await untilReady(context, objects, options.waitMillis);
   return objects;
 }
 
-/**
- * Viewers may try documents out, so the check above lets them: who may not change anything is told that, and not what is wrong
- * with a change. `Forbidden`.
- */
+/** Viewers may run the validation. Throws `Forbidden` for them, which matters more than the validation errors. */
 async function refuseViewer({ client, namespace }: Context): Promise<void> {
   const identity = await client.get<Identity>('/api/v1/whoami');
   const { name, role } = identity;
@@ -106,11 +100,10 @@ async function refuseViewer({ client, namespace }: Context): Promise<void> {
   });
 }
 
-/** One object as it is, several as a list. */
-const one = (objects: readonly ApiObject[]): unknown =>
+const objectOrList = (objects: readonly ApiObject[]): unknown =>
   objects.length === 1 ? objects[0] : { apiVersion: 'v1', kind: 'List', items: objects };
 
-type Attempt = { readonly answer: ApplyAnswer } | { readonly report: Report };
+type Attempt = { readonly answer: ApplyResponse } | { readonly report: Report };
 
 async function attempt(
   context: Context,
@@ -119,7 +112,7 @@ async function attempt(
   body: unknown = document.value,
 ): Promise<Attempt> {
   try {
-    const answer = await context.client.request<ApplyAnswer>('POST', '/api/v1/apply', {
+    const answer = await context.client.request<ApplyResponse>('POST', '/api/v1/apply', {
       body,
       query: { namespace: context.namespace, dryRun: dryRun ? 'validate' : undefined },
     });
@@ -134,15 +127,15 @@ async function attempt(
 
 async function inChunks<A, B>(items: readonly A[], work: (item: A) => Promise<B>): Promise<readonly B[]> {
   const results: B[] = [];
-  for (let at = 0; at < items.length; at += AT_ONCE)
-    results.push(...(await Promise.all(items.slice(at, at + AT_ONCE).map(work))));
+  for (let at = 0; at < items.length; at += CONCURRENCY)
+    results.push(...(await Promise.all(items.slice(at, at + CONCURRENCY).map(work))));
   return results;
 }
 
-async function say(
+async function printResult(
   context: Context,
   document: SourceDocument,
-  answer: ApplyAnswer,
+  answer: ApplyResponse,
   suffix: string,
 ): Promise<void> {
   const { terminal, output, quiet } = context;

@@ -1,4 +1,4 @@
-/** Maintenance tasks that are documents. */
+/** MaintenanceTask documents. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { CliRig } from '../../../test/support/cli/rig.ts';
 import { makeTopologyCli } from '../../../test/support/cli/topology.ts';
@@ -9,7 +9,7 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
-test('C6.1 apply --wait of a task waits until it is granted, and does not end with 0 where it fails or waits on', async () => {
+test('C6.1 apply --wait waits until a task is granted, and fails if it is rejected or stays pending', async () => {
   const document = (name: string, hosts: readonly string[]): string => `apiVersion: belay.dev/v1
 kind: MaintenanceTask
 metadata: {name: ${name}}
@@ -34,7 +34,7 @@ spec: {groups: [{actions: [${hosts.map((host) => `{scope: {host: ${host}}, durat
   );
 });
 
-test('a viewer who changes a maintenance task is told that he may not, and not what cannot be changed', async () => {
+test('a viewer who changes a task gets Forbidden, not a validation error', async () => {
   const task = (duration: string): string => `apiVersion: belay.dev/v1
 kind: MaintenanceTask
 metadata: {name: kernel}
@@ -59,7 +59,7 @@ spec: {groups: [{actions: [{scope: {host: spare}, duration: ${duration}}]}]}
   expect(await apply('viewer', '--dry-run')).toMatchObject(fixed);
 });
 
-test('C6.1 who applies another’s document of a task again changes nothing, and the task stays theirs', async () => {
+test("C6.1 reapplying another user's task changes neither the task nor its owner", async () => {
   const document = `apiVersion: belay.dev/v1
 kind: MaintenanceTask
 metadata: {name: kernel}

@@ -26,13 +26,13 @@ export interface ConnectOptions {
   readonly user: string | undefined;
   /** A file with the client's key and certificate. */
   readonly certificate?: string | undefined;
-  /** What stands behind `--`: for mongosh. */
+  /** The arguments after `--`, for mongosh. */
   readonly shellArguments: readonly string[];
 }
 
 /** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments. */
 export async function connect(context: Context, word: string, options: ConnectOptions): Promise<void> {
-  // `mongodb/orders`, as other verbs print it, is the same.
+  // Accepts `mongodb/orders`, as other subcommands print it.
   const name = word.replace(/^(mongodb|mdb)\//i, '');
   const base = `${objectPath('mongodb', context.namespace, name)}/connection`;
   const connection =
@@ -42,7 +42,7 @@ export async function connect(context: Context, word: string, options: ConnectOp
   const uri =
     withCa(
       options.public ? publicConnection(context, name, connection) : connection,
-      connection.tls ? keepCa(connection.caPem, context.io.env) : null,
+      connection.tls ? cacheCaFile(connection.caPem, context.io.env) : null,
     ) + certificateOption(connection, options.certificate);
   if (connection.username !== undefined && uri.includes('authMechanism=MONGODB-X509') && !context.quiet) {
     const problem = loginProblem(
@@ -86,15 +86,18 @@ export function withCa(
 
 type Env = Readonly<Record<string, string | undefined>>;
 
-/** Keeps the CA's certificate where clients can read it; its name follows its content. */
-export function keepCa(caPem: string, env: Env = process.env): string {
-  const folder = path.join(
+/** Writes the CA certificate to the cache directory, named by its hash, and returns the path. */
+export function cacheCaFile(caPem: string, env: Env = process.env): string {
+  const directory = path.join(
     env['XDG_CACHE_HOME'] || path.join(env['HOME'] || os.homedir(), '.cache'),
     'belay',
   );
-  const file = path.join(folder, `ca-${createHash('sha256').update(caPem).digest('hex').slice(0, 12)}.pem`);
+  const file = path.join(
+    directory,
+    `ca-${createHash('sha256').update(caPem).digest('hex').slice(0, 12)}.pem`,
+  );
   if (!existsSync(file)) {
-    mkdirSync(folder, { recursive: true });
+    mkdirSync(directory, { recursive: true });
     const temporary = `${file}.${process.pid}`;
     writeFileSync(temporary, caPem, { mode: 0o644 });
     renameSync(temporary, file);
@@ -102,30 +105,30 @@ export function keepCa(caPem: string, env: Env = process.env): string {
   return file;
 }
 
-/** Runs mongosh until it ends and gives its exit code. */
+/** Returns the exit code of mongosh. */
 async function startShell(
   { namespace, io: { env } }: Context,
   name: string,
   uri: string,
-  given: readonly string[],
+  userArguments: readonly string[],
 ): Promise<number> {
-  // mongosh takes a script: the string with its password stays in a 0600 file in a 0700 folder and out of argv.
-  const folder = mkdtempSync(path.join(os.tmpdir(), 'belay-'));
-  const script = path.join(folder, 'connect.js');
+  // A private script file keeps the password out of argv.
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-'));
+  const script = path.join(directory, 'connect.js');
   writeFileSync(script, `db = connect(${JSON.stringify(uri)});\n`, { mode: 0o600 });
-  // Ctrl-C is for the shell, which has the terminal; ending here would leave the file with the password behind.
+  // mongosh handles Ctrl-C. Exiting here would leave the file with the password behind.
   const ignore = (): void => {};
   for (const signal of ['SIGINT', 'SIGQUIT'] as const) process.on(signal, ignore);
   try {
     return await new Promise<number>((resolve, reject) => {
       const { BELAY_TOKEN: _, ...environment } = env;
-      const shell = spawn('mongosh', ['--nodb', '--quiet', ...shellArguments(script, given)], {
+      const shell = spawn('mongosh', ['--nodb', '--quiet', ...shellArguments(script, userArguments)], {
         stdio: 'inherit',
         env: environment,
       });
       const forward = (): void => void shell.kill('SIGTERM');
       process.once('SIGTERM', forward);
-      shell.once('error', (cause: NodeJS.ErrnoException) => reject(noShell(namespace, name, cause)));
+      shell.once('error', (cause: NodeJS.ErrnoException) => reject(shellError(namespace, name, cause)));
       shell.once('exit', (code) => {
         process.off('SIGTERM', forward);
         resolve(code ?? EXIT.failed);
@@ -133,21 +136,21 @@ async function startShell(
     });
   } finally {
     for (const signal of ['SIGINT', 'SIGQUIT'] as const) process.off(signal, ignore);
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
 /**
- * How mongosh is told to connect first. It runs `--eval` before files, so next to somebody's own one the script is loaded by
- * an `--eval` too. It stays open unless it is given something to do.
+ * Makes mongosh run the connection script first. It runs `--eval` before files, so with the user's arguments the
+ * script is loaded by an `--eval` too. The shell stays open unless those arguments include code to run.
  */
-export function shellArguments(script: string, given: readonly string[]): readonly string[] {
-  if (given.length === 0) return ['--shell', script];
-  const busy = given.some((word) => /^(--eval|--file|-f)\b/.test(word) || !word.startsWith('-'));
-  return ['--eval', `load(${JSON.stringify(script)})`, ...(busy ? [] : ['--shell']), ...given];
+export function shellArguments(script: string, userArguments: readonly string[]): readonly string[] {
+  if (userArguments.length === 0) return ['--shell', script];
+  const hasCode = userArguments.some((word) => /^(--eval|--file|-f)\b/.test(word) || !word.startsWith('-'));
+  return ['--eval', `load(${JSON.stringify(script)})`, ...(hasCode ? [] : ['--shell']), ...userArguments];
 }
 
-const noShell = (namespace: string, name: string, cause: NodeJS.ErrnoException): BelayError =>
+const shellError = (namespace: string, name: string, cause: NodeJS.ErrnoException): BelayError =>
   cause.code === 'ENOENT'
     ? new BelayError('NoShell', 'mongosh is not installed', {
         retry: 'never',

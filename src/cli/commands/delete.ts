@@ -28,7 +28,7 @@ interface Target {
   readonly name: string;
 }
 
-/** `belay delete KIND NAME…` or `-f FILE`. Data goes only after a yes. */
+/** `belay delete KIND NAME…` or `-f FILE`. Deleting data needs a confirmation. */
 export async function remove(
   context: Context,
   words: readonly string[],
@@ -38,7 +38,7 @@ export async function remove(
     options.files.length > 0 ? await fromFiles(context, options.files) : await fromWords(context, words);
   if (options.files.length > 0 && words.length > 0)
     throw new BelayError('Usage', 'specify names or files, not both', { retry: 'never' });
-  // All of them must be there before the first one goes.
+  // Nothing is deleted unless all the objects exist.
   const objects: ApiObject[] = [];
   for (const target of targets) objects.push(await context.client.get(pathOf(target)));
   const agreed = await confirmAll(context, objects, options);
@@ -46,9 +46,10 @@ export async function remove(
   for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
   const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
   for (const batch of batchesOf(unneeded)) {
-    const asked: { readonly target: Target; readonly left: ApiObject | undefined }[] = [];
-    for (const target of batch) asked.push({ target, left: await askToRemove(context, target, agreed) });
-    for (const { target, left } of asked) await removed(context, target, left, options);
+    const requested: { readonly target: Target; readonly remaining: ApiObject | undefined }[] = [];
+    for (const target of batch)
+      requested.push({ target, remaining: await requestDeletion(context, target, agreed) });
+    for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
   }
 }
 
@@ -73,7 +74,7 @@ function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): rea
   return [...storages, ...credentials];
 }
 
-/** Neighbours of one kind go together, so that many take as long as one; users are gone before their database goes. */
+/** Consecutive objects of one kind are deleted concurrently. Batches run in order, so users go before their database. */
 function batchesOf(targets: readonly Target[]): readonly (readonly Target[])[] {
   const batches: Target[][] = [];
   for (const target of targets) {
@@ -98,7 +99,7 @@ async function fromWords(context: Context, words: readonly string[]): Promise<re
   return names.map((name) => ({ kind, namespace, name }));
 }
 
-/** What files declare, in the reverse order: users before their database. */
+/** The objects of the files in reverse order, so that users come before their database. */
 async function fromFiles(context: Context, files: readonly string[]): Promise<readonly Target[]> {
   const { documents, problems } = await readSources(files, context.io.stdin);
   if (problems.length > 0) {
@@ -133,7 +134,7 @@ async function confirmAll(
   const backups = keepBackups ? 0 : await listAffectedBackups(context, objects);
   const databases = objects.filter((object) => object.kind === 'MongoDB' && !isWatched(object));
   if (yes || databases.length === 0) return options;
-  await confirmed(context, databases);
+  await confirmDataLoss(context, databases);
   if (
     backups === 0 ||
     (await context.io.ask?.(
@@ -150,7 +151,7 @@ const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Ba
 const namesOf = (objects: readonly ApiObject[]): string =>
   objects.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ');
 
-async function confirmed(context: Context, databases: readonly ApiObject[]): Promise<void> {
+async function confirmDataLoss(context: Context, databases: readonly ApiObject[]): Promise<void> {
   const names = namesOf(databases);
   const { ask } = context.io;
   if (ask === null) {
@@ -164,8 +165,8 @@ async function confirmed(context: Context, databases: readonly ApiObject[]): Pro
   throw new Exit(EXIT.failed);
 }
 
-/** Gives what is left of it until it is gone; nothing when it is gone at once. */
-const askToRemove = (
+/** Returns the object while its deletion is pending, and undefined if it is already gone. */
+const requestDeletion = (
   context: Context,
   target: Target,
   options: DeleteOptions,
@@ -177,17 +178,17 @@ const askToRemove = (
     },
   });
 
-async function removed(
+async function awaitDeletion(
   context: Context,
   target: Target,
-  left: ApiObject | undefined,
+  remaining: ApiObject | undefined,
   options: DeleteOptions,
 ): Promise<void> {
   const { kind, namespace, name } = target;
   const keep = options.keepVolumes;
-  const what = `${kind.plural}/${name}`;
-  if (left !== undefined && options.wait) {
-    const asleep = (o: ApiObject | null): boolean =>
+  const reference = `${kind.plural}/${name}`;
+  if (remaining !== undefined && options.wait) {
+    const isSuspended = (o: ApiObject | null): boolean =>
       o !== null &&
       statusOf(o).phase === 'Suspended' &&
       statusOf(o).observedGeneration === o.metadata.generation;
@@ -196,17 +197,17 @@ async function removed(
       namespace,
       name,
       timeoutMillis: options.timeoutMillis,
-      // Another object of this name, made meanwhile, is not the one that was deleted.
-      reached: (o) => (keep ? asleep(o) : o === null || o.metadata.uid !== left.metadata.uid),
-      goal: `${keep ? 'suspension' : 'deletion'} of ${what}`,
+      // An object that was recreated under the same name has another uid.
+      reached: (o) => (keep ? isSuspended(o) : o === null || o.metadata.uid !== remaining.metadata.uid),
+      goal: `${keep ? 'suspension' : 'deletion'} of ${reference}`,
     });
   }
-  const said = `${what} ${outcome(left !== undefined && !options.wait, keep)}`;
-  context.terminal.out(context.output === 'name' ? what : said);
+  const line = `${reference} ${outcome(remaining !== undefined && !options.wait, keep)}`;
+  context.terminal.out(context.output === 'name' ? reference : line);
 }
 
-function outcome(underWay: boolean, keep: boolean): string {
-  if (underWay) return keep ? 'is being suspended' : 'is being deleted';
+function outcome(inProgress: boolean, keep: boolean): string {
+  if (inProgress) return keep ? 'is being suspended' : 'is being deleted';
   if (!keep) return 'deleted';
   return 'suspended: volumes, credentials and certificates are kept; apply the same file again to resume';
 }

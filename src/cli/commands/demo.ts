@@ -1,4 +1,4 @@
-/** `belay demo`: the whole path on one machine. Only the installed MongoDB binaries are kept. */
+/** `belay demo`: runs a temporary control plane and database. Only the installed MongoDB binaries are kept. */
 
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
@@ -25,7 +25,7 @@ import { statusOf } from '../display/rows.ts';
 import type { Io } from '../io.ts';
 import { packageFile } from '../packageFile.ts';
 import { apply } from './apply.ts';
-import { keepCa, withCa } from './connect.ts';
+import { cacheCaFile, withCa } from './connect.ts';
 import { mcpInstaller } from './mcpInstaller.ts';
 import { goalTest } from './wait.ts';
 
@@ -38,13 +38,13 @@ export interface DemoOptions extends InstallFlags {
 
 const EXAMPLE = packageFile('examples/replica-set.yaml');
 /** Creation takes seconds; a machine under load may take longer. */
-const READY_WITHIN = 180_000;
-const GONE_WITHIN = 120_000;
+const READY_TIMEOUT = 180_000;
+const DELETION_TIMEOUT = 120_000;
 
-/** No real binary can be had for one of the demo's databases. */
+/** No MongoDB binary is available for one of the demo's databases. */
 class NoBinary extends Error {}
 
-/** Runs on real MongoDB, and starts over on the simulator if no binary can be had. */
+/** Runs on real MongoDB, and starts again on the simulator if no binary is available. */
 export async function demo(options: DemoOptions, given: Io): Promise<void> {
   const io = withReplayableInput(given);
   const terminal = terminalOf(io, options.color === false);
@@ -98,10 +98,10 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       logFile: path.join(scratch, 'belay.log'),
     });
     terminal.err(`  control plane         ${local.server.url}   state in a temporary directory`);
-    const shown = show(contextFor(local, terminal, io, ended.signal), options, local, scratch);
-    // Ctrl-C ends the story wherever it is; how that story would have ended is of no interest then.
-    shown.catch(() => undefined);
-    const outcome = await Promise.race([shown, stopped.then(() => 'interrupted' as const)]);
+    const created = createDatabases(contextFor(local, terminal, io, ended.signal), options, local, scratch);
+    // After Ctrl-C, the outcome no longer matters.
+    created.catch(() => undefined);
+    const outcome = await Promise.race([created, stopped.then(() => 'interrupted' as const)]);
     if (outcome !== 'interrupted' && !options.once) {
       offerProfile({ server: local.server.url, tokenFile: local.server.tokenFile }, io.env, terminal);
       terminal.err(`  console      ${await local.server.createSignInLink()}`);
@@ -113,7 +113,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       ? new NoBinary([error.message, ...(installer?.problems ?? [])].join('\n    '))
       : error;
   } finally {
-    // From now on a second Ctrl-C ends the process; cleaning up is what is left to do.
+    // From here on, a second Ctrl-C ends the process.
     release();
     ended.abort();
     await installer?.close();
@@ -123,10 +123,15 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
   }
 }
 
-async function show(context: Context, options: DemoOptions, local: Local, scratch: string): Promise<'shown'> {
+async function createDatabases(
+  context: Context,
+  options: DemoOptions,
+  local: Local,
+  scratch: string,
+): Promise<'created'> {
   const started = Date.now();
   // Without a host, a database would be reported as blocked.
-  while (local.agent.connected().length === 0 && Date.now() - started < READY_WITHIN)
+  while (local.agent.connected().length === 0 && Date.now() - started < READY_TIMEOUT)
     await sleep(20, undefined, { signal: context.io.interrupted() });
   const { terminal } = context;
   const file = options.filename ?? EXAMPLE;
@@ -145,14 +150,14 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
   }
   for (const { metadata, spec } of clusters) {
     const { namespace, name } = metadata;
-    const what = `${namespace}/${name} (${String(spec['type'])}, ${String(spec['version'])})`;
-    terminal.err(`  applied               ${path.relative(process.cwd(), file)} → MongoDB ${what}\n`);
+    const summary = `${namespace}/${name} (${String(spec['type'])}, ${String(spec['version'])})`;
+    terminal.err(`  applied               ${path.relative(process.cwd(), file)} → MongoDB ${summary}\n`);
     const printed = new Set<string>();
     const ready = await follow(terminal.errIsTty ? context : { ...context, quiet: true }, {
       kind: await kindOf('mongodb'),
       namespace,
       name,
-      timeoutMillis: READY_WITHIN + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
+      timeoutMillis: READY_TIMEOUT + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
       reached: (object) => {
         const lines = object === null || terminal.errIsTty ? [] : milestones(object);
         for (const line of lines) if (!printed.has(line)) terminal.err(line);
@@ -164,10 +169,10 @@ async function show(context: Context, options: DemoOptions, local: Local, scratc
     terminal.err(`  ${'─'.repeat(58)}`);
     terminal.err(`  Ready in ${formatDuration(Date.now() - started)}`);
     if (ready === null) continue;
-    await proveIt(context, ready, scratch);
-    if (!options.once) sayNext(context, ready);
+    await writeAndRead(context, ready, scratch);
+    if (!options.once) printNextSteps(context, ready);
   }
-  return 'shown';
+  return 'created';
 }
 
 async function isInstalled({ client }: Context, version: unknown): Promise<boolean> {
@@ -205,14 +210,13 @@ function contextFor(
     terminal,
     output: 'table',
     quiet: false,
-    // Ctrl-C is the demo's own: cleaning up goes on to its end.
+    // The demo handles Ctrl-C itself, so that the cleanup is not interrupted.
     io: { ...io, interrupted: () => ended },
     now: () => Date.now(),
   };
 }
 
-/** The user of the demo: a MongoDBUser like any other. */
-const APP = (cluster: ApiObject) => ({
+const appUser = (cluster: ApiObject) => ({
   apiVersion: 'belay.dev/v1',
   kind: 'MongoDBUser',
   metadata: { name: `${cluster.metadata.name}-app`, namespace: cluster.metadata.namespace },
@@ -225,17 +229,17 @@ const APP = (cluster: ApiObject) => ({
 });
 
 /** Writes and reads a document through the official driver: TLS, SCRAM-SHA-256, majority. */
-async function proveIt(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
+async function writeAndRead(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
   const { terminal } = context;
   const { namespace, name } = cluster.metadata;
-  await context.client.request('POST', '/api/v1/apply', { body: APP(cluster) });
+  await context.client.request('POST', '/api/v1/apply', { body: appUser(cluster) });
   await follow(
     { ...context, quiet: true },
     {
       kind: await kindOf('mongodbuser'),
       namespace,
       name: `${name}-app`,
-      timeoutMillis: READY_WITHIN,
+      timeoutMillis: READY_TIMEOUT,
       reached: goalTest('Ready'),
       goal: 'user app to be Ready',
     },
@@ -247,7 +251,7 @@ async function proveIt(context: Context, cluster: ApiObject, scratch: string): P
   );
   const uri = withCa(
     connection,
-    connection.tls ? keepCa(connection.caPem, { XDG_CACHE_HOME: scratch }) : null,
+    connection.tls ? cacheCaFile(connection.caPem, { XDG_CACHE_HOME: scratch }) : null,
   );
   const client = new MongoClient(uri, { serverSelectionTimeoutMS: 20_000 });
   try {
@@ -268,10 +272,9 @@ async function proveIt(context: Context, cluster: ApiObject, scratch: string): P
   }
 }
 
-/** What to try while it runs. */
-function sayNext({ terminal, io }: Context, cluster: ApiObject): void {
+function printNextSteps({ terminal, io }: Context, cluster: ApiObject): void {
   const { name } = cluster.metadata;
-  const belay = ownName(io.env);
+  const belay = executableName(io.env);
   terminal.err('  in another terminal:');
   terminal.err(`    connect    ${belay} connect ${name} --user ${name}-app          (mongosh)`);
   terminal.err(`               ${belay} connect ${name} --user ${name}-app --print  (connection string)`);
@@ -279,15 +282,15 @@ function sayNext({ terminal, io }: Context, cluster: ApiObject): void {
   terminal.err(`               kill any mongod and watch: ${belay} get mongodb ${name} -w`);
 }
 
-/** How this program is called here: by its name where that works, else by its path. */
-function ownName(env: Io['env']): string {
+/** `belay` if it is on PATH, otherwise its relative path. */
+function executableName(env: Io['env']): string {
   const onPath = (env['PATH'] ?? '')
     .split(path.delimiter)
-    .some((folder) => folder !== '' && existsSync(path.join(folder, 'belay')));
+    .some((directory) => directory !== '' && existsSync(path.join(directory, 'belay')));
   return onPath ? 'belay' : path.relative(process.cwd(), packageFile('bin/belay'));
 }
 
-/** Deletes every cluster the proper way, then stops, then removes the folder. What can't be deleted is killed. */
+/** Deletes the databases, stops the daemons and removes the directory. If a deletion fails, it stops the members. */
 async function cleanUp(local: Local | null, scratch: string, terminal: Terminal, io: Io): Promise<void> {
   terminal.err('  cleaning up');
   if (local !== null) {
@@ -313,7 +316,7 @@ async function deleteAll(context: Context): Promise<void> {
       kind,
       namespace,
       name,
-      timeoutMillis: GONE_WITHIN,
+      timeoutMillis: DELETION_TIMEOUT,
       reached,
       goal: `deletion of ${name}`,
     });

@@ -16,7 +16,7 @@ import { switchedOff, tasksOf } from './maintenance.ts';
 import { type Finding, taskFindings } from './taskFindings.ts';
 import { type HostRow, inMaintenance } from './taskText.ts';
 
-/** `belay doctor`: looks, changes nothing. Exit 1 when something is wrong. */
+/** `belay doctor`. It changes nothing, and exits with 1 if it finds a problem. */
 export async function doctor(
   context: Context,
   options: { readonly binDir: string | undefined },
@@ -74,7 +74,7 @@ async function executables(binDir: string | undefined, env: NodeJS.ProcessEnv): 
 function shell(env: Readonly<Record<string, string | undefined>>): Finding {
   const found = (env['PATH'] ?? '')
     .split(path.delimiter)
-    .find((folder) => folder !== '' && existsSync(path.join(folder, 'mongosh')));
+    .find((directory) => directory !== '' && existsSync(path.join(directory, 'mongosh')));
   if (found !== undefined) return { level: 'ok', about: 'mongosh', message: `in ${found}` };
   return {
     level: 'warning',
@@ -112,8 +112,11 @@ function homeWritable(): Finding {
   }
 }
 
-/** A host that somebody works on may be down; any other may not. */
-async function awayHosts(context: Context, names: readonly string[]): Promise<readonly Finding[]> {
+/** A disconnected host is a problem unless it is in maintenance. */
+async function disconnectedHostFindings(
+  context: Context,
+  names: readonly string[],
+): Promise<readonly Finding[]> {
   if (names.length === 0) return [];
   const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
   return names.map((name): Finding => {
@@ -132,7 +135,7 @@ async function awayHosts(context: Context, names: readonly string[]): Promise<re
 async function server(context: Context): Promise<readonly Finding[]> {
   try {
     const hosts = await context.client.get<ApiList>('/api/v1/hosts');
-    const away = hosts.items.filter(
+    const disconnected = hosts.items.filter(
       (h) => h.spec['lost'] !== true && (h.status as { connected?: boolean } | undefined)?.connected !== true,
     );
     const findings: Finding[] = [
@@ -163,9 +166,9 @@ async function server(context: Context): Promise<readonly Finding[]> {
       // A token that cannot list all databases still gets the other findings.
       ...databaseFindings(await listAll(context.client, objectPath('mongodb', null)).catch(() => [])),
       ...taskFindings(await tasksOf(context), context.now()),
-      ...(await awayHosts(
+      ...(await disconnectedHostFindings(
         context,
-        away.map((h) => h.metadata.name),
+        disconnected.map((h) => h.metadata.name),
       )),
     ];
   } catch (error) {

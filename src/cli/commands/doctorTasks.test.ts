@@ -1,4 +1,4 @@
-/** What `belay doctor` says of maintenance tasks. */
+/** The findings of `belay doctor` about maintenance tasks. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { CliRig } from '../../../test/support/cli/rig.ts';
 import { makeTopologyCli } from '../../../test/support/cli/topology.ts';
@@ -9,7 +9,7 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
-test('C6.4 doctor tells what tasks hold, and which are overdue, wait long or were forgotten', async () => {
+test('C6.4 doctor lists held locks, and overdue, long-pending and stale tasks', async () => {
   const { belay, api } = cli;
   const doctor = async () =>
     (await belay(['doctor'])).out

@@ -10,7 +10,7 @@ export interface EventOptions {
   readonly allNamespaces: boolean;
 }
 
-/** `belay events [KIND NAME] [-w]`: the newest last; with `-w` on as they come. */
+/** `belay events [KIND NAME] [-w]`, oldest first. */
 export async function events(
   context: Context,
   words: readonly string[],
@@ -33,24 +33,24 @@ export async function events(
     return;
   }
   const widths: Widths = [];
-  let waiting: ApiObject[] | null = [];
+  let buffered: ApiObject[] | null = [];
   const rows = (items: readonly ApiObject[]) =>
     rowsOf('Event', items, wide, options.allNamespaces, context.now());
   for await (const event of client.watch(path, {}, context.io.interrupted())) {
     if (output === 'name') {
       if (event.type !== 'LISTED') terminal.out(nameOf(event.object));
     } else if (event.type === 'LISTED') {
-      const shown = rows(waiting ?? []);
-      if (structured(context) === null && waiting !== null)
+      const shown = rows(buffered ?? []);
+      if (structured(context) === null && buffered !== null)
         terminal.out(table(shown.headings, shown.rows, { widths }));
-      waiting = null;
+      buffered = null;
     } else if (structured(context) !== null) terminal.out(JSON.stringify(event.object));
-    else if (waiting !== null) waiting.push(event.object);
+    else if (buffered !== null) buffered.push(event.object);
     else terminal.out(table(null, rows([event.object]).rows, { widths }));
   }
 }
 
-/** What is gone, a task that has ended for one, leaves its events. */
+/** Events outlast their object, such as a finished task. */
 async function itemsOf(
   { client, namespace }: Context,
   path: string,

@@ -8,7 +8,7 @@ export interface GetOptions {
   readonly watch: boolean;
   readonly allNamespaces: boolean;
   readonly selector: string | undefined;
-  /** What is said when there is none; absent: that none was found. */
+  /** Replaces the message for an empty list. */
   readonly none?: string | undefined;
 }
 
@@ -23,21 +23,21 @@ interface Found {
 /** `belay get KIND [NAME…] [-w]`, `KIND/NAME…`, `KIND,KIND` or `all`. */
 export async function get(context: Context, words: readonly string[], options: GetOptions): Promise<void> {
   const [first = '', ...names] = words;
-  const several = first.toLowerCase() === 'all' ? ALL : first.split(',');
-  if (several.length > 1) {
+  const kindNames = first.toLowerCase() === 'all' ? ALL : first.split(',');
+  if (kindNames.length > 1) {
     if (names.length > 0 || options.watch || first.includes('/'))
       throw new BelayError('Usage', 'multiple kinds can only be listed', {
         retry: 'never',
         fix: 'specify one kind',
       });
     const found: Found[] = [];
-    for (const name of several) found.push(await listed(context, await kindOf(name), options));
+    for (const name of kindNames) found.push(await listObjects(context, await kindOf(name), options));
     return print(context, found, options, false);
   }
   const target = await targetsOf(words);
   if (options.watch) return watch(context, target, options);
   if (target.names.length === 0)
-    return print(context, [await listed(context, target.kind, options)], options, false);
+    return print(context, [await listObjects(context, target.kind, options)], options, false);
   const objects: ApiObject[] = [];
   for (const name of target.names)
     objects.push(
@@ -46,15 +46,15 @@ export async function get(context: Context, words: readonly string[], options: G
   return print(context, [{ kind: target.kind, objects }], options, objects.length === 1);
 }
 
-async function listed(context: Context, kind: ApiKind, options: GetOptions): Promise<Found> {
+async function listObjects(context: Context, kind: ApiKind, options: GetOptions): Promise<Found> {
   const path = objectPath(kind.plural, options.allNamespaces ? null : placeOf(context, kind));
-  // Names of secrets come in one piece and have no labels.
+  // The list of secrets has no pages or labels.
   if (kind.kind === 'Secret') return { kind, objects: (await context.client.get<ApiList>(path)).items };
   const objects = await listAll(context.client, path, options.selector);
   return { kind, objects: kind.kind === 'Operation' ? objects.toSorted(byAge) : objects };
 }
 
-/** What was asked for is a history: the newest last. */
+/** Oldest first. */
 const byAge = ({ metadata: a }: ApiObject, { metadata: b }: ApiObject): number =>
   a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name);
 
@@ -105,7 +105,7 @@ export async function print(
 const withNamespace = (kind: ApiKind, options: GetOptions): boolean =>
   options.allNamespaces && kind.namespaced;
 
-/** One row for each change that shows; columns stay where they were as far as they can. Ctrl-C is the normal end. */
+/** Prints a row for each visible change, until Ctrl-C. Columns only grow. */
 async function watch(
   context: Context,
   { kind, names }: { readonly kind: ApiKind; readonly names: readonly string[] },
@@ -114,7 +114,6 @@ async function watch(
   const { client, terminal, output, io } = context;
   const path = objectPath(kind.plural, options.allNamespaces ? null : placeOf(context, kind));
   const query = {
-    // Events have neither labels nor names to choose by.
     labelSelector: options.selector,
     fieldSelector: names.length === 1 ? `metadata.name=${names[0]}` : undefined,
   };
@@ -128,7 +127,7 @@ async function watch(
     if (names.length > 0 && !names.includes(object.metadata.name)) continue;
     const format = structured(context);
     if (format !== null) {
-      // One object a line, so that a program can read them as they come.
+      // One object per line, for streaming.
       const change = { type, object };
       terminal.out(format === 'json' ? JSON.stringify(change) : `---\n${await asText(change, format)}`);
     } else if (output === 'name') terminal.out(`${kind.plural}/${object.metadata.name}`);
@@ -141,7 +140,7 @@ async function rowPrinter(context: Context, kind: ApiKind, options: GetOptions) 
   const paint = await painter(terminal);
   const widths: Widths = [];
   const shown = new Map<string, string>();
-  let waiting: string[][] | null = [];
+  let buffered: string[][] | null = [];
   const head = rowsOf(kind.kind, [], context.output === 'wide', withNamespace(kind, options), 0).headings;
   const print = (rows: readonly string[][]): void => {
     if (rows.length > 0) terminal.outRaw(table(null, rows, { widths, paint }));
@@ -157,20 +156,20 @@ async function rowPrinter(context: Context, kind: ApiKind, options: GetOptions) 
       );
       const [row = []] = rows;
       const key = `${object.metadata.namespace}/${object.metadata.name}`;
-      // The age changes by itself: a row that differs in nothing else says nothing new.
-      const essence = row.filter((_, at) => head[at] !== 'AGE' && head[at] !== 'LAST SEEN').join('\0');
-      if (type !== 'DELETED' && shown.get(key) === essence) return;
+      // A row that differs only in its age is not printed again.
+      const content = row.filter((_, at) => head[at] !== 'AGE' && head[at] !== 'LAST SEEN').join('\0');
+      if (type !== 'DELETED' && shown.get(key) === content) return;
       if (type === 'DELETED') shown.delete(key);
-      else shown.set(key, essence);
+      else shown.set(key, content);
       const line = type === 'DELETED' ? [...row, 'deleted'] : row;
-      if (waiting === null) print([line]);
-      else waiting.push(line);
+      if (buffered === null) print([line]);
+      else buffered.push(line);
     },
-    /** What is there comes as one table. */
+    /** Prints the initial list as one table. */
     flush: (): void => {
-      if (waiting === null) return;
-      terminal.outRaw(table(head, waiting, { widths, paint }));
-      waiting = null;
+      if (buffered === null) return;
+      terminal.outRaw(table(head, buffered, { widths, paint }));
+      buffered = null;
     },
   };
 }

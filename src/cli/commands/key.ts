@@ -2,7 +2,7 @@ import path from 'node:path';
 import { rotateMasterKeyOf } from '../../server/auth/masterKey.ts';
 import { systemClock } from '../../server/clock.ts';
 
-/** `belay key rotate`: all secrets under a new master key in one transaction; the old key file is kept beside it. */
+/** `belay key rotate`: re-encrypts all secrets in one transaction, and keeps the old key file. */
 export async function rotateKey(
   options: { readonly data: string; readonly store?: string; readonly masterKeyFile?: string },
   out: (text: string) => void,

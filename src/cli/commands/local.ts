@@ -1,4 +1,4 @@
-/** Verbs that need no control plane: explain, catalog, convert. */
+/** The subcommands that need no control plane: explain, catalog and convert. */
 import { BelayError, type Problem } from '../../base/error.ts';
 import { withOptionalCertificates } from '../../model/convert/optionalCertificates.ts';
 import {
@@ -79,7 +79,7 @@ export async function catalog(context: Context): Promise<void> {
   );
 }
 
-/** `belay convert -f FILE`: the document in this project's language, and what has no counterpart. */
+/** `belay convert -f FILE`: prints the documents as belay.dev/v1, and reports the fields that have no equivalent. */
 export async function convert(context: Context, files: readonly string[]): Promise<void> {
   const { documents, problems } = await readSources(files, context.io.stdin);
   const reports: Report[] = [...syntaxReports(problems)];
@@ -141,13 +141,13 @@ async function documentsText(documents: readonly unknown[], json: boolean): Prom
   return (await Promise.all(documents.map((document) => asText(document, 'yaml')))).join('\n---\n');
 }
 
-/** `mongodb/orders`, as other verbs print it. */
+/** Such as `mongodb/orders`. */
 async function nameOf(document: unknown): Promise<string> {
   const { kind, metadata } = document as { kind: string; metadata: { name: string } };
   return `${(await kindOf(kind)).plural}/${metadata.name}`;
 }
 
-/** Without the defaults a person did not write. */
+/** Adds no defaults. */
 function toBelayDocument(value: unknown): unknown {
   const foreign = (value as { apiVersion?: unknown }).apiVersion === MONGODB_COM;
   return foreign ? withOptionalCertificates(convertMongodbCom(mapAt(value)).document ?? {}) : value;

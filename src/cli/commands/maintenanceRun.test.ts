@@ -27,7 +27,7 @@ function held(): { readonly command: readonly string[]; readonly release: () => 
 }
 
 /** Each sleep advances the control plane's clock and then calls `each`. */
-function playedTime(each: () => Promise<void> | void = () => {}): NonNullable<RunOptions['sleep']> {
+function fakeTime(each: () => Promise<void> | void = () => {}): NonNullable<RunOptions['sleep']> {
   let turn: Promise<unknown> = Promise.resolve();
   return (millis, signal) => {
     turn = turn.then(async () => {
@@ -55,7 +55,7 @@ test('C6.1 C1.3 S13 run renews the lock for as long as the command runs', async 
   const { command, release } = held();
   const from = cli.api.clock.now();
   let seen: readonly string[] | null = null;
-  const sleep = playedTime(async () => {
+  const sleep = fakeTime(async () => {
     if (seen !== null || cli.api.clock.now() < from + 45 * MINUTE) return;
     seen = await tasks();
     await release();
@@ -71,7 +71,7 @@ test('C6.1 S13 run warns when it loses a lock during the command, and continues'
   const { command, release } = held();
   let taken = false;
   const ran = await roll(['--hosts', 'y1,y2', '--duration', '10m'], command, {
-    sleep: playedTime(async () => {
+    sleep: fakeTime(async () => {
       if (taken) return;
       taken = true;
       await cli.belay(['maintenance', 'complete', 'roll', '--host', 'y1']);
@@ -87,11 +87,11 @@ test('C6.1 S13 run warns when it loses a lock during the command, and continues'
   expect(await tasks()).toEqual([]);
 });
 
-/** Requests fail while `away` is true. */
+/** Requests fail while `unreachable` is true. */
 const flaky =
-  (away: () => boolean): typeof fetch =>
+  (unreachable: () => boolean): typeof fetch =>
   (...given) =>
-    away()
+    unreachable()
       ? Promise.reject(new TypeError('fetch failed', { cause: new Error('connect ECONNREFUSED') }))
       : fetch(...given);
 
@@ -102,7 +102,7 @@ test('C6.1 run survives and reports a short outage of the control plane', async 
   let over = false;
   const ran = await roll(['--hosts', 'y1,y2', '--duration', '20m'], command, {
     fetch: flaky(() => now() > MINUTE && now() < 14 * MINUTE),
-    sleep: playedTime(async () => {
+    sleep: fakeTime(async () => {
       if (over || now() < 25 * MINUTE) return;
       over = true;
       expect(await tasks()).toEqual(['roll: y1 performed,y2 pending']);
@@ -117,12 +117,12 @@ test('C6.1 run survives and reports a short outage of the control plane', async 
 test('C6.1 run gives up after a long outage, waits for its command and lists the remaining locks', async () => {
   const from = cli.api.clock.now();
   const { command, release } = held();
-  let away = false;
+  let unreachable = false;
   const ran = await roll(['--hosts', 'y1,y2', '--duration', '10m'], command, {
-    fetch: flaky(() => away),
-    sleep: playedTime(),
+    fetch: flaky(() => unreachable),
+    sleep: fakeTime(),
     onText: (text) => {
-      if (text.includes('started y1')) away = true;
+      if (text.includes('started y1')) unreachable = true;
       if (text.includes('cannot renew the lock')) void release();
     },
   });
@@ -140,7 +140,7 @@ test('C6.1 create --wait survives an outage of the control plane; Ctrl-C keeps t
   const wait = ['maintenance', 'create', '--host', 'y1', '--wait', '--name'];
   const ran = await cli.belay([...wait, 'second'], {
     fetch: flaky(() => now() > 1000 && now() < 5 * MINUTE),
-    sleep: playedTime(),
+    sleep: fakeTime(),
   });
   expect([ran.code, ran.out]).toEqual([0, expect.stringContaining('task second   1 action, granted')]);
   expect(ran.err).toMatch(/retrying for up to 15 min[^\n]*\nreconnected to the control plane after 4 min\n$/);
@@ -186,7 +186,7 @@ test('C6.1 S13 a second Ctrl-C lists the remaining locks and withdraws the pendi
   const ran = await roll(['--hosts', 'y1,y2', '--duration', '10m'], ['sh', script], {
     signal: stop.signal,
     insist: insist.signal,
-    sleep: playedTime(),
+    sleep: fakeTime(),
     fetch: async (...given) => {
       const answer = await fetch(...given);
       if (String(given[0]).endsWith('/withdraw')) insist.abort();
@@ -209,7 +209,7 @@ test('C6.1 S13 run fails and stops if a host does not recover', async () => {
     ['--hosts', 'y1,y2', '--duration', '2m', '--settle', '5s'],
     ['sh', script, '{host}'],
     {
-      sleep: playedTime(async () => {
+      sleep: fakeTime(async () => {
         const nodes = [{ id: 1, state: 'Down' }];
         await cli.api.call('POST', '/api/v1/topologies/ydb/health', { body: { nodes } });
       }),
@@ -226,7 +226,7 @@ test('C6.1 S13 run fails and stops if a host does not recover', async () => {
 test('C6.1 run fails and lists the skipped hosts if its task is dropped', async () => {
   const { command, release } = held();
   const ran = await roll(['--hosts', 'y1,y2'], command, {
-    sleep: playedTime(),
+    sleep: fakeTime(),
     onText: (text) => {
       if (text.includes('started y1')) void cli.belay(['maintenance', 'drop', 'roll']).then(release);
     },

@@ -105,7 +105,7 @@ class RollingRun {
     this.#left = new Set(task.groups.flat().map(nameOf));
     this.#paint = context.quiet ? () => {} : makePainter(context.terminal);
     this.#stop = context.io.interrupted();
-    this.#quit = context.io.insisted();
+    this.#quit = context.io.interruptedAgain();
     this.#reconnector = new Reconnector(context);
     this.#stop.addEventListener('abort', () => this.#onInterrupt());
   }
@@ -164,7 +164,7 @@ class RollingRun {
     const target = targetOf(job.action, this.#topology, await this.#nodes());
     if (this.#stop.aborted) return;
     const over = new AbortController();
-    const kept = this.#renewLock(job, AbortSignal.any([over.signal, this.#quit]));
+    const renewal = this.#renewLock(job, AbortSignal.any([over.signal, this.#quit]));
     try {
       job.command = start(this.#context, this.#options.command, job.name, target);
       this.#left.delete(job.name);
@@ -173,7 +173,7 @@ class RollingRun {
       await this.#recordResult(job, target, end);
     } finally {
       over.abort();
-      await kept;
+      await renewal;
     }
     if (!this.#quit.aborted && !job.lost) await this.#release(job);
     this.#jobs.delete(job.id);
@@ -208,8 +208,8 @@ class RollingRun {
     await pause(this.#context, this.#options.settleMillis, this.#stop);
     for (;;) {
       if (this.#stop.aborted) return [];
-      const there = (await this.#nodes()).filter((n) => keys.has(n.key) && n.state !== 'Up');
-      const down = there.map((n) => n.name);
+      const unhealthy = (await this.#nodes()).filter((n) => keys.has(n.key) && n.state !== 'Up');
+      const down = unhealthy.map((n) => n.name);
       if (down.length === 0 || this.#context.now() >= until) return down;
       job.doing = `waiting for ${down.join(', ')}`;
       await pause(this.#context, SECOND, this.#stop);
@@ -227,12 +227,12 @@ class RollingRun {
       }
       const body = { ids: [job.id], duration: `${job.duration}ms` };
       try {
-        const askedAt = await this.#reconnector.send(async () => {
+        const requestedAt = await this.#reconnector.send(async () => {
           const at = this.#context.now();
           await this.#context.client.request('POST', path, { body });
           return at;
         }, over);
-        job.until = askedAt + job.duration;
+        job.until = requestedAt + job.duration;
       } catch (failure) {
         if (over.aborted) return;
         return this.#warnRenewalFailed(job, failure);
@@ -259,7 +259,7 @@ class RollingRun {
         () => this.#context.client.request('POST', `${taskPath(this.#name)}/complete`, complete),
         this.#quit,
       )
-      .catch(unlessGone);
+      .catch(ignoreNotFound);
   }
 
   /** Sets `#task` to null if the task has ended. */
@@ -271,7 +271,7 @@ class RollingRun {
       )
       .catch((failure) => {
         if (this.#stop.aborted || this.#isDisabled(failure)) return this.#task;
-        return unlessGone(failure);
+        return ignoreNotFound(failure);
       });
   }
 
@@ -358,7 +358,7 @@ class RollingRun {
 const iso = (at: Millis): string => new Date(at).toISOString();
 
 /** Converts `NotFound` to null. */
-function unlessGone(failure: unknown): null {
+function ignoreNotFound(failure: unknown): null {
   if (failure instanceof BelayError && failure.code === 'NotFound') return null;
   throw failure;
 }

@@ -1,4 +1,4 @@
-/** How verbs of operations end when an operation ends in one way or another (A13.1): scripts rely on it. */
+/** The exit codes for each outcome of an operation, which scripts rely on (A13.1). */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type CliRig, makeCli } from '../../../test/support/cli/rig.ts';
 
@@ -8,7 +8,7 @@ beforeEach(async () => {
 });
 afterEach(() => cli.close());
 
-/** A record that nobody works on: its database is not there. */
+/** An operation that is never reconciled, because its database does not exist. */
 async function record(name: string, state: string, message = ''): Promise<void> {
   const object = await cli.api.store.create({
     kind: 'Operation',
@@ -25,7 +25,7 @@ const become = (name: string, uid: string, state: string, message = '') =>
     status: [{ key: { kind: 'Operation', namespace: 'default', name }, uid, value: { state, message } }],
   });
 
-test('A13.1 wait exits 1 as soon as one of several ended otherwise, whichever it is', async () => {
+test('A13.1 wait exits with 1 if any of several operations ends in another state', async () => {
   await record('good', 'Succeeded');
   await record('bad', 'Failed', 'no host');
   const wait = async (...words: readonly string[]) => (await cli.belay(['wait', 'operation', ...words])).code;
@@ -40,7 +40,7 @@ test.each([
   ['Cancelled', 0],
   ['Succeeded', 1],
   ['Failed', 1],
-])('A13.1 cancel of one that ends %s exits %i', async (state, code) => {
+])('A13.1 cancel of an operation that ends %s exits with %i', async (state, code) => {
   await record('late', 'Running');
   const key = { kind: 'Operation', namespace: 'default', name: 'late' };
   let asked = false;
@@ -56,7 +56,7 @@ test.each([
   expect(ran).toMatchObject({ code, out: `operations/late ${state}: so it is\n` });
 });
 
-test('A13.1 a restart that somebody else cancels exits 1', async () => {
+test('A13.1 restart exits with 1 if another user cancels it', async () => {
   await cli.belay(['apply', '-q', '-f', '-'], {
     stdin:
       'apiVersion: belay.dev/v1\nkind: MongoDB\nmetadata: { name: orders }\nspec: { type: ReplicaSet, version: 8.0.32-14, members: 3, paused: true }\n',
@@ -77,7 +77,7 @@ test('A13.1 a restart that somebody else cancels exits 1', async () => {
   expect(out).toMatch(/^operations\/orders-restart-\w{4} Cancelled: cancelled before it started\n$/);
 });
 
-test('A13.1 operations are listed the newest last, those of one database when it is named', async () => {
+test('A13.1 operations are listed oldest first, optionally for one database', async () => {
   await record('zebra', 'Succeeded');
   await record('apple', 'Failed', 'no host');
   await cli.api.store.create({

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type CliRig, makeCli, ORDERS_YAML, type Ran } from '../../../test/support/cli/rig.ts';
 import { ORDERS } from '../../../test/support/server/rig.ts';
 import { SECOND } from '../../base/units.ts';
-import { isKept } from './operations.ts';
+import { isCancelRefused } from './operations.ts';
 
 let cli: CliRig;
 beforeEach(async () => {
@@ -15,7 +15,7 @@ afterEach(() => cli.close());
 const pause = (paused: boolean) =>
   cli.api.call('PATCH', ORDERS, { body: { spec: { paused } }, type: 'application/merge-patch+json' });
 
-/** Runs a verb that follows something, while time goes by until it ends. */
+/** Runs a subcommand and advances the clock until it ends. */
 async function following(args: readonly string[], onText: (text: string) => void = () => {}): Promise<Ran> {
   let over = false;
   const running = cli.belay(args, { onText }).finally(() => {
@@ -30,7 +30,7 @@ async function following(args: readonly string[], onText: (text: string) => void
 
 const named = (text: string): string => /orders-[a-z-]+-[a-z2-9]{4}/.exec(text)?.[0] ?? '';
 
-test('A13.1 restart prints its operation, follows it member by member, and ends with how it went', async () => {
+test('A13.1 restart prints its operation, the progress of each member and the outcome', async () => {
   const { code, out, err } = await following(['restart', 'orders', '--member', 'orders-2']);
   const name = named(out);
   expect({ code, out }).toEqual({
@@ -51,19 +51,19 @@ test('A13.1 restart prints its operation, follows it member by member, and ends 
   expect(described.out).toContain('Completed    orders-2\n');
   expect(described.out).toContain('Requester    the admin\n');
   const { out: events } = await cli.belay(['events', 'mongodb', 'orders']);
-  const told = events.split('\n').flatMap((line) => /Operation\w+ .*/.exec(line)?.[0] ?? []);
-  expect(told.map((line) => line.replace(/ +mongodb\/orders +/, ' '))).toEqual([
+  const recorded = events.split('\n').flatMap((line) => /Operation\w+ .*/.exec(line)?.[0] ?? []);
+  expect(recorded.map((line) => line.replace(/ +mongodb\/orders +/, ' '))).toEqual([
     `OperationStarted Restart ${name} (requested by the admin) started`,
     `OperationSucceeded Restart ${name} (requested by the admin): 1 member was restarted`,
   ]);
-  // How it ended is said once.
+  // The outcome is printed once.
   expect(err).toContain('  state      Succeeded  100 %\n');
   const nobody = await cli.belay(['operations', 'nobody']);
   expect(nobody).toMatchObject({ code: 1, out: '' });
   expect(nobody.err).toBe('error NotFound: mongodb default/nobody does not exist\nfix: available: orders\n');
 });
 
-test('a database without operations has none, and is not mistaken for one that does not exist', async () => {
+test('a database without operations is distinguished from a missing database', async () => {
   expect(await cli.belay(['operations', 'orders'])).toMatchObject({
     code: 0,
     out: '',
@@ -75,7 +75,7 @@ test('a database without operations has none, and is not mistaken for one that d
   });
 });
 
-test('A13.1 --no-wait says how to watch and to stop; cancel stops it; wait tells by its exit code how it ended', async () => {
+test('A13.1 --no-wait prints how to wait and cancel; cancel stops it; wait exits by its outcome', async () => {
   await pause(true);
   const asked = await cli.belay(['restart', 'mongodb/orders', '--no-wait']);
   const name = named(asked.out);
@@ -103,7 +103,7 @@ test('A13.1 --no-wait says how to watch and to stop; cancel stops it; wait tells
   expect(twice.err).toContain(`${name} has ended: Cancelled`);
 });
 
-test('A13.1 what cannot be stopped safely any more is seen by what it says: cancel waits for nothing then', () => {
+test('A13.1 cancel does not wait for an operation that cannot stop safely', () => {
   const operation = (status: Readonly<Record<string, unknown>>) =>
     ({ metadata: { name: 'x' }, status }) as never;
   const kept = {
@@ -112,15 +112,15 @@ test('A13.1 what cannot be stopped safely any more is seen by what it says: canc
     message: 'not cancelled: it goes on',
     state: 'Running',
   };
-  expect(isKept(operation(kept))).toBe(true);
-  expect(isKept(operation({ ...kept, cancelRequested: false }))).toBe(false);
-  expect(isKept(operation({ ...kept, cancellable: true }))).toBe(false);
-  // Its answer is from before it was asked.
-  expect(isKept(operation({ ...kept, message: 'restarts' }))).toBe(false);
-  expect(isKept(null)).toBe(false);
+  expect(isCancelRefused(operation(kept))).toBe(true);
+  expect(isCancelRefused(operation({ ...kept, cancelRequested: false }))).toBe(false);
+  expect(isCancelRefused(operation({ ...kept, cancellable: true }))).toBe(false);
+  // This status predates the cancellation request.
+  expect(isCancelRefused(operation({ ...kept, message: 'restarts' }))).toBe(false);
+  expect(isCancelRefused(null)).toBe(false);
 });
 
-test('A13.1 Ctrl-C leaves an operation running and says how to watch and how to stop it', async () => {
+test('A13.1 Ctrl-C leaves an operation running, and prints how to wait and cancel', async () => {
   await pause(true);
   const stop = new AbortController();
   let seen = '';
@@ -139,7 +139,7 @@ test('A13.1 Ctrl-C leaves an operation running and says how to watch and how to 
   expect(body.status).toMatchObject({ state: 'Waiting', cancelRequested: false });
 });
 
-test('operations that are refused exit 4 with the reason, and every verb asks for what its name says', async () => {
+test('a refused operation exits with 4, and each subcommand requests its own type', async () => {
   const refused = await cli.belay(['restart', 'orders', '--member', 'orders-9']);
   expect(refused).toMatchObject({ code: 4, out: '' });
   expect(refused.err).toContain('member orders-9 does not exist');

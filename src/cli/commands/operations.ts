@@ -1,4 +1,4 @@
-/** Operations: ask for one, follow it, list them, cancel one. */
+/** Requests, follows, lists and cancels operations. */
 
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
@@ -14,27 +14,31 @@ import { EXIT, Exit } from '../exit.ts';
 import { get } from './get.ts';
 import { showPlans } from './plan.ts';
 
-/** What is asked for: an operation's spec without its target. */
-export type Wish = Readonly<Record<string, unknown>> & { readonly type: string };
+/** An operation's spec without its database. */
+export type OperationSpec = Readonly<Record<string, unknown>> & { readonly type: string };
 
-export interface AskOptions {
-  /** Follow it to its end. */
+export interface OperationOptions {
+  /** Wait until the operation ends. */
   readonly wait: boolean;
   /** Only show the steps. */
   readonly plan: boolean;
   readonly timeoutMillis: Millis;
 }
 
-/** Whether an operation is over. */
 export const hasEnded = (object: ApiObject | null): boolean =>
   object !== null && isOperationOver(statusOf(object).state);
 
-/** Names as verbs print them, `mongodb/orders` or `operations/orders-restart-x7k2`, are taken too. */
-const bare = (word: string, kinds: RegExp): string => word.replace(kinds, '');
+/** Removes the kind from `mongodb/orders` or `operations/orders-restart-x7k2`. */
+const withoutKind = (word: string, kinds: RegExp): string => word.replace(kinds, '');
 
-/** `belay restart NAME` and its like: asks, prints the operation, follows it. Exit 0 when it succeeded, 1 when not. */
-export async function ask(context: Context, name: string, wish: Wish, options: AskOptions): Promise<void> {
-  const body = { spec: { ...wish, mongodbResourceRef: { name: bare(name, /^(mongodbs?|mdb)\//i) } } };
+/** Requests an operation, as `belay restart NAME` does, and follows it. Exits with 1 unless it succeeds. */
+export async function requestOperation(
+  context: Context,
+  name: string,
+  spec: OperationSpec,
+  options: OperationOptions,
+): Promise<void> {
+  const body = { spec: { ...spec, mongodbResourceRef: { name: withoutKind(name, /^(mongodbs?|mdb)\//i) } } };
   const path = objectPath('operations', context.namespace);
   if (options.plan) {
     const answer = await context.client.request<PlanAnswer>('POST', path, {
@@ -43,26 +47,26 @@ export async function ask(context: Context, name: string, wish: Wish, options: A
     });
     return showPlans(context, [answer]);
   }
-  const asked = await context.client.request<ApiObject>('POST', path, { body });
-  const what = `operations/${asked.metadata.name}`;
-  if (!options.wait) return show(context, asked, `${what} requested`, hint(asked));
-  if (!context.quiet) context.terminal.err(`${what} requested`);
-  const object = await followed(context, asked.metadata.name, options.timeoutMillis);
+  const requested = await context.client.request<ApiObject>('POST', path, { body });
+  const reference = `operations/${requested.metadata.name}`;
+  if (!options.wait) return show(context, requested, `${reference} requested`, hint(requested));
+  if (!context.quiet) context.terminal.err(`${reference} requested`);
+  const object = await followed(context, requested.metadata.name, options.timeoutMillis);
   await show(context, object, outcome(object), null);
   if (statusOf(object).state !== 'Succeeded') throw new Exit(EXIT.failed);
 }
 
-/** One line about how it ended. */
+/** The operation's state and message on one line. */
 export function outcome(object: ApiObject): string {
   const { state = 'Waiting', message } = statusOf(object);
-  const what = `operations/${object.metadata.name} ${state}`;
-  return message === undefined || message === '' ? what : `${what}: ${message}`;
+  const reference = `operations/${object.metadata.name} ${state}`;
+  return message === undefined || message === '' ? reference : `${reference}: ${message}`;
 }
 
 const hint = ({ metadata }: ApiObject): string =>
   `wait: ${belay(metadata.namespace, 'wait', 'operation', metadata.name)}   cancel: ${belay(metadata.namespace, 'cancel', metadata.name)}`;
 
-/** Follows to the end. Ctrl-C and the end of patience leave it running and say so. */
+/** Shows progress until the operation ends. After Ctrl-C or a timeout, it keeps running. */
 export async function followed(
   context: Context,
   name: string,
@@ -82,9 +86,9 @@ export async function followed(
     });
     if (end !== null) return end;
   } catch (failure) {
-    const left = failure instanceof Exit && failure.code === EXIT.interrupted;
-    const late = failure instanceof BelayError && failure.code === 'WaitTimedOut';
-    if ((left || late) && !context.quiet)
+    const interrupted = failure instanceof Exit && failure.code === EXIT.interrupted;
+    const timedOut = failure instanceof BelayError && failure.code === 'WaitTimedOut';
+    if ((interrupted || timedOut) && !context.quiet)
       context.terminal.err(
         `operations/${name} continues in the background\n  wait     ${belay(context.namespace, 'wait', 'operation', name)}\n  cancel   ${belay(context.namespace, 'cancel', name)}`,
       );
@@ -95,10 +99,7 @@ export async function followed(
   });
 }
 
-/**
- * `belay wait operation NAME…`: until each has come to a state, Succeeded when none is named. One that ended in another state
- * will never come to it: exit 1 with what it says.
- */
+/** `belay wait operation NAME…`. Exits with 1 if an operation ends in another state than `goal`. */
 export async function waitForOperations(
   context: Context,
   names: readonly string[],
@@ -134,56 +135,56 @@ export async function waitForOperations(
   if (failed) throw new Exit(EXIT.failed);
 }
 
-async function show(context: Context, object: ApiObject, line: string, remark: string | null): Promise<void> {
+async function show(context: Context, object: ApiObject, line: string, note: string | null): Promise<void> {
   const { terminal, output, quiet } = context;
   const format = structured(context);
   if (format !== null) terminal.out(await asText(object, format));
   else terminal.out(output === 'name' ? `operations/${object.metadata.name}` : inLine(line));
-  if (remark !== null && !quiet) terminal.err(remark);
+  if (note !== null && !quiet) terminal.err(note);
 }
 
-/** `belay operations [NAME]`: all of them, or those of one database, the newest last. */
+/** `belay operations [NAME]`, oldest first. */
 export async function operations(
   context: Context,
   name: string | undefined,
   options: { readonly watch: boolean; readonly allNamespaces: boolean },
 ): Promise<void> {
-  const target = name === undefined ? undefined : bare(name, /^(mongodbs?|mdb)\//i);
+  const target = name === undefined ? undefined : withoutKind(name, /^(mongodbs?|mdb)\//i);
   const selector = target === undefined ? undefined : `belay.dev/mongodb=${target}`;
   if (target !== undefined && !options.watch && !options.allNamespaces) {
-    const some = await listAll(context.client, objectPath('operations', context.namespace), selector);
-    // None of its own: is there such a database at all? `NotFound` says what there is instead.
-    if (some.length === 0) await context.client.get(objectPath('mongodb', context.namespace, target));
+    const found = await listAll(context.client, objectPath('operations', context.namespace), selector);
+    // Throws `NotFound` if the database does not exist.
+    if (found.length === 0) await context.client.get(objectPath('mongodb', context.namespace, target));
   }
   const none = target === undefined ? undefined : `${target} has no operations`;
   return get(context, ['operations'], { ...options, selector, none });
 }
 
-/** It was asked to stop and cannot be stopped safely now. */
-export const isKept = (object: ApiObject | null): boolean => {
+/** Cancellation was requested, but the operation cannot stop safely now. */
+export const isCancelRefused = (object: ApiObject | null): boolean => {
   if (object === null) return false;
   const { cancelRequested, cancellable, message } = statusOf(object);
   return cancelRequested === true && cancellable === false && message?.startsWith('not cancelled') === true;
 };
 
 /**
- * `belay cancel OPERATION`: asks, and waits until it has stopped. Exit 1 when it ended in another way, 4 when it goes on because
- * it cannot be stopped safely.
+ * `belay cancel OPERATION`: waits until the operation has stopped. Exits with 1 if it ended otherwise, and with 4 if
+ * it cannot stop safely.
  */
 export async function cancel(
   context: Context,
   word: string,
   options: { readonly wait: boolean; readonly timeoutMillis: Millis },
 ): Promise<void> {
-  const name = bare(word, /^(operations?|ops?)\//i);
+  const name = withoutKind(word, /^(operations?|ops?)\//i);
   const path = `${objectPath('operations', context.namespace, name)}/cancel`;
-  const asked = await context.client.request<ApiObject>('POST', path);
-  if (!options.wait) return show(context, asked, `operations/${name} is being cancelled`, null);
+  const requested = await context.client.request<ApiObject>('POST', path);
+  if (!options.wait) return show(context, requested, `operations/${name} is being cancelled`, null);
   const object = await followed(
     context,
     name,
     options.timeoutMillis,
-    (seen) => hasEnded(seen) || isKept(seen),
+    (seen) => hasEnded(seen) || isCancelRefused(seen),
   );
   if (!hasEnded(object)) {
     await show(context, object, `operations/${name} ${statusOf(object).message}`, null);

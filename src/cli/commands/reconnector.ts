@@ -24,9 +24,9 @@ export class Reconnector {
   async send<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
     for (;;) {
       try {
-        const answer = await work();
+        const response = await work();
         this.#onReply();
-        return answer;
+        return response;
       } catch (failure) {
         if (!isTransient(failure)) {
           // An error reply shows that the control plane is reachable.

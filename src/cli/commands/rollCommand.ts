@@ -27,8 +27,8 @@ export function targetOf(
     return { host, node: null, nodes: nodes.filter((n) => n.host === host) };
   }
   const key = topology === undefined ? scope.node : `${topology}/${scope.node}`;
-  const taken = nodes.filter((n) => n.key === key || n.key === scope.node);
-  return { host: taken[0]?.host ?? '', node: scope.node.split('/').at(-1) ?? scope.node, nodes: taken };
+  const locked = nodes.filter((n) => n.key === key || n.key === scope.node);
+  return { host: locked[0]?.host ?? '', node: scope.node.split('/').at(-1) ?? scope.node, nodes: locked };
 }
 
 /** Throws `Usage` if the command is empty, or uses `{node}` with host locks. */

@@ -80,7 +80,7 @@ const withStatus = (status: Record<string, unknown>, spec: Record<string, unknow
   status: { ...(cluster.status as object), ...status },
 });
 
-test('A7.4 S14 describe says that Belay holds the balancer off, and what it was before', async () => {
+test('A7.4 S14 describe shows that Belay has stopped the balancer, and its previous mode', async () => {
   const line = async (balancerBefore?: string): Promise<string | undefined> =>
     (await describeText('MongoDB', withStatus({ balancerBefore }), [], 0))
       .split('\n')
@@ -90,7 +90,7 @@ test('A7.4 S14 describe says that Belay holds the balancer off, and what it was 
   expect(await line()).toMatch(/^Balancer +off$/);
 });
 
-test('A7.4 A8.2 the list shows the versions that run, and the wanted one while it is not reached', () => {
+test('A7.4 A8.2 get shows the running versions, and the target version until it is reached', () => {
   const shown = (...running: readonly (string | undefined)[]): string | undefined => {
     const members = running.map((version, i) => member(`events-s0-${i}`, 'shard', { version }));
     const { headings, rows } = rowsOf('MongoDB', [withStatus({ members })], false, false, 0);
@@ -102,7 +102,7 @@ test('A7.4 A8.2 the list shows the versions that run, and the wanted one while i
   expect(shown('8.0.32-14', '7.0.43-23')).toBe('7.0.43-23 → 8.0.32-14');
 });
 
-test('A7.4 the wide list shows the shards, routers, balancer and sets of a sharded cluster, and nothing of them elsewhere', () => {
+test('A7.4 get -o wide shows shards, routers, balancer and sets only for a sharded cluster', () => {
   const shown = (object: ApiObject): unknown => {
     const { headings, rows } = rowsOf('MongoDB', [object], true, false, 0);
     const at = headings.indexOf('SHARDS');
@@ -125,7 +125,7 @@ test('A7.4 progress names each set of a sharded cluster and whether it is a shar
   expect(lines).toContain('events-s1  ✔ initiated  · users  · shard added');
 });
 
-test('A7.4 a sharded cluster that nothing is known of yet has no members counted by the default of a replica set', () => {
+test('A7.4 a new sharded cluster does not show the default member count of a replica set', () => {
   const of = (object: ApiObject): string | undefined =>
     rowsOf('MongoDB', [object], true, false, 0).rows[0]?.find((cell) => cell.startsWith('0/'));
   const { status: _, ...unseen } = cluster;

@@ -3,37 +3,37 @@ import { formatGrants, type Grants } from '../../security/grants.ts';
 import { type Context, structured } from '../context.ts';
 import { age, asText, table } from '../display/output.ts';
 
-interface Invitation {
+interface JoinToken {
   readonly token: string;
   readonly expiresAt: string;
   readonly urls: readonly string[];
   readonly caFingerprint: string;
 }
 
-/** `belay host token`: what to run on the new host. The token is good once. */
+/** `belay host token`: prints the command that joins a host, with a single-use token. */
 export async function hostToken(
   context: Context,
   host: string | undefined,
   ttlMillis: number,
   setup: boolean,
 ): Promise<void> {
-  const invitation = await context.client.request<Invitation>('POST', '/api/v1/join-tokens', {
+  const joinToken = await context.client.request<JoinToken>('POST', '/api/v1/join-tokens', {
     body: { ...(host === undefined ? {} : { host }), ttlSeconds: Math.round(ttlMillis / 1000) },
   });
   const format = structured(context);
   if (format !== null) {
-    context.terminal.out(await asText(invitation, format));
+    context.terminal.out(await asText(joinToken, format));
     return;
   }
   const command = setup
     ? 'sudo --preserve-env=BELAY_JOIN_TOKEN belay setup agent'
     : 'belay agent --data /var/lib/belay/agent';
   const name = host === undefined ? '' : ` --name ${host}`;
-  const warning = loopbackWarning(invitation.urls);
+  const warning = loopbackWarning(joinToken.urls);
   if (warning !== null) context.terminal.err(`warning: ${warning}`);
-  context.terminal.err(`single-use token, valid until ${invitation.expiresAt}; on the host, run:`);
+  context.terminal.err(`single-use token, valid until ${joinToken.expiresAt}; on the host, run:`);
   context.terminal.out(
-    `BELAY_JOIN_TOKEN=${invitation.token} ${command} --server ${invitation.urls.join(' ')} --ca-fingerprint ${invitation.caFingerprint}${name}`,
+    `BELAY_JOIN_TOKEN=${joinToken.token} ${command} --server ${joinToken.urls.join(' ')} --ca-fingerprint ${joinToken.caFingerprint}${name}`,
   );
 }
 
@@ -47,7 +47,7 @@ interface TokenRow {
   readonly expiresAt: string | null;
 }
 
-/** `belay token create`: printed once, on stdout alone, so that it can be piped into a file. */
+/** `belay token create`. Only the token goes to stdout, so that it can be redirected to a file. */
 export async function createToken(
   context: Context,
   name: string,
@@ -58,7 +58,7 @@ export async function createToken(
   const namespaces = flags.namespaces?.split(',');
   if (flags.namespace !== undefined && namespaces === undefined)
     context.terminal.err(`warning: -n does not limit a token; for that, use --namespaces ${flags.namespace}`);
-  const made = await context.client.request<{ id: string; token: string }>('POST', '/api/v1/tokens', {
+  const created = await context.client.request<{ id: string; token: string }>('POST', '/api/v1/tokens', {
     body: {
       name,
       role,
@@ -68,11 +68,11 @@ export async function createToken(
   });
   const format = structured(context);
   if (format !== null) {
-    context.terminal.out(await asText(made, format));
+    context.terminal.out(await asText(created, format));
     return;
   }
-  context.terminal.err(`token ${made.id} (${role}); save it now, it will not be shown again`);
-  context.terminal.out(made.token);
+  context.terminal.err(`token ${created.id} (${role}); save it now, it will not be shown again`);
+  context.terminal.out(created.token);
 }
 
 /** `belay token list`. */

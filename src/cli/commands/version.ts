@@ -3,7 +3,7 @@ import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
 import { ownVersion } from '../version.ts';
 
-/** `belay version`: this program, and the control plane when one answers. */
+/** `belay version`: the versions of the CLI and, if it responds, the control plane. */
 export async function version(context: Context): Promise<void> {
   const { client, terminal } = context;
   const server = await serverVersion(context);

@@ -39,7 +39,7 @@ export async function waitFor(
       kind,
       namespace: context.namespace,
       name,
-      // One time limit for all of them, as kubectl has it.
+      // As in kubectl, the timeout covers all the objects.
       timeoutMillis: Math.max(1, until - context.now()),
       reached,
       goal: `${goal} on ${kind.plural}/${name}`,
@@ -47,9 +47,9 @@ export async function waitFor(
     const format = structured(context);
     if (format !== null && object !== null) context.terminal.out(await asText(object, format));
     else {
-      const what = `${kind.plural}/${name}`;
-      const said = `${what} ${object === null ? 'deleted' : goal}`;
-      context.terminal.out(context.output === 'name' ? what : said);
+      const reference = `${kind.plural}/${name}`;
+      const line = `${reference} ${object === null ? 'deleted' : goal}`;
+      context.terminal.out(context.output === 'name' ? reference : line);
     }
   }
 }
@@ -61,14 +61,14 @@ function missingGoal(): never {
   });
 }
 
-/** What a goal's text says; null: that the object is gone. */
+/** A parsed value of `--for`. */
 interface Goal {
   readonly form: string | undefined;
   readonly name: string;
   readonly value: string | undefined;
 }
 
-/** `Usage` for what has no meaning. */
+/** Null means deletion. Throws `Usage` for invalid syntax. */
 function parseGoal(goal: string): Goal | null {
   if (/^deleted?$/i.test(goal)) return null;
   const [, form, name, value] = /^(?:(condition|phase)=)?([A-Za-z]+)(?:=([A-Za-z]+))?$/.exec(goal) ?? [];
@@ -79,11 +79,11 @@ function parseGoal(goal: string): Goal | null {
   });
 }
 
-const same = (a: string | undefined, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
+const equalsIgnoreCase = (a: string | undefined, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
 
 /**
- * What a goal's text means. A bare word is a condition, or a phase where the object has no condition of that name.
- * `Usage` for what has no meaning. S15: a status of an older generation says nothing about this one.
+ * Returns the test for a value of `--for`. A bare word is a condition or, if the object has no such condition, a
+ * phase. The status of an older generation never matches (S15).
  */
 export function goalTest(goal: string): (object: ApiObject | null) => boolean {
   const parsed = parseGoal(goal);
@@ -91,25 +91,26 @@ export function goalTest(goal: string): (object: ApiObject | null) => boolean {
   const { form, name, value } = parsed;
   const holds = (object: ApiObject): boolean => {
     const { phase, conditions = [] } = statusOf(object);
-    const condition = conditions.find((c) => same(c.type, name));
-    if (form === 'phase' || (form === undefined && condition === undefined)) return same(phase, name);
-    return condition !== undefined && same(condition.status, value ?? 'True');
+    const condition = conditions.find((c) => equalsIgnoreCase(c.type, name));
+    if (form === 'phase' || (form === undefined && condition === undefined))
+      return equalsIgnoreCase(phase, name);
+    return condition !== undefined && equalsIgnoreCase(condition.status, value ?? 'True');
   };
   return (object) => object !== null && isCurrent(object) && holds(object);
 }
 
 const STATUSES = ['True', 'False', 'Unknown'];
 
-/** `Usage` for what no object of the kind ever has: it would be waited for until the time is over. */
+/** Throws `Usage` for a condition or phase that the kind never has, instead of waiting until the timeout. */
 function refuseUnknown(kind: ApiKind, goal: string): void {
   const parsed = parseGoal(goal);
   if (parsed === null) return;
   const { form, name, value } = parsed;
   const conditions = CONDITIONS_BY_KIND[kind.kind] ?? [];
-  const isStatus = STATUSES.some((status) => same(status, value ?? 'True'));
-  const isCondition = isStatus && conditions.some((type) => same(type, name));
+  const isStatus = STATUSES.some((status) => equalsIgnoreCase(status, value ?? 'True'));
+  const isCondition = isStatus && conditions.some((type) => equalsIgnoreCase(type, name));
   // A phase has no status: `Suspended=False` could only mean a condition.
-  const isPhase = value === undefined && PHASES.some((phase) => same(phase, name));
+  const isPhase = value === undefined && PHASES.some((phase) => equalsIgnoreCase(phase, name));
   if ((form !== 'phase' && isCondition) || (form !== 'condition' && isPhase)) return;
   const types = conditions.length === 0 ? [] : [`conditions: ${conditions.join(', ')}`];
   throw new BelayError('Usage', `${goal} is neither a condition nor a phase of ${kind.plural}`, {

@@ -36,7 +36,7 @@ function scratch(): string {
   return folder;
 }
 
-test('addresses in one form', () => {
+test('server URLs are normalised', () => {
   expect(serverUrl('127.0.0.1:7717')).toBe('http://127.0.0.1:7717');
   expect(serverUrl('HTTPS://Control:7717//')).toBe('https://control:7717');
   expect(serverUrl('http://proxy/belay/')).toBe('http://proxy/belay');
@@ -44,7 +44,7 @@ test('addresses in one form', () => {
     expect(() => serverUrl(text)).toThrow(expect.objectContaining({ code: 'Usage' }));
 });
 
-test('answers that are not of a control plane say so', async () => {
+test('a response from another kind of server is reported', async () => {
   const html = await serve((_, response) => response.writeHead(200).end('<html>hello</html>'));
   await expect(new ApiClient(html, null).get('/x')).rejects.toMatchObject({
     code: 'NotBelay',
@@ -55,10 +55,10 @@ test('answers that are not of a control plane say so', async () => {
     code: 'NotBelay',
     message: expect.stringContaining('502'),
   });
-  const away = await serve((_, response) =>
+  const redirecting = await serve((_, response) =>
     response.writeHead(302, { location: 'http://127.0.0.1:1/' }).end(),
   );
-  await expect(new ApiClient(away, secret('t')).get('/x')).rejects.toMatchObject({
+  await expect(new ApiClient(redirecting, secret('t')).get('/x')).rejects.toMatchObject({
     code: 'ServerUnreachable',
   });
   const problem = { code: 'Refused', detail: 'no', fix: 'do', errors: [{ path: 'a', message: 'b' }] };
@@ -72,7 +72,7 @@ test('answers that are not of a control plane say so', async () => {
   });
 });
 
-test('a token goes only to the server of its profile', async () => {
+test('a token is sent only to the server of its profile', async () => {
   const home = scratch();
   const env = { XDG_CONFIG_HOME: home };
   const seen: (string | undefined)[] = [];
@@ -95,7 +95,7 @@ test('a token goes only to the server of its profile', async () => {
   expect(makeContext({}, { env, fetch, now: () => 0 } as never).client.url).toBe(`http://${url}`);
 });
 
-test('a server with a certificate of its own is refused with what to do, and trusted with its CA', async () => {
+test('an untrusted certificate is refused with a fix, and accepted with its CA', async () => {
   const folder = scratch();
   const store = new Map<string, string>();
   const secrets = {
@@ -138,7 +138,7 @@ const line = (type: string, id: string, data: unknown): string =>
 const text = (event: WatchEvent): string =>
   event.type === 'LISTED' ? 'LISTED' : `${event.type} ${event.object.metadata.name}`;
 
-/** A server that answers each connection with the next script; gives what was asked. */
+/** Serves one script per connection, and records the requests. */
 async function scripted(scripts: readonly (readonly string[] | { status: number; body: unknown })[]) {
   const asked: (string | null)[] = [];
   const url = await serve((request, response) => {
@@ -165,7 +165,7 @@ async function collect(url: string, until: string): Promise<readonly string[]> {
   return seen;
 }
 
-test('a lost watch goes on after the last id it saw', async () => {
+test('an interrupted watch resumes after its last event id', async () => {
   const { url, asked } = await scripted([
     [line('ADDED', '1', named('a', '1')), line('BOOKMARK', '5', {})],
     [line('ADDED', '6', named('b', '6')), ': \n\n'],
@@ -175,7 +175,7 @@ test('a lost watch goes on after the last id it saw', async () => {
   expect(asked).toEqual([null, '5', '6']);
 });
 
-test('after Gone everything is read again, and what vanished meanwhile is told', async () => {
+test('after Gone, a watch lists again and reports the deleted objects', async () => {
   const gone = { status: 410, code: 'Gone', detail: 'too old' };
   const { url, asked } = await scripted([
     [line('ADDED', '1', named('a', '1')), line('ADDED', '2', named('b', '2')), line('BOOKMARK', '2', {})],
@@ -188,7 +188,7 @@ test('after Gone everything is read again, and what vanished meanwhile is told',
   expect(asked).toEqual([null, '2', null, null]);
 });
 
-test('a watch that never worked, or is refused, fails at once', async () => {
+test('a watch that is refused or never connects fails immediately', async () => {
   await expect(collect('127.0.0.1:1', 'x')).rejects.toMatchObject({ code: 'ServerUnreachable' });
   const { url, asked } = await scripted([
     [line('BOOKMARK', '1', {})],

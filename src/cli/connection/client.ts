@@ -5,7 +5,6 @@ import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { sleep } from '../io.ts';
 
-/** An object as the API gives it. */
 export interface ApiObject {
   readonly apiVersion: string;
   readonly kind: string;
@@ -27,28 +26,28 @@ export interface ApiList {
   readonly items: readonly ApiObject[];
   readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
 }
-/** `LISTED` comes once, when everything that is there was given as ADDED. */
+/** `LISTED` follows the `ADDED` events of the initial list. */
 export type WatchEvent =
   | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: ApiObject }
   | { readonly type: 'LISTED' };
 
 type Query = Readonly<Record<string, string | undefined>>;
 
-/** Longest wait for an answer that is no stream. */
-const ANSWER_WITHIN: Millis = 60 * SECOND;
-/** A watch that worked before gives up after this many failed connections in a row. */
-const RECONNECTS = 8;
-/** A lost connection is tried again after this, doubling up to the second. */
+/** The timeout of requests other than watches. */
+const REQUEST_TIMEOUT: Millis = 60 * SECOND;
+/** An established watch fails after this many consecutive failed connections. */
+const MAX_RECONNECTS = 8;
+/** The first and the longest delay before reconnecting. */
 const RECONNECT_AFTER: Millis = 100;
 const RECONNECT_LIMIT: Millis = 2 * SECOND;
 
 export interface ClientOptions {
   readonly fetcher?: typeof fetch;
-  /** File with the certificate authority to trust besides the usual ones. */
+  /** A CA to trust in addition to the system's. */
   readonly caFile?: string;
 }
 
-/** The API as the verbs use it. Failures are BelayErrors with the server's code, detail, problems and fix. */
+/** The REST client. It throws BelayErrors with the server's code, detail, problems and fix. */
 export class ApiClient {
   readonly url: string;
   readonly #token: () => Secret<string> | null;
@@ -67,13 +66,13 @@ export class ApiClient {
     this.#caFile = options.caFile;
   }
 
-  /** One request with a JSON answer; undefined for an answer without content. */
+  /** Returns the JSON response, or undefined if it has no body. */
   async request<T>(
     method: string,
     path: string,
     options: { body?: unknown; query?: Query; signal?: AbortSignal } = {},
   ): Promise<T> {
-    const signal = options.signal ?? AbortSignal.timeout(ANSWER_WITHIN);
+    const signal = options.signal ?? AbortSignal.timeout(REQUEST_TIMEOUT);
     const response = await this.#send(method, path, { ...options, signal });
     const text = await response.text().catch((cause: unknown) => {
       throw unreachable(this.url, cause);
@@ -95,13 +94,13 @@ export class ApiClient {
   }
 
   /**
-   * What is, then every change, until the signal. Lost connections are resumed; after a `Gone` everything is read again
-   * and what vanished meanwhile is told as DELETED.
+   * Yields the existing objects, then every change, until the signal aborts. It resumes after a lost connection.
+   * After `Gone` it lists again, and yields `DELETED` for the objects that have disappeared.
    */
   async *watch(path: string, query: Query, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const known = new Map<string, ApiObject>();
     let since: string | undefined;
-    let worked = false;
+    let established = false;
     let failures = 0;
     while (!signal.aborted) {
       const listed = new Set<string>();
@@ -110,7 +109,7 @@ export class ApiClient {
           query: { ...query, watch: 'true', resourceVersion: since },
           signal,
         });
-        worked = true;
+        established = true;
         failures = 0;
         const events = response.body
           ?.pipeThrough(new TextDecoderStream())
@@ -136,8 +135,8 @@ export class ApiClient {
       } catch (error) {
         if (signal.aborted) return;
         if (error instanceof BelayError && error.code === 'Gone') since = undefined;
-        else if (!worked || (error instanceof BelayError && error.retry === 'never')) throw error;
-        if (++failures > RECONNECTS) throw error;
+        else if (!established || (error instanceof BelayError && error.retry === 'never')) throw error;
+        if (++failures > MAX_RECONNECTS) throw error;
       }
       await sleep(backoff(failures + 1, RECONNECT_AFTER, RECONNECT_LIMIT), signal);
     }
@@ -175,15 +174,15 @@ export class ApiClient {
   }
 }
 
-/** A server's address in one form: with a scheme, without a slash at the end. `Usage` for what is none. */
+/** Adds the scheme and removes trailing slashes. Throws `Usage` for an invalid URL. */
 export function serverUrl(text: string): string {
-  const whole = /^[a-z]+:\/\//i.test(text) ? text : `http://${text}`;
+  const withScheme = /^[a-z]+:\/\//i.test(text) ? text : `http://${text}`;
   try {
-    const { protocol, host, pathname, username } = new URL(whole);
+    const { protocol, host, pathname, username } = new URL(withScheme);
     if (/^https?:$/.test(protocol) && username === '')
       return `${protocol}//${host}${pathname.replace(/\/+$/, '')}`;
   } catch {
-    // said below
+    // Reported below.
   }
   throw new BelayError('Usage', `${text} is not a valid control plane URL`, {
     retry: 'never',
@@ -191,7 +190,7 @@ export function serverUrl(text: string): string {
   });
 }
 
-/** Adds a CA to those this process trusts. The platform's own list stays. */
+/** Adds a CA to this process's default CAs. */
 async function trust(file: string): Promise<void> {
   const [{ readFileSync }, tls] = await Promise.all([import('node:fs'), import('node:tls')]);
   // fetch takes no TLS options, so the check is set for the process, like the CA.
@@ -212,20 +211,24 @@ async function trust(file: string): Promise<void> {
   }
 }
 
-/** Codes by which the runtime says that a certificate is not trusted. */
+/** Node's error codes for an untrusted certificate. */
 const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ALTNAME/;
 
 function unreachable(url: string, failure: unknown): BelayError {
   const cause = (failure as { cause?: { code?: string; message?: string; errors?: { message: string }[] } })
     .cause;
   if (failure instanceof Error && failure.name === 'TimeoutError') {
-    return new BelayError('ServerUnreachable', `no response from ${url} within ${ANSWER_WITHIN / SECOND} s`, {
-      fix: "check the control plane's log; it may be overloaded or hung",
-      cause: failure,
-    });
+    return new BelayError(
+      'ServerUnreachable',
+      `no response from ${url} within ${REQUEST_TIMEOUT / SECOND} s`,
+      {
+        fix: "check the control plane's log; it may be overloaded or hung",
+        cause: failure,
+      },
+    );
   }
   if (UNTRUSTED.test(cause?.code ?? '')) {
-    // Behind the semicolon stands advice about the runtime, which is not the reader's.
+    // The text after the semicolon is advice about Node's flags.
     const [why = ''] = (cause?.message ?? '').split(';');
     return new BelayError('ServerUntrusted', `the certificate of ${url} is not trusted: ${why}`, {
       retry: 'never',
@@ -260,7 +263,7 @@ async function problemOf(response: Response, url: string): Promise<BelayError> {
   }
 }
 
-/** A problem document as an error. Throws for anything else. */
+/** Converts a problem document. Throws for any other value. */
 function errorOf(data: unknown, status: number): BelayError {
   const body = data as { code?: string; detail?: string; fix?: string; status?: number; errors?: Problem[] };
   if (typeof body.code !== 'string') throw new TypeError('not a problem document');
@@ -271,7 +274,7 @@ function errorOf(data: unknown, status: number): BelayError {
   });
 }
 
-/** Path of a kind's objects; without a namespace those of all, or of a kind that has none. */
+/** A null namespace selects all namespaces, or a kind that is not namespaced. */
 export const objectPath = (plural: string, namespace: string | null, name?: string): string => {
   const base =
     namespace === null
@@ -280,7 +283,7 @@ export const objectPath = (plural: string, namespace: string | null, name?: stri
   return name === undefined ? base : `${base}/${encodeURIComponent(name)}`;
 };
 
-/** All pages of a list. */
+/** Reads all pages of a list. */
 export async function listAll(
   client: ApiClient,
   path: string,

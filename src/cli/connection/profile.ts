@@ -4,22 +4,22 @@ import path from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 
-/** Which control plane the verbs talk to when nobody says: written by `belay up`, kept with 0600. */
+/** The default control plane. `belay up` writes it, with mode 0600. */
 export interface Profile {
   readonly server: string;
-  /** File that holds the API token; the token itself is never in the profile. */
+  /** The profile never contains the token itself. */
   readonly tokenFile: string;
-  /** File with the CA to trust, when the server is reached over TLS. */
+  /** Set if the server uses TLS. */
   readonly caFile?: string;
 }
 
 type Env = Readonly<Record<string, string | undefined>>;
 
-const folder = (env: Env): string =>
+const directory = (env: Env): string =>
   path.join(env['XDG_CONFIG_HOME'] || path.join(env['HOME'] || os.homedir(), '.config'), 'belay');
-const file = (env: Env): string => path.join(folder(env), 'profile.json');
+const file = (env: Env): string => path.join(directory(env), 'profile.json');
 
-/** The profile, or null when there is none or it cannot be read. */
+/** Null if the profile is missing or unreadable. */
 export function readProfile(env: Env = process.env): Profile | null {
   try {
     const value = JSON.parse(readFileSync(file(env), 'utf8')) as Partial<Profile>;
@@ -31,9 +31,9 @@ export function readProfile(env: Env = process.env): Profile | null {
   }
 }
 
-/** Writes the profile in one step. */
+/** Replaces the profile atomically. */
 export function writeProfile(profile: Profile, env: Env = process.env): void {
-  mkdirSync(folder(env), { recursive: true, mode: 0o700 });
+  mkdirSync(directory(env), { recursive: true, mode: 0o700 });
   const temporary = `${file(env)}.${process.pid}`;
   writeFileSync(temporary, `${JSON.stringify(profile, null, 2)}\n`, { mode: 0o600 });
   chmodSync(temporary, 0o600);

@@ -1,4 +1,4 @@
-/** `belay server` and `belay agent`: the processes on their own. Logs go to stderr as JSON lines. */
+/** `belay server` and `belay agent`. Logs go to stderr as JSON lines. */
 
 import os from 'node:os';
 import { setFlagsFromString } from 'node:v8';
@@ -20,12 +20,7 @@ import { surviveFullDisk } from './fullDisk.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
 import { untilSignal } from './signals.ts';
 
-export interface ServerVerbOptions
-  extends InstallFlags,
-    MaintenanceListen,
-    TlsFlags,
-    ZeropsFlags,
-    SignInFlags {
+export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, ZeropsFlags, SignInFlags {
   readonly data: string;
   readonly listen: string;
   readonly agentListen: string;
@@ -35,8 +30,8 @@ export interface ServerVerbOptions
   readonly publicUrl?: readonly string[];
 }
 
-/** The control plane until a signal. */
-export async function server(options: ServerVerbOptions): Promise<void> {
+/** Runs until SIGINT or SIGTERM. */
+export async function server(options: ServerFlags): Promise<void> {
   // By default, V8 lets the heap grow to four times the live data before it collects. Here that data is a large cache.
   setFlagsFromString('--heap-growing-percent=30');
   const log = makeLog({ level: 'info' });
@@ -67,7 +62,7 @@ export async function server(options: ServerVerbOptions): Promise<void> {
   await running.close();
 }
 
-export interface AgentVerbOptions extends InstallFlags, NetworkFlags {
+export interface AgentFlags extends InstallFlags, NetworkFlags {
   readonly data: string;
   readonly server?: readonly string[];
   readonly joinToken?: string;
@@ -78,8 +73,8 @@ export interface AgentVerbOptions extends InstallFlags, NetworkFlags {
   readonly label: readonly string[];
 }
 
-/** The agent until a signal. Members go on without it. */
-export async function agent(options: AgentVerbOptions): Promise<void> {
+/** Runs until SIGINT or SIGTERM. Members keep running afterwards. */
+export async function agent(options: AgentFlags): Promise<void> {
   const token = options.joinToken ?? process.env['BELAY_JOIN_TOKEN'];
   delete process.env['BELAY_JOIN_TOKEN'];
   const log = makeLog({ level: 'info' });

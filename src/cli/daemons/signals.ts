@@ -1,6 +1,6 @@
 /**
- * Resolves at the first SIGINT or SIGTERM; a second one ends the process at once. Keeps the process alive meanwhile, since
- * a lost connection must not end it, until `release` is called or a signal came.
+ * `stopped` resolves at the first SIGINT or SIGTERM; a second one ends the process. Until then, or until `release`,
+ * the process stays alive even without an open connection.
  */
 export function untilSignal(): { readonly stopped: Promise<void>; readonly release: () => void } {
   let release = (): void => {};

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-test('A1.1 the simulator stands in for every build of the catalog, and says so again after a restart', async () => {
+test('A1.1 the simulator provides every build of the catalog, also after a restart', async () => {
   const versions = CATALOG.map((build) => build.version).sort();
   const all = { mongod: versions, mongos: versions };
   expect(await openExecutables(simulatedBuilds(dir), '').found()).toEqual(all);

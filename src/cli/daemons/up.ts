@@ -1,4 +1,4 @@
-/** `belay up`: control plane and a local agent in one process. Databases it started go on when it stops (fail-static). */
+/** `belay up`: a control plane and an agent in one process. Databases keep running when it stops. */
 
 import { existsSync, globSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
@@ -38,14 +38,14 @@ export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags
   readonly color?: boolean;
 }
 
-/** Where the simulator's stand-ins are. */
+/** The simulator's executables. */
 const SIMULATOR_BIN = packageFile('simulator/bin');
 
 /** A control plane and its local agent. */
 export interface Local {
   readonly server: RunningServer;
   readonly agent: RunningAgent;
-  /** Stops both; databases go on. */
+  /** Stops both. Databases keep running. */
   close(): Promise<void>;
 }
 
@@ -68,7 +68,7 @@ export interface LocalOptions {
   readonly maintenance?: ServerOptions['maintenance'];
 }
 
-/** Starts both; the agent joins like any other, with a one-time token. */
+/** Starts both. The agent joins with a single-use token, like any other. */
 export async function startLocal(options: LocalOptions): Promise<Local> {
   mkdirSync(options.dataDir, { recursive: true, mode: 0o700 });
   const log = makeLog({ level: 'info', destination: options.logFile });
@@ -78,7 +78,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
     ...(options.store === undefined ? {} : { storeUrl: options.store }),
     listen,
     agentListen: parseAddress(options.agentListen),
-    // Passwords and tokens go over this connection: off this machine only encrypted.
+    // The API carries passwords and tokens, so only loopback may be unencrypted.
     tls: !isLoopback(listen.host),
     ...(options.maintenance === undefined ? {} : { maintenance: options.maintenance }),
     signIn: options.signIn,
@@ -89,16 +89,14 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
   try {
     const agentDir = path.join(options.dataDir, 'agent');
     const joined = existsSync(path.join(agentDir, 'identity'));
-    const invitation = joined ? null : await server.createJoinToken('local', 600_000);
+    const join = joined ? null : await server.createJoinToken('local', 600_000);
     const agent = await runAgent({
       dataDir: agentDir,
       name: 'local',
       address: options.address,
       ...options.network,
       urls: server.agentUrls,
-      ...(invitation === null
-        ? {}
-        : { joinToken: new Secret(invitation.token), caFingerprint: invitation.caFingerprint }),
+      ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),
       binDir: options.binDir,
       installer: options.installer,
       pbmInstaller: options.pbmInstaller ?? null,
@@ -121,13 +119,13 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
 }
 
 /**
- * A folder in which the simulator stands in for every build of the catalog, as if all were installed: it plays the
- * version of the folder it is called by. The links are made anew, since the program may have moved since the last time.
+ * Links the simulator as every build of the catalog; it takes its version from the directory's name. The links are
+ * recreated, because Belay may have moved.
  */
 export function simulatedBuilds(dataDir: string, extra: readonly string[] = []): string {
-  const folder = path.join(dataDir, 'simulator');
+  const directory = path.join(dataDir, 'simulator');
   for (const version of [...CATALOG.map((build) => build.version), ...extra]) {
-    const bin = path.join(folder, version, 'bin');
+    const bin = path.join(directory, version, 'bin');
     mkdirSync(bin, { recursive: true, mode: 0o700 });
     for (const program of ['mongod', 'mongos']) {
       const link = path.join(bin, program);
@@ -135,7 +133,7 @@ export function simulatedBuilds(dataDir: string, extra: readonly string[] = []):
       symlinkSync(path.join(SIMULATOR_BIN, program), link);
     }
   }
-  return folder;
+  return directory;
 }
 
 /** Where the agent gets its executables. Throws `NoExecutables` when there are none and installation is off. */
@@ -190,7 +188,7 @@ function refuseSimulatorData(dataDir: string): void {
   );
 }
 
-/** The verb. Runs until it is told to stop. */
+/** Runs until SIGINT or SIGTERM. */
 export async function up(options: UpOptions, io: Io): Promise<void> {
   const terminal = terminalOf(io, options.color === false);
   const dataDir = path.resolve(

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { examples, flag, type MakeVerb, text } from './options.ts';
+import { type AddSubcommand, examples, flag, text } from './options.ts';
 
-export function adoptCommand(program: Command, verb: MakeVerb): Command {
+export function adoptCommand(program: Command, subcommand: AddSubcommand): Command {
   return examples(
-    verb(
+    subcommand(
       program,
       'adopt <name>',
       'print the document that adopts or watches a running replica set',

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { examples, type MakeVerb, parseCount } from './options.ts';
+import { type AddSubcommand, examples, parseCount } from './options.ts';
 
-export function certificateCommand(program: Command, verb: MakeVerb): void {
+export function certificateCommand(program: Command, subcommand: AddSubcommand): void {
   const certificate = program.command('certificate').description('issue client certificates');
   examples(
-    verb(
+    subcommand(
       certificate,
       'issue <name>',
       'issue a client certificate for a user of a database',

@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
-import { examples, flag, type MakeVerb, timeOption } from './options.ts';
+import { type AddSubcommand, examples, flag, timeOption } from './options.ts';
 
-export function drainCommand(host: Command, verb: MakeVerb): void {
+export function drainCommand(host: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(
+    subcommand(
       host,
       'drain <name>',
       'stop scheduling on a host and move its members',

@@ -1,13 +1,17 @@
 import type { Command } from 'commander';
-import { examples, flag, type MakeVerb } from './options.ts';
+import { type AddSubcommand, examples, flag } from './options.ts';
 
-export function lostHostCommand(host: Command, verb: MakeVerb): void {
+export function lostHostCommand(host: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(host, 'lost <name>', 'declare a host lost and replace its members', async (c, o, [name = '']) =>
-      (await import('../commands/lostHost.ts')).declareLost(c, name, {
-        undo: flag(o, 'undo'),
-        yes: flag(o, 'yes'),
-      }),
+    subcommand(
+      host,
+      'lost <name>',
+      'declare a host lost and replace its members',
+      async (c, o, [name = '']) =>
+        (await import('../commands/lostHost.ts')).declareLost(c, name, {
+          undo: flag(o, 'undo'),
+          yes: flag(o, 'yes'),
+        }),
     )
       .option('--undo', 'use a host again after it has returned')
       .option('-y, --yes', 'do not ask for confirmation'),

@@ -3,9 +3,9 @@ import { type Command, Option } from 'commander';
 import { BelayError } from '../../base/error.ts';
 import type { LockSelection, TaskRequest } from '../commands/maintenance.ts';
 import {
+  type AddSubcommand,
   examples,
   flag,
-  type MakeVerb,
   type Options,
   parseCount,
   parsePriority,
@@ -82,7 +82,7 @@ const selectionOf = (o: Options): LockSelection => ({
 
 const load = () => import('../commands/maintenance.ts');
 
-export function maintenanceVerbs(program: Command, subcommand: MakeVerb): void {
+export function maintenanceCommands(program: Command, subcommand: AddSubcommand): void {
   const parent = program.command('maintenance').description('take hosts out of service safely');
   taskCommands(parent, subcommand);
   lockCommands(parent, subcommand);
@@ -90,7 +90,7 @@ export function maintenanceVerbs(program: Command, subcommand: MakeVerb): void {
   runCommand(parent, subcommand);
 }
 
-function taskCommands(parent: Command, subcommand: MakeVerb): void {
+function taskCommands(parent: Command, subcommand: AddSubcommand): void {
   examples(
     withTaskOptions(
       subcommand(parent, 'create', 'request locks on hosts or nodes', async (c, o) =>
@@ -129,7 +129,7 @@ In scripts, use --wait, or check first with belay maintenance explain, which exi
   );
 }
 
-function lockCommands(parent: Command, subcommand: MakeVerb): void {
+function lockCommands(parent: Command, subcommand: AddSubcommand): void {
   selection(
     subcommand(parent, 'extend <name>', "extend a task's locks", async (c, o, [name = '']) =>
       (await load()).extend(c, name, String(o['duration']), selectionOf(o)),
@@ -156,7 +156,7 @@ Exit codes: 0 locked for at least that long; 1 task or lock not found; 2 usage e
   );
 }
 
-function fleetCommands(parent: Command, subcommand: MakeVerb): void {
+function fleetCommands(parent: Command, subcommand: AddSubcommand): void {
   subcommand(parent, 'nodes', 'list members and nodes with their state and locks', async (c, o) =>
     (await load()).nodes(c, text(o, 'cluster'), flag(o, 'byHost')),
   )
@@ -181,7 +181,7 @@ function fleetCommands(parent: Command, subcommand: MakeVerb): void {
   );
 }
 
-function runCommand(parent: Command, subcommand: MakeVerb): void {
+function runCommand(parent: Command, subcommand: AddSubcommand): void {
   examples(
     withTaskOptions(
       subcommand(

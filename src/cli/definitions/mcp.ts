@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { examples, flag, type MakeVerb, text } from './options.ts';
+import { type AddSubcommand, examples, flag, text } from './options.ts';
 
-export function mcpCommand(program: Command, verb: MakeVerb): void {
+export function mcpCommand(program: Command, subcommand: AddSubcommand): void {
   const mcp = program.command('mcp').description('give assistants access to data');
   examples(
-    verb(
+    subcommand(
       mcp,
       'config <name>',
       'print the configuration of an MCP client for a database',

@@ -1,14 +1,14 @@
 /** The definitions of `belay notifications`. */
 import { type Command, Option } from 'commander';
 import { WEBHOOK_FORMATS } from '../../protocol/notifications.ts';
-import { examples, type MakeVerb, text } from './options.ts';
+import { type AddSubcommand, examples, text } from './options.ts';
 
-export function notificationCommands(program: Command, verb: MakeVerb): void {
+export function notificationCommands(program: Command, subcommand: AddSubcommand): void {
   const group = program.command('notifications').description('send problems and their remedies to webhooks');
   const load = (): Promise<typeof import('../commands/notifications.ts')> =>
     import('../commands/notifications.ts');
   examples(
-    verb(group, 'set <name>', 'create or replace a destination', async (c, o, [name = '']) =>
+    subcommand(group, 'set <name>', 'create or replace a destination', async (c, o, [name = '']) =>
       (await load()).setDestination(c, name, text(o, 'urlFile') ?? '', {
         format: text(o, 'format'),
         namespaces: (text(o, 'namespaces') ?? text(o, 'namespace'))?.split(','),
@@ -23,13 +23,13 @@ export function notificationCommands(program: Command, verb: MakeVerb): void {
       .option('--namespaces <a,b>', 'report only the databases of these namespaces'),
     'belay notifications set oncall --url-file webhook.url',
   );
-  verb(group, 'list', 'list the destinations and their delivery state', async (c) =>
+  subcommand(group, 'list', 'list the destinations and their delivery state', async (c) =>
     (await load()).listDestinations(c),
   );
-  verb(group, 'test <name>', 'send a test notification', async (c, _, [name = '']) =>
+  subcommand(group, 'test <name>', 'send a test notification', async (c, _, [name = '']) =>
     (await load()).testDestination(c, name),
   );
-  verb(
+  subcommand(
     group,
     'remove <name>',
     'delete a destination and its undelivered notifications',

@@ -1,22 +1,21 @@
-/** The verbs of operations and their options. */
+/** Declares the subcommands for operations. */
 import type { Command } from 'commander';
 import { BelayError } from '../../base/error.ts';
-import type { Wish } from '../commands/operations.ts';
-import { collect, examples, flag, type MakeVerb, type Options, text, timeOption } from './options.ts';
+import type { OperationSpec } from '../commands/operations.ts';
+import { type AddSubcommand, collect, examples, flag, type Options, text, timeOption } from './options.ts';
 
-/** How long an operation is followed when nobody says: the longest is an initial sync. */
-const FOLLOW_DEFAULT = '6h';
+/** The default timeout, long enough for an initial sync. */
+const DEFAULT_TIMEOUT = '6h';
 
 const list = (options: Options, name: string): readonly string[] => options[name] as readonly string[];
-/** Only what was given: the server knows the defaults. */
+/** Omits an unset option, so that the server applies its default. */
 const given = (name: string, value: string | undefined): Readonly<Record<string, string>> =>
   value === undefined ? {} : { [name]: value };
 
-/** Adds them below the program. */
-export function operationVerbs(program: Command, verb: MakeVerb): void {
-  const operation: MakeOperation = (parent, spec, description, wish) =>
-    verb(parent, spec, description, async (c, o, [name = '', ...words]) =>
-      (await import('../commands/operations.ts')).ask(c, name, wish(o, words), {
+export function operationCommands(program: Command, subcommand: AddSubcommand): void {
+  const operation: MakeOperation = (parent, spec, description, specOf) =>
+    subcommand(parent, spec, description, async (c, o, [name = '', ...words]) =>
+      (await import('../commands/operations.ts')).requestOperation(c, name, specOf(o, words), {
         wait: o['wait'] !== false,
         plan: flag(o, 'plan'),
         timeoutMillis: o['timeout'] as number,
@@ -24,19 +23,19 @@ export function operationVerbs(program: Command, verb: MakeVerb): void {
     )
       .option('--no-wait', 'do not wait for the operation to finish')
       .option('--plan', 'show the steps without running them')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT));
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT));
 
-  memberVerbs(program, operation);
-  authorityVerb(rotateVerbs(program, operation), verb);
-  databaseVerbs(program, operation);
+  memberCommands(program, operation);
+  rotateCaCommand(rotateCommands(program, operation), subcommand);
+  databaseCommands(program, operation);
   const balancer = program.command('balancer').description('start or stop the balancer of a sharded cluster');
   operation(balancer, 'on <name>', 'start the balancer', () => ({ type: 'StartBalancer' }));
   operation(balancer, 'off <name>', 'stop the balancer', () => ({ type: 'StopBalancer' }));
-  recordVerbs(program, verb);
+  listAndCancelCommands(program, subcommand);
 }
 
-/** What is done to some of the members. */
-function memberVerbs(program: Command, operation: MakeOperation): void {
+/** Operations on members. */
+function memberCommands(program: Command, operation: MakeOperation): void {
   examples(
     operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
       type: 'Restart',
@@ -92,8 +91,8 @@ function memberVerbs(program: Command, operation: MakeOperation): void {
   );
 }
 
-/** What is done to a database as a whole. */
-function databaseVerbs(program: Command, operation: MakeOperation): void {
+/** Operations on a whole database. */
+function databaseCommands(program: Command, operation: MakeOperation): void {
   operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     type: 'RaiseFCV',
     ...given('version', text(o, 'to')),
@@ -136,7 +135,7 @@ function databaseVerbs(program: Command, operation: MakeOperation): void {
   operation(program, 'resume <name>', 'start a suspended database', () => ({ type: 'Resume' }));
 }
 
-/** Nobody has to say why changes wait again as the spec wants it. */
+/** Ending an override needs no reason. */
 function overrideReason(options: Options): string | undefined {
   const reason = text(options, 'reason');
   if (reason !== undefined || flag(options, 'end')) return reason;
@@ -146,10 +145,10 @@ function overrideReason(options: Options): string | undefined {
   });
 }
 
-/** What may be lost is said before anybody can agree to it. */
+/** Without `--acknowledge`, the error explains the risk. */
 function acknowledged(options: Options): string {
-  const what = text(options, 'acknowledge');
-  if (what !== undefined) return what;
+  const risk = text(options, 'acknowledge');
+  if (risk !== undefined) return risk;
   throw new BelayError('Usage', 'force-reconfig discards writes that reached only the lost members', {
     retry: 'never',
     fix: 'if those members are permanently lost and can never start again, pass --acknowledge LoseUnreplicatedWrites',
@@ -160,10 +159,10 @@ type MakeOperation = (
   parent: Command,
   spec: string,
   description: string,
-  wish: (options: Options, words: readonly string[]) => Wish,
+  specOf: (options: Options, words: readonly string[]) => OperationSpec,
 ) => Command;
 
-function rotateVerbs(program: Command, operation: MakeOperation): Command {
+function rotateCommands(program: Command, operation: MakeOperation): Command {
   const rotate = program.command('rotate').description('rotate passwords, certificates or keys');
   examples(
     operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
@@ -188,14 +187,14 @@ function rotateVerbs(program: Command, operation: MakeOperation): Command {
   return rotate;
 }
 
-function authorityVerb(rotate: Command, verb: MakeVerb): void {
+function rotateCaCommand(rotate: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(
+    subcommand(
       rotate,
       'ca [name]',
       'rotate the CA of a database or of the control plane',
       async (c, o, [database]) =>
-        (await import('../commands/authority.ts')).rotateCa(c, {
+        (await import('../commands/rotateCa.ts')).rotateCa(c, {
           database,
           all: flag(o, 'all'),
           clientsUpdated: flag(o, 'clientsUpdated'),
@@ -206,7 +205,7 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
       .option('--all', 'rotate the CAs of the control plane and of the databases in all namespaces')
       .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
       .option('--no-wait', 'do not wait for members and agents')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT)),
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT)),
     'belay rotate ca orders',
     'belay rotate ca orders --clients-updated',
     'belay rotate ca',
@@ -214,9 +213,9 @@ function authorityVerb(rotate: Command, verb: MakeVerb): void {
   );
 }
 
-function recordVerbs(program: Command, verb: MakeVerb): void {
+function listAndCancelCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(program, 'operations [name]', 'list operations, oldest first', async (c, o, [name]) =>
+    subcommand(program, 'operations [name]', 'list operations, oldest first', async (c, o, [name]) =>
       (await import('../commands/operations.ts')).operations(c, name, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
@@ -228,7 +227,7 @@ function recordVerbs(program: Command, verb: MakeVerb): void {
     'belay describe operation orders-restart-x7k2',
     'belay wait operation orders-restart-x7k2',
   );
-  verb(
+  subcommand(
     program,
     'cancel <operation>',
     'cancel an operation at the next safe point',
@@ -239,5 +238,5 @@ function recordVerbs(program: Command, verb: MakeVerb): void {
       }),
   )
     .option('--no-wait', 'do not wait for the operation to stop')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', FOLLOW_DEFAULT));
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT));
 }

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { examples, flag, type MakeVerb, parseCount, parseTimeout, text } from './options.ts';
+import { type AddSubcommand, examples, flag, parseCount, parseTimeout, text } from './options.ts';
 
 const HOUR = 3_600_000;
 
@@ -8,9 +8,9 @@ function parseHours(value: string): number {
   throw new InvalidArgumentError('Expected whole hours from 1h to 24h.');
 }
 
-export function inspectCommands(program: Command, verb: MakeVerb): void {
+export function inspectCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
-    verb(
+    subcommand(
       program,
       'logs <name> [member]',
       'print the log of a member (default: the primary or a router)',
@@ -36,7 +36,7 @@ export function inspectCommands(program: Command, verb: MakeVerb): void {
     'belay logs orders --since 15m --pretty',
   );
   examples(
-    verb(
+    subcommand(
       program,
       'queries <name>',
       'list slow queries, suggested indexes and unused indexes',
@@ -50,14 +50,14 @@ export function inspectCommands(program: Command, verb: MakeVerb): void {
       .option('--limit <number>', 'number of query shapes (default: 20)', parseCount),
     'belay queries orders --since 1h',
   );
-  verb(
+  subcommand(
     program,
     'current-ops <name>',
     'list the operations that are running in a database',
     async (c, o, [name = '']) => (await import('../commands/queries.ts')).currentOps(c, name, flag(o, 'all')),
   ).option('--all', 'include internal operations');
   examples(
-    verb(
+    subcommand(
       program,
       'kill-op <name> <id>',
       'kill an operation that current-ops lists',

@@ -13,7 +13,7 @@ const failureOf = (does: () => unknown): unknown => {
   }
 };
 
-test('L3 a folder that cannot be used is no bug: the error names it and the way out', () => {
+test('L3 an unusable directory is reported with its path and a fix', () => {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'belay-failures-'));
   const file = path.join(dir, 'file');
   try {
@@ -29,16 +29,22 @@ test('L3 a folder that cannot be used is no bug: the error names it and the way 
   }
 });
 
-test('rights, a read-only mount and a full disk each have their own way out', () => {
-  const told = (code: string) =>
+test('missing permissions, a read-only mount and a full disk each have their own fix', () => {
+  const errorFor = (code: string) =>
     asFailure(Object.assign(new Error(`${code}: open`), { code, path: '/data/x' }));
-  expect(told('EACCES')).toMatchObject({
+  expect(errorFor('EACCES')).toMatchObject({
     code: 'FileNotWritable',
     fix: expect.stringContaining('permission denied'),
   });
-  expect(told('EROFS')).toMatchObject({ code: 'FileNotWritable', fix: expect.stringContaining('read-only') });
-  expect(told('ENOSPC')).toMatchObject({ code: 'DiskFull', fix: expect.stringContaining('free disk space') });
-  expect(told('EIO').code).toBe('Internal');
+  expect(errorFor('EROFS')).toMatchObject({
+    code: 'FileNotWritable',
+    fix: expect.stringContaining('read-only'),
+  });
+  expect(errorFor('ENOSPC')).toMatchObject({
+    code: 'DiskFull',
+    fix: expect.stringContaining('free disk space'),
+  });
+  expect(errorFor('EIO').code).toBe('Internal');
   const own = new BelayError('PortTaken', 'x');
   expect(asFailure(own)).toBe(own);
 });

@@ -1,9 +1,9 @@
-/** Failures of the operating system that people meet on a command line, in words and with a way out. */
+/** Converts common file system errors to messages with a fix. */
 import { asBelayError, BelayError } from '../../base/error.ts';
 
 const FULL: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT']);
-/** What stands in the way of using a path, by the name of the failure. */
-const WAYS_OUT: Readonly<Record<string, string>> = {
+/** Fixes by error code. */
+const FIXES: Readonly<Record<string, string>> = {
   EACCES: 'permission denied: give the current user access, or choose another path',
   EPERM: 'permission denied: give the current user access, or choose another path',
   EROFS: 'the file system is read-only: choose another path',
@@ -14,7 +14,7 @@ const WAYS_OUT: Readonly<Record<string, string>> = {
   ENAMETOOLONG: 'the path is too long: choose a shorter one',
 };
 
-/** As `asBelayError`; a path that cannot be used becomes `FileNotWritable`, a full disk `DiskFull`, both with a fix. */
+/** Like `asBelayError`, but an unusable path becomes `FileNotWritable` and a full disk `DiskFull`. */
 export function asFailure(failure: unknown): BelayError {
   if (failure instanceof BelayError) return failure;
   const { code, path, message } = (failure ?? {}) as {
@@ -29,7 +29,7 @@ export function asFailure(failure: unknown): BelayError {
       fix: 'free disk space, or choose another directory',
       cause: failure,
     });
-  const fix = WAYS_OUT[code];
+  const fix = FIXES[code];
   if (fix === undefined) return asBelayError(failure);
   return new BelayError('FileNotWritable', `${path} cannot be used: ${message ?? code}`, {
     retry: 'never',

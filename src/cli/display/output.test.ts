@@ -7,7 +7,7 @@ import { asText, inBlock, inLine, table, terminalOf } from './output.ts';
 
 const EVIL = 'a\nb\u001b[31mred\u009b2J\u007f\r';
 
-test('a cell stays on its line and moves nothing, and columns are as wide as what is shown', () => {
+test('control characters in a cell are escaped, and columns fit the escaped text', () => {
   const shown = 'a\\nb\\x1b[31mred\\u009b2J\\u007f\\r';
   expect(table(['A', 'B'], [[EVIL, 'x']]).split('\n')).toEqual([
     `${'A'.padEnd(shown.length)}  B`,
@@ -16,7 +16,7 @@ test('a cell stays on its line and moves nothing, and columns are as wide as wha
   expect(inLine('äß→ plain')).toBe('äß→ plain');
 });
 
-test('the writer of a verb keeps lines and shows every other control character; JSON and YAML stay exact', async () => {
+test('the terminal keeps newlines and escapes other control characters; JSON and YAML stay exact', async () => {
   const out: string[] = [];
   const io = { out: (text: string) => out.push(text), err: () => {}, env: {} } as never;
   terminalOf(io, true).out(`one\n${EVIL}`);
@@ -27,7 +27,7 @@ test('the writer of a verb keeps lines and shows every other control character; 
     expect(parse(inBlock(await asText({ text }, 'yaml')))).toEqual({ text });
 });
 
-test('a plan keeps what others gave on its lines', () => {
+test('a plan escapes control characters in user input', () => {
   const answer = {
     kind: 'MongoDB',
     namespace: 'default',
@@ -43,13 +43,13 @@ test('a plan keeps what others gave on its lines', () => {
   expect(lines.at(-1)).toBe(`waiting  orders-1: ${inLine(EVIL)}`);
 });
 
-test('C6.1 a task with control characters in its reason, from wherever it came, breaks no row and forges no line', async () => {
+test('C6.1 control characters in the reason of a task cannot break a row or forge a line', async () => {
   const cli = await makeCli();
   try {
     await cli.belay(['apply', '-f', cli.file('ydb.yaml', TOPOLOGY)]);
     await cli.api.clock.advance(1);
     await cli.belay(['maintenance', 'create', '--host', 'y1', '--name', 't', '--reason', 'why']);
-    // Tasks that were stored before, or came over gRPC, have whatever they have.
+    // Older tasks and those from gRPC can contain any character.
     const fake: typeof fetch = async (...given) => {
       const answer = await fetch(...given);
       const text = (await answer.text()).replaceAll('"why"', JSON.stringify(EVIL));

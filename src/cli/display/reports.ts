@@ -1,4 +1,4 @@
-/** Problems and remarks about documents: file, line and column, field, message, aligned (experience.md, Errors). */
+/** Formats the errors and warnings of documents, with file, line, column and field. */
 import type { BelayError, Problem } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { documentId, type SourceDocument, type SourceProblem } from '../../model/index.ts';
@@ -7,11 +7,11 @@ import { type NamedSpec, nameClash } from '../../mongodb/plan/spec/nameClash.ts'
 import { type Context, structured } from '../context.ts';
 import { asText } from './output.ts';
 
-/** What is wrong with one document; null: a file that could not be read as documents. */
+/** The errors of one document or unreadable file. */
 export interface Report {
   readonly document: Pick<SourceDocument, 'file' | 'locate' | 'origin'>;
   readonly title: string;
-  /** `was not applied`. */
+  /** Such as `was not applied`. */
   readonly what: string;
   readonly error: Pick<BelayError, 'code' | 'message' | 'fix' | 'problems'>;
 }
@@ -24,10 +24,10 @@ interface Row {
   readonly message: string;
 }
 
-/** Longer field paths do not push all messages to the right. */
+/** The widest that the field column gets. */
 const FIELD_WIDTH = 40;
 
-/** Codes by which the server refuses the document itself, not the whole request. */
+/** The error codes that concern one document and not the whole request. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'Invalid',
   'Refused',
@@ -38,11 +38,11 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'TooLarge',
 ]);
 
-/** Whether an error is about one document, so that the others are looked at all the same. */
+/** The error concerns one document, so the others are still checked. */
 export const isDocumentRefusal = (error: BelayError): boolean =>
   error.problems.length > 0 || REFUSALS.has(error.code);
 
-/** Who a document is about, as far as it says. */
+/** `KIND NAMESPACE/NAME`, with placeholders for missing parts. */
 export function titleOf(document: SourceDocument, namespace: string): string {
   const value = document.value as {
     kind?: unknown;
@@ -53,7 +53,7 @@ export function titleOf(document: SourceDocument, namespace: string): string {
   return `${kind} ${String(place)}/${String(value.metadata?.name ?? `#${document.index + 1}`)}`;
 }
 
-/** Problems of texts that could not be read, one report a file. */
+/** One report for each parse error. */
 export function syntaxReports(problems: readonly SourceProblem[]): readonly Report[] {
   return problems.map(({ file, position, path, message }) => ({
     document: { file, locate: () => position },
@@ -68,7 +68,7 @@ export function syntaxReports(problems: readonly SourceProblem[]): readonly Repo
   }));
 }
 
-/** Documents that are given twice: which of them would count? */
+/** Reports the objects that are defined twice. */
 export function repeatedNames(documents: readonly SourceDocument[], namespace: string): readonly Report[] {
   const seen = new Map<string, SourceDocument>();
   const reports: Report[] = [];
@@ -77,8 +77,8 @@ export function repeatedNames(documents: readonly SourceDocument[], namespace: s
     const first = id === undefined ? undefined : seen.get(id);
     if (id !== undefined && first === undefined) seen.set(id, document);
     if (first === undefined) continue;
-    const was = first.locate('metadata.name');
-    const message = `${id} is defined twice (first in ${first.file}:${was.line}:${was.column})`;
+    const position = first.locate('metadata.name');
+    const message = `${id} is defined twice (first in ${first.file}:${position.line}:${position.column})`;
     const problems = [{ path: 'metadata.name', message }];
     const error = { code: 'Invalid', message, fix: undefined, problems };
     reports.push({ document, title: titleOf(document, namespace), what: 'was not applied', error });
@@ -87,26 +87,28 @@ export function repeatedNames(documents: readonly SourceDocument[], namespace: s
 }
 
 /**
- * Databases whose names cannot be beside those of documents before them: each alone would be accepted, and the second refused
- * when the first is stored already. What the server refused in the same words is not said again.
+ * Reports the databases whose names clash with an earlier document's. The server would notice only after storing the
+ * first. Errors that are already in `reported` are omitted.
  */
 export function clashingNames(
   documents: readonly SourceDocument[],
   namespace: string,
-  said: readonly Report[],
+  reported: readonly Report[],
 ): readonly Report[] {
   const before: NamedDatabase[] = [];
   const reports: Report[] = [];
   for (const document of documents) {
-    const one = databaseOf(document, namespace);
-    if (one === null) continue;
-    const known = said.filter((each) => each.document === document).flatMap(({ error }) => error.problems);
+    const database = databaseOf(document, namespace);
+    if (database === null) continue;
+    const known = reported
+      .filter((each) => each.document === document)
+      .flatMap(({ error }) => error.problems);
     const problems = before
-      .filter((there) => there.namespace === one.namespace)
-      .flatMap((there) => nameClash(one, there) ?? [])
+      .filter((other) => other.namespace === database.namespace)
+      .flatMap((other) => nameClash(database, other) ?? [])
       .map((message) => ({ path: 'metadata.name', message }))
       .filter(({ message }) => !known.some((problem) => problem.message === message));
-    before.push(one);
+    before.push(database);
     if (problems.length === 0) continue;
     const error = { code: 'Invalid', message: 'the name is already in use', fix: undefined, problems };
     reports.push({ document, title: titleOf(document, namespace), what: 'was not applied', error });
@@ -114,7 +116,7 @@ export function clashingNames(
   return reports;
 }
 
-/** A document of a database, by namespace and name; null: it is none, or says no name. */
+/** Null unless the document is a MongoDB with a name. */
 function databaseOf({ value }: SourceDocument, namespace: string): NamedDatabase | null {
   const name = textAt(value, 'metadata', 'name');
   if (textAt(value, 'kind') !== 'MongoDB' || name === undefined) return null;
@@ -172,7 +174,7 @@ export function reportText(report: Report): string {
   ].join('\n');
 }
 
-/** Says all reports on stderr, in the words or the structure that was asked for. */
+/** Prints the reports to stderr, in the requested format. */
 export async function report(context: Context, reports: readonly Report[]): Promise<void> {
   const format = structured(context);
   if (format === null) {
@@ -184,7 +186,7 @@ export async function report(context: Context, reports: readonly Report[]): Prom
   const [first] = reports;
   const same = reports.every((each) => each.error.code === first?.error.code);
   const detail = `${formatCount(reports.length, 'document')} refused`;
-  // The same names as for every other failure (`main.ts`).
+  // The same fields as other errors have (`main.ts`).
   context.terminal.err(
     await asText(
       { code: same ? first?.error.code : 'Invalid', detail, fix: first?.error.fix, errors },
@@ -193,7 +195,7 @@ export async function report(context: Context, reports: readonly Report[]): Prom
   );
 }
 
-/** One remark on a document: file, line and column, what kind, field, message. */
+/** One warning or note, with its position and field. */
 export function noteText(document: SourceDocument, kind: string, note: Problem): string {
   const at = document.locate(note.path);
   return `${document.file}:${at.line}:${at.column}  ${kind}  ${note.path}  ${note.message}`;

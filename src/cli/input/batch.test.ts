@@ -19,11 +19,14 @@ spec: {type: ShardedCluster, shardCount: 2, mongodsPerShardCount: 3, configServe
 `;
 const PART = 'ord-s0 is already used by a component of sharded cluster ord; choose another name';
 
-test('B1.4 A6.5 of databases that cannot be beside each other none is stored, and a dry run and a plan say so too', async () => {
-  for (const verb of [['apply', '--dry-run'], ['apply'], ['plan']]) {
+test('B1.4 A6.5 databases with clashing names are refused by apply, a dry run and a plan', async () => {
+  for (const subcommand of [['apply', '--dry-run'], ['apply'], ['plan']]) {
     const stdin = `${sharded('ord')}---\n${set('ord-s0')}`;
-    const { code, err } = await cli.belay([...verb, '-f', '-'], { stdin });
-    expect([code, err], verb.join(' ')).toEqual([4, expect.stringContaining(`metadata.name  ${PART}\n`)]);
+    const { code, err } = await cli.belay([...subcommand, '-f', '-'], { stdin });
+    expect([code, err], subcommand.join(' ')).toEqual([
+      4,
+      expect.stringContaining(`metadata.name  ${PART}\n`),
+    ]);
   }
   const other = await cli.belay(['apply', '-f', '-'], { stdin: `${set('ord-s0')}---\n${sharded('ord')}` });
   expect(other.code).toBe(4);
@@ -31,7 +34,7 @@ test('B1.4 A6.5 of databases that cannot be beside each other none is stored, an
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('');
 });
 
-test('B1.4 a clash is told once, together with what else is wrong, and there is none between namespaces', async () => {
+test('B1.4 a name clash is reported once with the other errors, and not across namespaces', async () => {
   expect((await cli.belay(['apply', '-f', '-'], { stdin: sharded('ord') })).code).toBe(0);
   const wrong = set('ord-s0').replace('members: 3', 'members: 4');
   const both = await cli.belay(['apply', '-f', '-'], { stdin: `${sharded('ord')}---\n${wrong}` });

@@ -1,4 +1,4 @@
-/** The command line in this process against a control plane in memory that listens for real. */
+/** Runs the CLI in process against an in-memory control plane on a real port. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,15 +20,15 @@ export interface RunOptions {
   readonly signal?: AbortSignal;
   /** A second Ctrl-C. */
   readonly insist?: AbortSignal;
-  /** In place of real waiting. */
+  /** Replaces real sleeping. */
   readonly sleep?: Io['sleep'];
   readonly fetch?: typeof fetch;
   readonly now?: () => number;
-  /** Told of every piece of output as it comes. */
+  /** Receives each chunk of output. */
   readonly onText?: (text: string) => void;
 }
 
-/** Runs one command line with nothing but what a test gives it. */
+/** Runs one command line with only the given environment and input. */
 export async function belay(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
   let out = '';
   let err = '';
@@ -50,7 +50,7 @@ export async function belay(args: readonly string[], options: RunOptions = {}): 
     stdin: () => (typeof options.stdin === 'string' ? [Buffer.from(options.stdin)] : (options.stdin ?? [])),
     ask: options.ask ?? null,
     interrupted: () => options.signal ?? never,
-    insisted: () => options.insist ?? never,
+    interruptedAgain: () => options.insist ?? never,
     sleep: options.sleep ?? sleep,
     now: options.now ?? (() => Date.now()),
     fetch: options.fetch ?? ((...given) => fetch(...given)),
@@ -63,9 +63,9 @@ export interface CliRig {
   readonly api: ApiRig;
   readonly url: string;
   readonly dir: string;
-  /** Runs a verb as an admin. */
+  /** Runs a subcommand as an admin. */
   readonly belay: (args: readonly string[], options?: RunOptions) => Promise<Ran>;
-  /** Writes a file into the scratch folder and gives its path. */
+  /** Writes a file to the scratch directory and returns its path. */
   readonly file: (name: string, text: string) => string;
   readonly close: () => Promise<void>;
 }

@@ -1,7 +1,7 @@
 import { type CliRig, makeCli } from './rig.ts';
 
 const ids = [1, 2, 3, 4, 5, 6, 7, 8];
-/** Eight hosts with one storage node each and one group over all of them: a second host is one too many in mode strong. */
+/** Eight hosts with one storage node each, in one group. Mode strong grants only one host. */
 export const TOPOLOGY = `apiVersion: belay.dev/v1
 kind: Topology
 metadata: {name: ydb}
@@ -13,7 +13,7 @@ ${ids.map((id) => `    - {id: ${id}, host: y${id}, state: Up, disks: [{id: 1}]}`
   limits: {cluster: {percent: 0}}
 `;
 
-/** A command line beside a control plane that knows this topology. */
+/** A CLI rig whose control plane has this topology. */
 export async function makeTopologyCli(): Promise<CliRig> {
   const cli = await makeCli();
   await cli.belay(['apply', '-f', cli.file('ydb.yaml', TOPOLOGY)]);
