@@ -10,7 +10,7 @@ import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
 import type { Metrics } from '../metrics.ts';
 import { Multimap } from '../multimap.ts';
-import { healthEvent, healthIn, withRemedy } from '../plan/health.ts';
+import { healthEvent, healthIn, withOutage, withRemedy } from '../plan/health.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
@@ -174,7 +174,9 @@ async function run(controller: Controller, scope: Scope): Promise<Outcome | unde
 }
 
 /** Writes the status and Events for what is new. Returns whether there was progress, which counters in the message are not. */
-async function report(scope: Scope, outcome: Outcome): Promise<boolean> {
+async function report(scope: Scope, result: Outcome): Promise<boolean> {
+  const health = healthIn(scope.status);
+  const outcome = { ...result, message: withOutage(result.message, health) };
   const before = scope.resource.status;
   const { phase, reason, message = `Phase is ${phase}` } = outcome;
   const warnings = [...new Set(scope.warnings)];
@@ -182,7 +184,6 @@ async function report(scope: Scope, outcome: Outcome): Promise<boolean> {
     statusOf(scope.resource, outcome, { ...scope.status, warnings: unlessEmpty(warnings) }, Date.now()),
   );
   const changed = before?.['phase'] !== phase || valueAt(before, ['conditions', 0, 'reason']) !== reason;
-  const health = healthIn(scope.resource.status);
   const isFault = phase === 'Failed' || phase === 'Unsupported' || health?.state === 'Down';
   const events = [
     healthEvent(healthIn(before), health),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { resourceOf } from '../../../test/support/operator.ts';
-import { healthEvent, withRemedy } from './health.ts';
+import { healthEvent, withOutage, withRemedy } from './health.ts';
 import { pending, statusOf } from './status.ts';
 
 const healthy = { state: 'Healthy', problems: [] };
@@ -43,6 +43,13 @@ test('a lost majority is one Warning, and its end one Normal Event', () => {
     { type: 'Warning', reason: 'MajorityLost', message: 'The database is Down: orders has no majority' },
     { type: 'Normal', reason: 'Healthy' },
   ]);
+});
+
+test('a rollout does not hide an outage', () => {
+  const health = { ...down, message: 'writes are stopped' };
+  expect(withOutage('Waiting for orders-0', health)).toBe('writes are stopped. Waiting for orders-0');
+  expect(withOutage('writes are stopped; repairing', health)).toBe('writes are stopped; repairing');
+  expect(withOutage('Waiting for orders-0', degraded)).toBe('Waiting for orders-0');
 });
 
 test('an Event has the first remedy, but never a part of its command', () => {

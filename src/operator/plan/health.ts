@@ -5,6 +5,7 @@ import { nextStepText } from '../../model/summary.ts';
 /** Loose, because a newer control plane may add fields and values. */
 export const reportedHealthSchema = z.looseObject({
   state: z.string(),
+  message: z.string().optional(),
   problems: z.array(z.looseObject({ cause: z.string(), message: z.string() })),
 });
 export type ReportedHealth = z.output<typeof reportedHealthSchema>;
@@ -42,13 +43,27 @@ interface Reported {
 }
 
 /** Whether the database accepts writes. */
-export function availability({ state, problems }: ReportedHealth): Reported & { readonly status: string } {
+export function availability({
+  state,
+  problems,
+  message,
+}: ReportedHealth): Reported & { readonly status: string } {
   const [problem] = state === 'Healthy' ? [] : problems;
   return {
     status: AVAILABLE[state] ?? 'Unknown',
     reason: problem?.cause ?? state,
-    message: problem?.message ?? '',
+    message: message ?? problem?.message ?? '',
   };
+}
+
+/** An outage comes first in the message, whatever the operator is doing or waiting for. */
+export function withOutage(
+  message: string | undefined,
+  health: ReportedHealth | undefined,
+): string | undefined {
+  const outage = health?.state === 'Down' ? availability(health).message : '';
+  if (outage === '' || message?.includes(outage)) return message;
+  return message === undefined ? outage : `${outage}. ${message}`;
 }
 
 /** A Warning for each new fault, and a Normal Event when the faults have ended. */

@@ -2,6 +2,7 @@
 import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
+import type { Health } from '../../model/kinds/health.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
 import { activityOf, blocksOf, isUnhealthy, nextStepText, summarize } from '../../model/summary.ts';
@@ -52,15 +53,10 @@ export interface AutomationStatus {
   readonly belay: Obstacle &
     Pick<
       MongoDBStatus,
-      | 'phase'
-      | 'health'
-      | 'blocks'
-      | 'version'
-      | 'featureCompatibilityVersion'
-      | 'backup'
-      | 'remedies'
-      | 'warnings'
+      'phase' | 'blocks' | 'version' | 'featureCompatibilityVersion' | 'backup' | 'remedies' | 'warnings'
     > & {
+      /** A fault has a message: its effect on applications, then its cause. */
+      readonly health: (Health & Pick<MongoDBStatus, 'message'>) | undefined;
       readonly ready: boolean;
       /** The goal is reached, apart from users. */
       readonly databaseReady: boolean;
@@ -108,6 +104,8 @@ const resumeRemedy = ({ metadata }: StoredObject): NonNullable<MongoDBStatus['re
   losesData: false,
 });
 
+const isFaulty = ({ state }: Health): boolean =>
+  state === 'Down' || state === 'Degraded' || state === 'Unknown';
 const isApplied = ({ goal, status }: Project): boolean => status.appliedVersion === goal.version;
 const isObserved = ({ metadata, status }: StoredObject): boolean =>
   numberAt(status, 'observedGeneration') === metadata.generation;
@@ -155,7 +153,10 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       version: status?.version,
       featureCompatibilityVersion: status?.featureCompatibilityVersion,
       backup: status?.backup,
-      health: status?.health,
+      health: status?.health && {
+        ...status.health,
+        ...(isFaulty(status.health) && { message: status.message }),
+      },
       blocks: status?.blocks,
       remedies,
       users,
