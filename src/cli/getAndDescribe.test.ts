@@ -19,7 +19,7 @@ const ready = async (): Promise<void> => {
 
 // ── get ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('get in every form', async () => {
+test('get supports every output format', async () => {
   await ready();
   await applied(USER_YAML);
   await cli.api.clock.advance(5 * SECOND);
@@ -49,7 +49,7 @@ test('get in every form', async () => {
   expect((await cli.belay(['get', 'mongodb,hosts', '-o', 'name'])).code).toBe(0);
 });
 
-test('what is exported can be applied again and is unchanged', async () => {
+test('an exported object can be applied again unchanged', async () => {
   await ready();
   const { out } = await cli.belay(['get', 'mongodb', 'orders', '-o', 'yaml']);
   expect((await cli.belay(['apply', '-f', '-'], { stdin: out })).out).toBe('mongodb/orders unchanged\n');
@@ -60,7 +60,7 @@ test('what is exported can be applied again and is unchanged', async () => {
   expect((await cli.belay(['apply', '-f', '-'], { stdin: items })).out).toBe('mongodb/orders unchanged\n');
 });
 
-test('namespaces: from -n on either side of the verb, or from the environment', async () => {
+test('the namespace comes from -n, before or after the subcommand, or from the environment', async () => {
   await applied(ORDERS_YAML.replace('name: orders', 'name: orders\n  namespace: prod'));
   for (const args of [
     ['-n', 'prod', 'get', 'mongodb'],
@@ -74,7 +74,7 @@ test('namespaces: from -n on either side of the verb, or from the environment', 
   expect((await cli.belay(['get', 'mongodb'])).err).toBe('no mongodb found in namespace default\n');
 });
 
-test('get -w prints what is there as a table, then a line for each change that shows, until Ctrl-C, which is a good end', async () => {
+test('get -w prints a table, then a row per visible change, and exits with 0 on Ctrl-C', async () => {
   await applied();
   const stop = new AbortController();
   let seen = '';
@@ -102,7 +102,7 @@ test('get -w prints what is there as a table, then a line for each change that s
 
 // ── describe and events ────────────────────────────────────────────────────────────────────────────────────────────
 
-test('C7.1 describe shows an override of maintenance windows, who asked for it, why, and how to end it', async () => {
+test('C7.1 describe shows a window override with its requester, reason and how to end it', async () => {
   await applied(`${ORDERS_YAML}  maintenance: { windows: [{ cron: '0 2 * * 6', duration: 2h }] }\n`);
   await cli.api.clock.advance(5 * SECOND);
   const asked = await cli.belay(['override-windows', 'orders', '--reason', 'CVE', '--no-wait', '-o', 'json']);
@@ -121,7 +121,7 @@ test('C7.1 describe shows an override of maintenance windows, who asked for it, 
   expect([none.code, none.err]).toEqual([2, expect.stringContaining('pass --reason')]);
 });
 
-test('describe shows what sets a member apart: hidden, delay, tags', async () => {
+test('describe shows hidden members, delays and tags', async () => {
   await applied(
     `${ORDERS_YAML}  memberConfig: [{ tags: { dc: east, rack: a } }, {}, { hidden: true, secondaryDelaySecs: 5400 }]\n`,
   );
@@ -132,7 +132,7 @@ test('describe shows what sets a member apart: hidden, delay, tags', async () =>
   expect(out).toMatch(/\n {2}orders-2 +.*priority 0 {2}votes 1, hidden, delay 1 h 30 min {2}/);
 });
 
-test('describe of a degraded set: what is down, how many more may go, what you can do', async () => {
+test('describe of a degraded set shows the down members, the fault tolerance and next steps', async () => {
   await ready();
   cli.api.fleet.connect('db2', false);
   await cli.api.clock.advance(360 * SECOND);
@@ -150,7 +150,7 @@ test('describe of a degraded set: what is down, how many more may go, what you c
   expect(json).toMatchObject({ object: { kind: 'MongoDB' }, events: expect.any(Array) });
 });
 
-test('describe of every other kind', async () => {
+test('describe supports the other kinds', async () => {
   await ready();
   await applied(USER_YAML);
   await applied(
@@ -170,7 +170,7 @@ test('describe of every other kind', async () => {
   expect((await cli.belay(['describe', 'events', 'x'])).code).toBe(2);
 });
 
-test('events of a namespace, of one object, and as they come', async () => {
+test('events lists a namespace or one object, and watches', async () => {
   expect((await cli.belay(['events'])).err).toBe('no events in namespace default\n');
   await ready();
   const all = await cli.belay(['events']);

@@ -22,7 +22,7 @@ const ready = async (): Promise<void> => {
 
 // ── apply ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('apply says what became of each document, in order, and exits 0', async () => {
+test('apply prints the outcome of each document in order, and exits with 0', async () => {
   const file = cli.file(
     'all.yaml',
     `${ORDERS_YAML}---\n${USER_YAML}---\napiVersion: v1\nkind: Secret\nmetadata: { name: pw }\nstringData: { password: x }\n---\napiVersion: v1\nkind: ConfigMap\nmetadata: { name: cm }\n`,
@@ -44,13 +44,13 @@ test('apply says what became of each document, in order, and exits 0', async () 
   expect(json).toMatchObject({ kind: 'List', items: [{ kind: 'MongoDB' }, { kind: 'MongoDBUser' }] });
 });
 
-test('apply --dry-run checks and changes nothing', async () => {
+test('apply --dry-run validates and changes nothing', async () => {
   const { code, out } = await cli.belay(['apply', '--dry-run', '-f', '-'], { stdin: ORDERS_YAML });
   expect({ code, out }).toEqual({ code: 0, out: 'mongodb/orders created (dry run)\n' });
   expect((await cli.belay(['get', 'mongodb'])).err).toBe('no mongodb found in namespace default\n');
 });
 
-test('apply of a folder takes its yaml and json files, in order of their names', async () => {
+test('apply reads the YAML and JSON files of a directory in name order', async () => {
   cli.file('b.yaml', USER_YAML);
   cli.file(
     'a.json',
@@ -67,7 +67,7 @@ test('apply of a folder takes its yaml and json files, in order of their names',
   );
 });
 
-test('a wrong second document leaves the first one unapplied', async () => {
+test('an invalid second document leaves the first unapplied', async () => {
   const file = cli.file(
     'two.yaml',
     `${ORDERS_YAML}---\n${USER_YAML.replace('username: app', 'username: 7')}`,
@@ -80,7 +80,7 @@ test('a wrong second document leaves the first one unapplied', async () => {
   expect((await cli.belay(['get', 'mongodb', '-o', 'name'])).out).toBe('');
 });
 
-test('B1.4 a document with twenty mistakes gets all of them with line, column and field, sorted and aligned', async () => {
+test('B1.4 all twenty errors of a document are listed with position and field, sorted and aligned', async () => {
   const file = cli.file(
     'bad.yaml',
     readFileSync(new URL('../../test/support/model/twenty-mistakes.yaml', import.meta.url), 'utf8'),
@@ -114,7 +114,7 @@ test('B1.4 a document with twenty mistakes gets all of them with line, column an
   });
 });
 
-test('text that cannot be read says file, line and column, and nothing is applied', async () => {
+test('a syntax error is reported with file, line and column, and nothing is applied', async () => {
   const good = cli.file('good.yaml', ORDERS_YAML);
   const bad = cli.file('bad.yaml', 'kind: MongoDB\nspec: [1, 2\nmembers: 3\n');
   const { code, out, err } = await cli.belay(['apply', '-f', good, '-f', bad]);
@@ -133,7 +133,7 @@ test('text that cannot be read says file, line and column, and nothing is applie
   );
 });
 
-test('one name given twice is refused with both places; in two namespaces it is two objects', async () => {
+test('a duplicate name is refused with both positions, unless the namespaces differ', async () => {
   const file = cli.file('twice.yaml', `${ORDERS_YAML}---\n${ORDERS_YAML}`);
   const { code, err } = await cli.belay(['apply', '-f', file]);
   expect(code).toBe(4);
@@ -147,14 +147,14 @@ test('one name given twice is refused with both places; in two namespaces it is 
   expect((await cli.belay(['apply', '-f', unnamed, '-f', second])).err).not.toContain('defined twice');
 });
 
-test('warnings stand with their place; the public sample is taken', async () => {
+test('warnings have their position, and the public sample is accepted', async () => {
   const { code, out, err } = await cli.belay(['apply', '-f', `${EXAMPLES}mongodb-com-replica-set.yaml`]);
   expect({ code, out }).toEqual({ code: 0, out: 'mongodb/my-replica-set created\n' });
   expect(err).toMatch(/mongodb-com-replica-set\.yaml:\d+:\d+ {2}warning {2}spec\.podSpec/);
   expect((await cli.belay(['apply', '-q', '-f', `${EXAMPLES}mongodb-com-replica-set.yaml`])).err).toBe('');
 });
 
-test('a conflict is told at its document', async () => {
+test('a conflict is reported at its document', async () => {
   const file = cli.file(
     'old.yaml',
     ORDERS_YAML.replace('name: orders', 'name: orders\n  resourceVersion: "1"'),
@@ -167,7 +167,7 @@ test('a conflict is told at its document', async () => {
 
 // ── plan ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('plan prints every step and exits 10, 0 when there is nothing to do, 4 when it is refused', async () => {
+test('plan prints every step and exits with 10, with 0 for no changes and 4 for a refusal', async () => {
   const file = cli.file('orders.yaml', ORDERS_YAML);
   const fresh = await cli.belay(['plan', '-f', file]);
   expect(fresh.code).toBe(10);
@@ -195,7 +195,7 @@ test('plan prints every step and exits 10, 0 when there is nothing to do, 4 when
   });
 });
 
-test('a plan without hosts says what stands in the way and exits 4', async () => {
+test('a plan without hosts names the obstacle and exits with 4', async () => {
   await cli.close();
   cli = await makeCli(undefined, []);
   const { code, out } = await cli.belay(['plan', '-f', '-'], { stdin: ORDERS_YAML });
@@ -205,7 +205,7 @@ test('a plan without hosts says what stands in the way and exits 4', async () =>
 
 // ── wait ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('wait ends as soon as it holds, and shows who is where on the way', async () => {
+test('wait shows the members\' progress and ends when the condition holds', async () => {
   await applied();
   const waiting = cli.belay(['wait', 'mongodb', 'orders', '--for', 'Ready']);
   await cli.api.clock.advance(5 * SECOND);
@@ -224,7 +224,7 @@ test('wait ends as soon as it holds, and shows who is where on the way', async (
   );
 });
 
-test('a wait that runs out exits 3 and says what was waited for', async () => {
+test('a wait that times out exits with 3 and names the condition', async () => {
   await cli.close();
   cli = await makeCli(undefined, []);
   await applied();
@@ -246,7 +246,7 @@ test('a wait that runs out exits 3 and says what was waited for', async () => {
   expect(err).toContain('fix: add a host: belay host token; for details, run: belay describe mongodb orders');
 });
 
-test('waiting for what is not there fails at once; for its absence it is over at once', async () => {
+test('waiting for a missing object fails immediately, and waiting for its deletion succeeds', async () => {
   const { code, err } = await cli.belay(['wait', 'mongodb', 'nobody', '--for', 'Ready']);
   expect(code).toBe(1);
   expect(err).toContain('error NotFound: mongodb default/nobody does not exist');
@@ -258,7 +258,7 @@ test('waiting for what is not there fails at once; for its absence it is over at
     expect((await cli.belay(['wait', 'mongodb', 'nobody', '--for', goal])).code).toBe(2);
 });
 
-test('what can never come is refused at once, not waited for: an unknown condition, status or phase', async () => {
+test('wait refuses an unknown condition, status or phase', async () => {
   await applied();
   await cli.api.clock.advance(5 * SECOND);
   for (const goal of [
@@ -277,7 +277,7 @@ test('what can never come is refused at once, not waited for: an unknown conditi
   }
   const host = await cli.belay(['wait', 'host', 'db1', '--for', 'condition=Ready']);
   expect([host.code, host.err]).toEqual([2, expect.stringContaining('fix: phases: Pending, ')]);
-  // Every condition there is can be waited for.
+  // Every known condition is accepted.
   const { conditions } = JSON.parse((await cli.belay(['get', 'mdb', 'orders', '-o', 'json'])).out).status;
   for (const { type, status } of conditions) {
     const goal = `condition=${type}=${status}`;
@@ -295,7 +295,7 @@ test('Ctrl-C while waiting ends with 130', async () => {
   expect((await waiting).code).toBe(130);
 });
 
-test('apply --wait follows to Ready', async () => {
+test('apply --wait waits until Ready', async () => {
   const waiting = cli.belay(['apply', '-f', '-', '--wait'], { stdin: `${ORDERS_YAML}---\n${USER_YAML}` });
   for (let done = false; !done; ) {
     await cli.api.clock.advance(SECOND);
@@ -319,7 +319,7 @@ const deleted = async (args: readonly string[], options = {}) => {
 const settled = (running: Promise<unknown>): Promise<boolean> =>
   Promise.race([running.then(() => true), new Promise<false>((r) => setImmediate(() => r(false)))]);
 
-test('data is deleted only after a yes', async () => {
+test('deleting data needs a confirmation', async () => {
   await ready();
   const nobody = await cli.belay(['delete', 'mongodb', 'orders']);
   expect(nobody).toEqual({
@@ -337,11 +337,11 @@ test('data is deleted only after a yes', async () => {
   expect((await cli.belay(['delete', 'mongodb', 'orders', '--yes'])).code).toBe(1);
 });
 
-test('several databases are asked to go before the first one is waited for', async () => {
+test('delete requests all deletions before it waits for the first', async () => {
   await ready();
   await applied(ORDERS_YAML.replace('name: orders', 'name: carts'));
   await cli.api.clock.advance(5 * SECOND);
-  // With a host away neither can be gone: both are only marked.
+  // With a disconnected host, both deletions stay pending.
   cli.api.fleet.connect('db1', false);
   const going = cli.belay(['delete', 'mongodb', 'orders', 'carts', '--yes']);
   const marked = async (): Promise<number> => {
@@ -354,7 +354,7 @@ test('several databases are asked to go before the first one is waited for', asy
   expect((await going).out).toBe('mongodb/orders deleted\nmongodb/carts deleted\n');
 });
 
-test('A14.2 delete --keep-volumes suspends, says how to come back, and needs no yes', async () => {
+test('A14.2 delete --keep-volumes suspends without a confirmation, and says how to resume', async () => {
   await ready();
   const kept = await deleted(['mongodb', 'orders', '--keep-volumes']);
   expect(kept).toMatchObject({
@@ -367,7 +367,7 @@ test('A14.2 delete --keep-volumes suspends, says how to come back, and needs no 
   expect((await cli.belay(['delete', 'host', 'db1', '--keep-volumes'])).code).toBe(1);
 });
 
-test('several objects, whole files, users: all must be there before the first one goes', async () => {
+test('delete of several objects or files removes nothing unless all exist', async () => {
   await ready();
   await applied(USER_YAML);
   await cli.api.clock.advance(5 * SECOND);
@@ -381,9 +381,9 @@ test('several objects, whole files, users: all must be there before the first on
   expect((await cli.belay(['delete', 'secret', 'pw'])).out).toBe('secrets/pw deleted\n');
 });
 
-// ── who gets in ────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── access control ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('tokens: made, listed, revoked; a join token comes with the command to run', async () => {
+test('tokens are created, listed and revoked; a join token comes with its command', async () => {
   const made = await cli.belay(['token', 'create', 'ci', '--role', 'operator', '--ttl', '1h']);
   expect(made.out).toMatch(/^belay_api_\S+\n$/);
   const id = /token (\w+) \(operator\)/.exec(made.err)?.[1] ?? '';
@@ -398,7 +398,7 @@ test('tokens: made, listed, revoked; a join token comes with the command to run'
   );
 });
 
-test('refusals of the server exit 4 and say who may', async () => {
+test('a forbidden request exits with 4 and names the required role', async () => {
   const viewer = { env: { BELAY_TOKEN: cli.api.token.viewer } };
   const refused = await cli.belay(['apply', '-f', '-'], { ...viewer, stdin: ORDERS_YAML });
   expect(refused).toMatchObject({
