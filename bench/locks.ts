@@ -73,7 +73,7 @@ async function openFleet(size: number): Promise<BenchFleet> {
   let notify: (change: ObjectChanged) => void = () => {};
   const source = new ConfirmedFleet(
     {
-      all: (kind) => (kind === 'MongoDB' ? objects : []),
+      all: <Kind extends string>(kind: Kind) => (kind === 'MongoDB' ? objects : []) as StoredObject<Kind>[],
       onChange: (listener) => {
         notify = listener;
         return () => {};

@@ -8,7 +8,7 @@ import { BelayError } from '../src/base/error.ts';
 import { makeRng, type Rng } from '../src/base/rng.ts';
 import { hideSnapshot, revealSnapshot } from '../src/channel/protocol.ts';
 import type { StoredObject } from '../src/engine/store.ts';
-import { findKind, KINDS, type MongoDBSpec } from '../src/model/index.ts';
+import { findKind, KINDS } from '../src/model/index.ts';
 import { nestConfig } from '../src/model/managedKeys.ts';
 import { isDnsName } from '../src/model/network.ts';
 import type { Loose } from '../src/model/paths.ts';
@@ -126,14 +126,14 @@ async function checkMember(desired: Desired, state: State, member: MemberState):
 
 /** Plans a new database, or a change to the result of an earlier plan, and checks the last member of each role. */
 async function check(document: Loose, before?: DetailedPreview) {
-  const admitted = (await dryRun(document)).object as StoredObject;
+  const admitted = (await dryRun(document)).object as StoredObject<'MongoDB'>;
   const metadata = {
     ...admitted.metadata,
     uid: before?.state.uid ?? `uid-${databases++}`,
     generation: before ? 2 : 1,
   };
   const object = { ...admitted, metadata };
-  const desired = desiredFrom({ metadata, spec: object.spec as MongoDBSpec });
+  const desired = desiredFrom(object);
   const { observed, state } = before ?? (await sceneOf(api.deps, object));
   const plan = detailedPreview(observed, desired, state, api.clock.now());
   expect(plan.converges || plan.refusals.length + plan.waits.length > 0, 'converges, or says why not').toBe(

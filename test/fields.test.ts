@@ -140,7 +140,13 @@ function stored(kind: string, spec: unknown): StoredObject & { readonly warned: 
     deletionTimestamp: null,
   };
   const metadata = { ...found.key, ...identity, labels: {}, annotations: found.annotations, finalizers: [] };
-  return { kind, metadata, spec: found.spec, status: null, warned: found.warnings.map(({ path }) => path) };
+  return {
+    kind,
+    metadata,
+    spec: found.object.spec,
+    status: null,
+    warned: found.warnings.map(({ path }) => path),
+  };
 }
 
 function refusedPaths(kind: string, spec: unknown): readonly string[] {
@@ -183,7 +189,7 @@ function databaseEffect(object: StoredObject): unknown {
     lockLimits: limits,
     watch: valueAt(spec, ['watch']),
     groups: groupsOf(desired),
-    drill: scheduledDrill(object),
+    drill: scheduledDrill(object as StoredObject<'MongoDB'>),
     restore,
   };
 }

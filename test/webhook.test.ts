@@ -176,7 +176,7 @@ function admitted(config: Loose, current: StoredObject | null): MongoDBSpec {
   // Admission chooses a build for an Enterprise version.
   const version = document.spec.version.replace('-ent', '');
   const result = admit(merge(document, { spec: { version } }), current, 0);
-  return (result as { spec: MongoDBSpec }).spec;
+  return (result as { object: { spec: MongoDBSpec } }).object.spec;
 }
 
 /** What the members would run. */

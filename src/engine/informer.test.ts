@@ -5,7 +5,7 @@ import { openMemoryStore } from '../../test/support/store/memory.ts';
 import { BelayError } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { Informer, needsReconcile, type ObjectChanged } from './informer.ts';
-import type { Store } from './store.ts';
+import type { ListQuery, Store } from './store.ts';
 
 async function scene(over: (store: Store) => Store = (store) => store) {
   const clock = new ManualClock();
@@ -40,7 +40,7 @@ test('when the feed breaks, everything is listed again: nothing is missed, delet
   let broken = false;
   const { clock, store, informer, changes } = await scene((real) => ({
     ...real,
-    list: (query) => real.list(query),
+    list: (query: ListQuery) => real.list(query),
     watch: async function* (query) {
       for await (const event of real.watch(query)) {
         if (broken) throw new BelayError('Gone', 'too far behind', { retry: 'never' });
@@ -72,7 +72,7 @@ test('what is written while one kind after the other is listed is not missed', a
   const informer = new Informer({
     store: {
       watch: (query) => store.watch(query),
-      list: async (query) => {
+      list: async (query: ListQuery) => {
         if (query.kind === 'Second')
           await store.create({ kind: 'First', namespace: 'default', name: 'between', spec: {} });
         return store.list(query);

@@ -1,13 +1,19 @@
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
+import type { KnownKind } from '../base/objectTypes.ts';
 import { WATCH_RETRY } from './limits.ts';
-import type { ObjectEvent, ObjectKey, Store, StoredObject } from './store.ts';
+import type { ObjectEvent, ObjectKey, ObjectList, ObjectMetadata, Store, StoredObject } from './store.ts';
 
-export interface ObjectChanged {
-  readonly before: StoredObject | null;
-  readonly after: StoredObject | null;
+export interface ObjectChanged<Kind extends string = string> {
+  readonly before: StoredObject<Kind> | null;
+  readonly after: StoredObject<Kind> | null;
 }
+
+export const isChangeOf = <Kind extends KnownKind>(
+  change: ObjectChanged,
+  kind: Kind,
+): change is ObjectChanged<Kind> => (change.after ?? change.before)?.kind === kind;
 
 export interface InformerOptions {
   readonly store: Pick<Store, 'list' | 'watch'>;
@@ -40,14 +46,19 @@ export class Informer {
     await this.#running;
   }
 
+  get<Kind extends string>(key: ObjectKey<Kind>): StoredObject<Kind> | null;
   get(key: ObjectKey): StoredObject | null {
     return this.#byUid.get(this.#uids.get(keyText(key)) ?? '') ?? null;
   }
 
-  byUid(uid: string): StoredObject | null {
-    return this.#byUid.get(uid) ?? null;
+  /** Null also if the object is not of the given kind. */
+  byUid<Kind extends string = string>(uid: string, kind?: Kind): StoredObject<Kind> | null;
+  byUid(uid: string, kind?: string): StoredObject | null {
+    const object = this.#byUid.get(uid) ?? null;
+    return kind === undefined || object?.kind === kind ? object : null;
   }
 
+  all<Kind extends string>(kind: Kind): readonly StoredObject<Kind>[];
   all(kind: string): readonly StoredObject[] {
     return [...(this.#byKind.get(kind)?.values() ?? [])];
   }
@@ -74,7 +85,7 @@ export class Informer {
     for (const kind of this.#options.kinds) {
       let next: string | null = null;
       do {
-        const page = await this.#options.store.list({
+        const page: ObjectList = await this.#options.store.list({
           kind,
           limit: 500,
           ...(next === null ? {} : { continue: next }),
@@ -156,7 +167,10 @@ export class Informer {
   }
 }
 
-export const keyOf = (object: StoredObject): ObjectKey => ({
+export const keyOf = <Kind extends string>(object: {
+  readonly kind: Kind;
+  readonly metadata: ObjectMetadata;
+}): ObjectKey<Kind> => ({
   kind: object.kind,
   namespace: object.metadata.namespace,
   name: object.metadata.name,

@@ -1,10 +1,18 @@
-import type { Store, StoredObject } from './store.ts';
+import type { ListQuery, Store, StoredObject } from './store.ts';
 
-export async function listAll(store: Store, kind: string): Promise<readonly StoredObject[]> {
-  let page = await store.list({ kind });
+const PAGE_SIZE = 500;
+
+/** Reads every page. */
+export async function listAll<Kind extends string>(
+  store: Pick<Store, 'list'>,
+  kind: Kind,
+  filter: Pick<ListQuery, 'namespace' | 'labelSelector'> = {},
+): Promise<readonly StoredObject<Kind>[]> {
+  const query = { ...filter, kind, limit: PAGE_SIZE };
+  let page = await store.list(query);
   const objects = [...page.items];
-  while (page.continue) {
-    page = await store.list({ kind, continue: page.continue });
+  while (page.continue !== null) {
+    page = await store.list({ ...query, continue: page.continue });
     objects.push(...page.items);
   }
   return objects;

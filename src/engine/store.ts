@@ -1,5 +1,6 @@
 /** The storage interface, implemented in src/store. Methods throw BelayError. */
 
+import type { KnownKind, SpecOf, StatusOf } from '../base/objectTypes.ts';
 import type { Millis } from '../base/units.ts';
 import type { AuditQuery, AuditRecord, StoredAuditRecord } from './audit.ts';
 
@@ -17,20 +18,29 @@ export interface ObjectMetadata {
   readonly deletionTimestamp: string | null;
   readonly finalizers: readonly string[];
 }
-export interface StoredObject<Spec = unknown, Status = unknown> {
-  /** `belay.dev/v1` kind. */
-  readonly kind: string;
+interface Envelope<Kind, Spec, Status> {
+  readonly kind: Kind;
   readonly metadata: ObjectMetadata;
   readonly spec: Spec;
   readonly status: Status | null;
 }
-export interface ObjectKey {
-  readonly kind: string;
+/** Typed for the kinds in `ObjectTypes`. Of any other kind, or of no particular one, spec and status are unknown. */
+export type StoredObject<Kind extends string = string> = Kind extends KnownKind
+  ? Envelope<Kind, SpecOf<Kind>, StatusOf<Kind>>
+  : Envelope<string, unknown, unknown>;
+
+export const isKind = <Kind extends KnownKind>(
+  object: StoredObject | null | undefined,
+  kind: Kind,
+): object is StoredObject<Kind> => object?.kind === kind;
+
+export interface ObjectKey<Kind extends string = string> {
+  readonly kind: Kind;
   readonly namespace: string;
   readonly name: string;
 }
-export interface NewObject {
-  readonly kind: string;
+export interface NewObject<Kind extends string = string> {
+  readonly kind: Kind;
   readonly namespace: string;
   readonly name: string;
   readonly labels?: Readonly<Record<string, string>>;
@@ -50,8 +60,8 @@ export interface ObjectChange {
   /** Irreversible. An object without finalizers is removed immediately. */
   readonly delete?: true;
 }
-export interface ListQuery {
-  readonly kind: string;
+export interface ListQuery<Kind extends string = string> {
+  readonly kind: Kind;
   readonly namespace?: string;
   /** Restricts the result to these namespaces. */
   readonly namespaces?: readonly string[] | undefined;
@@ -60,8 +70,8 @@ export interface ListQuery {
   readonly limit?: number;
   readonly continue?: string;
 }
-export interface ObjectList {
-  readonly items: readonly StoredObject[];
+export interface ObjectList<Kind extends string = string> {
+  readonly items: readonly StoredObject<Kind>[];
   readonly continue: string | null;
   /** Watch from here to miss nothing. */
   readonly resourceVersion: string;
@@ -201,12 +211,20 @@ export interface TokenRow {
 
 /** An acknowledged write survives a crash of this process. */
 export interface Store {
-  // objects
+  // Objects. Stores implement the untyped signatures; a caller that names a known kind gets its types.
+  get<Kind extends string>(key: ObjectKey<Kind>): Promise<StoredObject<Kind> | null>;
   get(key: ObjectKey): Promise<StoredObject | null>;
+  list<Kind extends string>(query: ListQuery<Kind>): Promise<ObjectList<Kind>>;
   list(query: ListQuery): Promise<ObjectList>;
   /** Throws `AlreadyExists`. */
+  create<Kind extends string>(object: NewObject<Kind>): Promise<StoredObject<Kind>>;
   create(object: NewObject): Promise<StoredObject>;
   /** Throws `NotFound`, or `Conflict` if `expect` is stale. Skips no-op writes. Null if the object was removed. */
+  update<Kind extends string>(
+    key: ObjectKey<Kind>,
+    change: ObjectChange,
+    expect?: string,
+  ): Promise<StoredObject<Kind> | null>;
   update(key: ObjectKey, change: ObjectChange, expect?: string): Promise<StoredObject | null>;
   /** Streams changes after `since` in order. Throws `Gone` if that version has been compacted. */
   watch(query: {

@@ -210,6 +210,12 @@ export type BelayObject =
   | Operation
   | BelayEvent;
 
+type ApiObjectTypes = { [Each in BelayObject as Each['kind']]: Each };
+
+declare module '../base/objectTypes.ts' {
+  interface ObjectTypes extends ApiObjectTypes {}
+}
+
 /** MongoDB with all fields of all types, for places that cannot have alternatives (CRDs). */
 export const flatMongodbSchema = envelope('MongoDB', anyMongodbSpecSchema, mongodbSchema.shape.status);
 

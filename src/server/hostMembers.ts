@@ -2,15 +2,18 @@
  * Indexes members by host from stored statuses, so a standby can answer too. Suspended databases count:
  * their volumes remain.
  */
+
 import type { Informer } from '../engine/informer.ts';
+import { isChangeOf } from '../engine/informer.ts';
 import type { StoredObject } from '../engine/store.ts';
-import type { MongoDBStatus } from '../model/index.ts';
 
 export class HostMembers {
   readonly #byHost = new Map<string, Map<string, readonly string[]>>();
 
   constructor(informer: Pick<Informer, 'all' | 'onChange'>) {
-    informer.onChange(({ before, after }) => this.#learn(before, after));
+    informer.onChange((change) => {
+      if (isChangeOf(change, 'MongoDB')) this.#learn(change.before, change.after);
+    });
     for (const object of informer.all('MongoDB')) this.#learn(null, object);
   }
 
@@ -19,8 +22,7 @@ export class HostMembers {
     return [...(this.#byHost.get(host)?.values() ?? [])].flat().sort();
   }
 
-  #learn(before: StoredObject | null, after: StoredObject | null): void {
-    if ((after ?? before)?.kind !== 'MongoDB') return;
+  #learn(before: StoredObject<'MongoDB'> | null, after: StoredObject<'MongoDB'> | null): void {
     if (before !== null)
       for (const host of placesOf(before).keys()) this.#byHost.get(host)?.delete(before.metadata.uid);
     if (after === null) return;
@@ -32,9 +34,9 @@ export class HostMembers {
   }
 }
 
-function placesOf({ metadata, status }: StoredObject): ReadonlyMap<string, readonly string[]> {
+function placesOf({ metadata, status }: StoredObject<'MongoDB'>): ReadonlyMap<string, readonly string[]> {
   const places = new Map<string, string[]>();
-  for (const { name, hostName, external } of (status as MongoDBStatus | null)?.members ?? []) {
+  for (const { name, hostName, external } of status?.members ?? []) {
     if (hostName === undefined || external) continue;
     const members = places.get(hostName) ?? [];
     members.push(`${metadata.namespace}/${name}`);

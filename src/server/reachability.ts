@@ -7,7 +7,7 @@ import { PING_INTERVAL } from '../channel/limits.ts';
 import type { Engine } from '../engine/engine.ts';
 import { LEASE_PARTITIONS } from '../engine/limits.ts';
 import type { Peer, StoredObject } from '../engine/store.ts';
-import type { MongoDBStatus } from '../model/index.ts';
+import { isKind } from '../engine/store.ts';
 import { isWatched } from '../model/kinds/watch.ts';
 
 /** One missed ping. When packets are dropped, the connection stays open for much longer. */
@@ -25,9 +25,9 @@ export function trackReachability(
   let hosts = 0;
   const count = (object: StoredObject | null, change: number): void => {
     if (object?.kind === 'Host') hosts += change;
-    if (object?.kind !== 'MongoDB' || isWatched(object)) return;
+    if (!isKind(object, 'MongoDB') || isWatched(object)) return;
     const partition = leases.partitionOf(object.metadata.uid);
-    for (const { hostName } of (object.status as MongoDBStatus | null)?.members ?? []) {
+    for (const { hostName } of object.status?.members ?? []) {
       const counts = members.get(hostName) ?? zeros();
       counts[partition] = (counts[partition] ?? 0) + change;
       if (counts.some(Boolean)) members.set(hostName, counts);

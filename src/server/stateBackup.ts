@@ -9,7 +9,6 @@ import type { Millis } from '../base/units.ts';
 import { keyOf } from '../engine/informer.ts';
 import { listAll } from '../engine/listAll.ts';
 import { ROLLBACK_SETTING, type Store, type StoredObject } from '../engine/store.ts';
-import type { MongoDBSpec } from '../model/index.ts';
 import { isWatched } from '../model/kinds/watch.ts';
 import { OPERATION_FINALIZER } from '../mongodb/effects/core/names.ts';
 import { isRestoreOpen } from '../mongodb/effects/protection/restore/objects.ts';
@@ -59,8 +58,8 @@ const copy = (from: string, to: string): Promise<void> =>
   withDialect(from, (source) => withDialect(to, (target) => copyStore(source, target)));
 
 const nameOf = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
-const isUnfinished = ({ status }: StoredObject): boolean =>
-  !/^(Succeeded|Failed|Cancelled|Unknown)$/.test((status as { state?: string } | null)?.state ?? '');
+const isUnfinished = ({ status }: StoredObject<'Restore' | 'Operation'>): boolean =>
+  !/^(Succeeded|Failed|Cancelled|Unknown)$/.test(status?.state ?? '');
 const usage = (message: string, fix: string): BelayError =>
   new BelayError('Usage', message, { retry: 'never', fix });
 
@@ -90,11 +89,10 @@ export async function backUpState(storeUrl: string, file: string): Promise<void>
 
 /** A restored control plane would run them again, over the data written since. */
 async function refuseUnfinishedRestores(store: Store): Promise<void> {
-  const unfinished = (await listAll(store, 'Restore')).filter(isUnfinished);
+  const unfinished: StoredObject[] = (await listAll(store, 'Restore')).filter(isUnfinished);
   for (const database of await listAll(store, 'MongoDB')) {
     const { restore } = ((await store.loadState(database.metadata.uid))?.value ?? {}) as Partial<State>;
-    const cloning =
-      (database.spec as MongoDBSpec).dataSource && (restore?.initialRestore ?? 'pending') === 'pending';
+    const cloning = database.spec.dataSource && (restore?.initialRestore ?? 'pending') === 'pending';
     if (cloning || restore?.active) unfinished.push(database);
   }
   if (unfinished.length > 0)
@@ -190,7 +188,7 @@ async function abandonRestores(store: Store): Promise<readonly string[]> {
   } of await listAll(store, 'MongoDB')) {
     const stored = await store.loadState(uid);
     const state = stored?.value as State | undefined;
-    const isClone = (spec as MongoDBSpec).dataSource !== undefined;
+    const isClone = spec.dataSource !== undefined;
     if (!stored || !state || !(state.restore?.active || isClone)) continue;
     const value = withRestore(abandonRestore(state, Date.now()), isClone ? { initialRestore: 'proven' } : {});
     await store.commit({ state: { uid, version: stored.version, value } });
@@ -223,7 +221,7 @@ async function pauseDatabases(store: Store, copiedAt: Millis): Promise<Omit<Rest
   const databases = (await listAll(store, 'MongoDB')).filter((database) => !isWatched(database));
   const started = new Set<string | undefined>();
   for (const database of databases) {
-    await store.update(keyOf(database), { spec: { ...(database.spec as MongoDBSpec), paused: true } });
+    await store.update(keyOf(database), { spec: { ...database.spec, paused: true } });
     const { uid } = database.metadata;
     const stored = await store.loadState(uid);
     if (stored === null) continue;
@@ -241,7 +239,6 @@ async function pauseDatabases(store: Store, copiedAt: Millis): Promise<Omit<Rest
     await store.update(key, { delete: true });
     await store.commit({ releases: [{ key, uid: operation.metadata.uid, finalizer: OPERATION_FINALIZER }] });
   }
-  const hasOnlyProjects =
-    databases.length > 0 && databases.every(({ spec }) => (spec as MongoDBSpec).kubernetes);
+  const hasOnlyProjects = databases.length > 0 && databases.every(({ spec }) => spec.kubernetes);
   return { paused: databases.map(nameOf), hasOnlyProjects, droppedOperations: queued.map(nameOf) };
 }

@@ -1,4 +1,5 @@
 /** Connects the Zerops platform to the control plane. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,8 +8,8 @@ import { Secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
 import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
+import { isKind } from '../engine/store.ts';
 import { isDnsLabel, isDnsName } from '../model/network.ts';
-import { textAt } from '../model/paths.ts';
 import { knownStatus } from '../mongodb/plan/index.ts';
 import { isSecureUrl } from '../platforms/zerops/api.ts';
 import { agentArtifact } from '../platforms/zerops/artifact.ts';
@@ -95,7 +96,7 @@ function trackPublicPorts(informer: Informer): () => readonly number[] {
   const ports = new Map<string, readonly number[]>();
   informer.onChange(({ before, after }) => {
     if (before !== null) ports.delete(before.metadata.uid);
-    if (after?.kind !== 'MongoDB' || textAt(after.spec, 'platform') !== 'zerops') return;
+    if (!isKind(after, 'MongoDB') || after.spec.platform !== 'zerops') return;
     const endpoints = knownStatus(after.status)?.endpoints ?? [];
     ports.set(
       after.metadata.uid,

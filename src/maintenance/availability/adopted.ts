@@ -3,10 +3,11 @@ import { splitHostPort } from '../../base/address.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/index.ts';
 
 /** Lists them as members named `host:port`. One that shares its address with a managed member shares its host. */
-export function withExternalMembers(status: MongoDBStatus | null): MongoDBStatus | null {
+export function withExternalMembers(status: Partial<MongoDBStatus> | null): Partial<MongoDBStatus> | null {
   const [set] = status?.replicaSets ?? [];
   const stage = status?.adoption?.stage;
   if (status === null || set === undefined || (stage !== 'Moving' && stage !== 'Aborting')) return status;
+  const { members = [] } = status;
   const { unmanagedMembers = [], ...rest } = set;
   const external = unmanagedMembers.map((member): MemberStatus => {
     const { address, port } = splitHostPort(member.host);
@@ -17,7 +18,7 @@ export function withExternalMembers(status: MongoDBStatus | null): MongoDBStatus
       external: true,
       host: address,
       port,
-      hostName: status.members.find(({ host }) => host === address)?.hostName ?? address,
+      hostName: members.find(({ host }) => host === address)?.hostName ?? address,
       health: member.healthy ? 'healthy' : 'unhealthy',
       votes: member.votes,
       priority: member.priority,
@@ -26,5 +27,5 @@ export function withExternalMembers(status: MongoDBStatus | null): MongoDBStatus
       ...(member.delayed && { secondaryDelaySecs: 1 }),
     };
   });
-  return { ...status, members: [...status.members, ...external], replicaSets: [rest] };
+  return { ...status, members: [...members, ...external], replicaSets: [rest] };
 }

@@ -183,8 +183,8 @@ const pendingState = ({ at, refusal }: Pending, whole: boolean): ActionState => 
 });
 
 /** The entry of a stored task; null if it has not been evaluated or has ended. */
-export function entryOf(name: string, spec: Spec, status: Status | null): Entry | null {
-  if (status?.request === undefined || status.actions.length === 0) return null;
+export function entryOf(name: string, spec: Spec, status: Partial<Status> | null): Entry | null {
+  if (status?.request === undefined || !status.actions?.length) return null;
   const { topology, groups } = spec;
   const actionAt = (a: ActionState): Action | null => {
     const document = groups[a.group ?? 0]?.actions[a.action ?? 0];
@@ -224,7 +224,12 @@ export function entryOf(name: string, spec: Spec, status: Status | null): Entry 
 
 const atOf = (state: ActionState): readonly [number, number] => [state.group ?? 0, state.action ?? 0];
 
-const permissionOf = (state: ActionState, action: Action, status: Status, priority: number): Permission => ({
+const permissionOf = (
+  state: ActionState,
+  action: Action,
+  status: Partial<Status>,
+  priority: number,
+): Permission => ({
   id: state.id ?? '',
   entry: status.request ?? '',
   owner: status.owner ?? '',

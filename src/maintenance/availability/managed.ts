@@ -12,7 +12,7 @@ export interface ManagedDatabase {
   readonly namespace: string;
   readonly name: string;
   readonly spec: MongoDBSpec;
-  readonly status: MongoDBStatus | null;
+  readonly status: Partial<MongoDBStatus> | null;
 }
 
 const DEFAULT_ROUTER_LIMIT: NodeLimit = { nodes: 0, percent: DEFAULT_LIMIT_PERCENT };

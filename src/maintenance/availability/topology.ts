@@ -12,7 +12,7 @@ import type {
 } from './fleetSpec.ts';
 
 type Spec = Topology['spec'];
-type Status = Topology['status'];
+type Status = Partial<Topology['status']>;
 type NodeDocument = Spec['nodes'][number];
 
 const STATES: Readonly<Record<'Up' | 'Down' | 'Unknown', NodeState>> = {

@@ -9,7 +9,7 @@ interface Document {
   readonly generation: number;
   readonly createdAt: string;
   readonly spec: Topology['spec'];
-  readonly status: Topology['status'] | null;
+  readonly status: Partial<Topology['status']> | null;
 }
 type Draft = Omit<Condition, 'observedGeneration'>;
 

@@ -2,15 +2,17 @@
  * Watches MaintenanceTask objects, and notifies the service of applied documents, deletions and other control planes'
  * decisions.
  */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { ADOPT_DELAY, SWEEP_RETRY } from './limits.ts';
 import { TASK_KIND } from './taskStore.ts';
 
 export interface TaskListener {
   /** Evaluates an applied document. */
-  adopt(object: StoredObject): Promise<unknown>;
+  adopt(object: StoredObject<'MaintenanceTask'>): Promise<unknown>;
   /** A document was deleted. */
   gone(object: StoredObject): Promise<void>;
   /** This or another control plane stored a decision. */
@@ -55,6 +57,7 @@ export class TaskFeed {
           signal,
         })) {
           from = object.metadata.resourceVersion;
+          if (!isKind(object, TASK_KIND)) continue;
           if (type === 'DELETED') await this.#listener.gone(object);
           else if (object.status === null) this.#adopt(object);
           else await this.#listener.decided();
@@ -76,12 +79,12 @@ export class TaskFeed {
    * Evaluates undecided documents after a delay: their creator may be about to, and the fleet is incomplete just after
    * startup.
    */
-  found(undecided: readonly StoredObject[]): void {
+  found(undecided: readonly StoredObject<'MaintenanceTask'>[]): void {
     const { clock } = this.#options;
     for (const object of undecided) clock.at(clock.now() + ADOPT_DELAY, () => this.#adopt(object));
   }
 
-  #adopt(object: StoredObject): void {
+  #adopt(object: StoredObject<'MaintenanceTask'>): void {
     const { name } = object.metadata;
     if (this.#making.has(name) || this.#options.signal.aborted) return;
     const release = this.claim(name);

@@ -293,7 +293,7 @@ test('C1.5 S10 a recreated document is not evaluated with its predecessor’s sp
     const groups = [{ actions: [{ type: 'lock', scope: { host }, duration: '5m' }] }];
     return { mode: 'strong', priority: 0, owner: 'eve', reason: '', maxInFlight: 0, groups };
   };
-  const old = await store.create({ ...key, spec: of('h0') });
+  const old = await store.create({ ...key, kind: 'MaintenanceTask', spec: of('h0') });
   await store.update(key, { delete: true });
   await store.create({ ...key, spec: of('h1') });
   await maintenance.setDisabled(false);

@@ -231,7 +231,7 @@ export class MaintenanceService {
     const object = await this.#taskStore.undecided(uid);
     const refused = object === null ? await this.#taskStore.refused(uid) : null;
     if (refused !== null) {
-      const why = (refused.status as { readonly message?: string }).message ?? '';
+      const why = refused.status?.message ?? '';
       return { ...reply, issues: [`Maintenance task ${uid} was refused: ${why}`] };
     }
     if (object === null) return reply;
@@ -574,8 +574,8 @@ export class MaintenanceService {
    * Evaluates an applied document. One that can never be granted is kept with a Failed status. While new locks are
    * disabled it stays undecided.
    */
-  async adopt(object: StoredObject): Promise<TaskReply | null> {
-    const spec = object.spec as TaskDocument;
+  async adopt(object: StoredObject<'MaintenanceTask'>): Promise<TaskReply | null> {
+    const { spec } = object;
     const name = object.metadata.name;
     return this.#transact(async (manager, now) => {
       const current = await this.#options.store.get(taskKey(name));

@@ -1,7 +1,8 @@
 /** The fleet source follows objects, agent connections and the expiry of health reports. */
+
 import { expect, test } from 'vitest';
 import type { AgentChange } from '../../channel/agents.ts';
-import type { ObjectChanged } from '../../engine/informer.ts';
+import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { InformerFleet } from './source.ts';
 
@@ -60,7 +61,7 @@ function stage(...first: readonly StoredObject[]) {
     };
   const report = (host: string) => (connected.has(host) ? { connected: connected.get(host) } : null);
   const fleet = new InformerFleet(
-    { all, onChange: on(changes) },
+    { all: all as Informer['all'], onChange: on(changes) },
     {
       host: report as never,
       observe: () => Promise.reject(new Error('no answer')),

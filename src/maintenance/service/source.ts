@@ -4,7 +4,6 @@ import type { Millis } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Informer, ObjectChanged } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec, MongoDBStatus, Topology } from '../../model/index.ts';
 import { timingFrom } from '../../model/kinds/timing.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { type FreshHealth, freshHealth } from '../../mongodb/plan/index.ts';
@@ -17,7 +16,12 @@ export const FLEET_KINDS = ['MongoDB', 'Host', 'Topology'] as const;
 export const partName = (kind: string, namespace: string, name: string): string =>
   kind === 'MongoDB' ? `mongodb/${namespace}/${name}` : `${kind.toLowerCase()}/${name}`;
 
-type ObserveWatched = (database: StoredObject) => Promise<ReadonlyMap<string, FreshHealth>>;
+type FleetObject = StoredObject<(typeof FLEET_KINDS)[number]>;
+
+const isFleetObject = (object: StoredObject | null): object is FleetObject =>
+  FLEET_KINDS.some((kind) => kind === object?.kind);
+
+type ObserveWatched = (database: StoredObject<'MongoDB'>) => Promise<ReadonlyMap<string, FreshHealth>>;
 
 /** Call `close` to unsubscribe. */
 export class InformerFleet implements FleetSource {
@@ -34,7 +38,7 @@ export class InformerFleet implements FleetSource {
   readonly #until = new Map<string, Millis>();
   readonly #byHost = new Map<string, Set<string>>();
   /** By part name. */
-  readonly #objects = new Map<string, StoredObject>();
+  readonly #objects = new Map<string, FleetObject>();
 
   constructor(
     informer: Pick<Informer, 'all' | 'onChange'>,
@@ -76,9 +80,10 @@ export class InformerFleet implements FleetSource {
   }
 
   async observe(database: string): Promise<ReadonlyMap<string, FreshHealth>> {
-    const object = this.#objects.get(`mongodb/${database}`);
+    const found = this.#objects.get(`mongodb/${database}`);
+    const object = found?.kind === 'MongoDB' ? found : undefined;
     if (object !== undefined && isWatched(object)) return this.#observeWatched(object);
-    const members = (object?.status as MongoDBStatus | null | undefined)?.members ?? [];
+    const members = object?.status?.members ?? [];
     const facts = await Promise.all(
       members.map(({ hostName: host, serviceId }) =>
         host === undefined || serviceId === undefined
@@ -86,10 +91,10 @@ export class InformerFleet implements FleetSource {
           : this.#agents.observe({ host, serviceId }).catch(() => null),
       ),
     );
-    return freshHealth(members, facts, timingFrom((object?.spec as MongoDBSpec | undefined)?.timing));
+    return freshHealth(members, facts, timingFrom(object?.spec.timing));
   }
 
-  #rebuild(name: string, object: StoredObject | null, now: Millis): void {
+  #rebuild(name: string, object: FleetObject | null, now: Millis): void {
     this.#until.delete(name);
     for (const { host } of this.#parts.get(name)?.nodes ?? []) {
       this.#byHost.get(host)?.delete(name);
@@ -106,31 +111,23 @@ export class InformerFleet implements FleetSource {
     }
   }
 
-  #topology(name: string, object: StoredObject, now: Millis): FleetSpec {
-    const spec = object.spec as Topology['spec'];
-    const status = (object.status as Topology['status'] | null) ?? null;
+  #topology(name: string, { metadata, spec, status }: StoredObject<'Topology'>, now: Millis): FleetSpec {
     const until = healthUntil(spec, status, now);
     if (until !== null) this.#until.set(name, until);
-    return topologyFleet(object.metadata.name, spec, status, now);
+    return topologyFleet(metadata.name, spec, status, now);
   }
 
-  #database({ metadata, spec, status }: StoredObject): FleetSpec {
-    const { namespace, name } = metadata;
-    const database = {
-      namespace,
-      name,
-      spec: spec as MongoDBSpec,
-      status: status as MongoDBStatus | null,
-    };
+  #database({ metadata: { namespace, name }, spec, status }: StoredObject<'MongoDB'>): FleetSpec {
+    const database = { namespace, name, spec, status };
     // An unknown host may be connected to another control plane, so the status alone decides.
     return managedFleet(database, (host) => this.#agents.host(host)?.connected !== false);
   }
 
   #objectChanged({ before, after }: ObjectChanged): void {
     const object = after ?? before;
-    if (object === null || !FLEET_KINDS.some((kind) => kind === object.kind)) return;
+    if (!isFleetObject(object)) return;
     const name = nameOf(object);
-    if (after !== null) this.#objects.set(name, after);
+    if (after !== null) this.#objects.set(name, object);
     // After a relist, a deletion can be reported after the creation of an object with the same name.
     else if (this.#objects.get(name)?.metadata.uid === object.metadata.uid) this.#objects.delete(name);
     this.#mark(name);

@@ -3,9 +3,10 @@
  * decision updates that row with compare-and-swap, so of two concurrent control planes one succeeds and the other
  * retries.
  */
+
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import type { Batch, NewEvent, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
+import type { Batch, NewEvent, ObjectKey, ObjectList, Store, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type MaintenanceTask } from '../../model/index.ts';
 import {
   type Announcement,
@@ -22,7 +23,6 @@ const HEAD = 'maintenance';
 export const TASK_KIND = 'MaintenanceTask';
 
 export type TaskDocument = MaintenanceTask['spec'];
-type TaskState = NonNullable<MaintenanceTask['status']>;
 
 interface Head {
   readonly schema: 1;
@@ -61,12 +61,16 @@ export interface Loaded {
   readonly version: number;
   readonly places: ReadonlyMap<string, StoredTaskRef>;
   /** Documents that have not been evaluated. */
-  readonly undecided: readonly StoredObject[];
+  readonly undecided: readonly StoredObject<'MaintenanceTask'>[];
   /** Finished tasks whose objects have yet to be deleted. */
   readonly ended: readonly ObjectKey[];
 }
 
-export const taskKey = (name: string): ObjectKey => ({ kind: TASK_KIND, namespace: DEFAULT_NAMESPACE, name });
+export const taskKey = (name: string): ObjectKey<typeof TASK_KIND> => ({
+  kind: TASK_KIND,
+  namespace: DEFAULT_NAMESPACE,
+  name,
+});
 
 export class TaskStore {
   readonly #store: Store;
@@ -90,14 +94,10 @@ export class TaskStore {
     this.#head = (state?.value as Head | undefined) ?? EMPTY_HEAD;
     const places = new Map<string, StoredTaskRef>();
     const entries: Entry[] = [];
-    const undecided: StoredObject[] = [];
+    const undecided: StoredObject<'MaintenanceTask'>[] = [];
     const ended: ObjectKey[] = [];
     for (const object of await this.#tasks()) {
-      const entry = entryOf(
-        object.metadata.name,
-        object.spec as TaskDocument,
-        object.status as TaskState | null,
-      );
+      const entry = entryOf(object.metadata.name, object.spec, object.status);
       if (object.status === null) undecided.push(object);
       if (entry === null && isEnded(object)) ended.push(taskKey(object.metadata.name));
       if (entry === null) continue;
@@ -111,11 +111,14 @@ export class TaskStore {
     return { lockState, disabled, switched, version: this.#version, places, undecided, ended };
   }
 
-  async #tasks(): Promise<readonly StoredObject[]> {
-    const objects: StoredObject[] = [];
+  async #tasks(): Promise<readonly StoredObject<'MaintenanceTask'>[]> {
+    const objects: StoredObject<'MaintenanceTask'>[] = [];
     let next: string | null = null;
     do {
-      const page = await this.#store.list({ kind: TASK_KIND, ...(next === null ? {} : { continue: next }) });
+      const page: ObjectList<typeof TASK_KIND> = await this.#store.list({
+        kind: TASK_KIND,
+        ...(next === null ? {} : { continue: next }),
+      });
       objects.push(...page.items);
       next = page.continue;
     } while (next !== null);
@@ -123,17 +126,16 @@ export class TaskStore {
   }
 
   /** The unevaluated document with this task uid, or null. */
-  async undecided(uid: string): Promise<StoredObject | null> {
-    const isIt = ({ metadata, spec, status }: StoredObject): boolean =>
-      status === null && ((spec as TaskDocument).uid ?? metadata.name) === uid;
+  async undecided(uid: string): Promise<StoredObject<'MaintenanceTask'> | null> {
+    const isIt = ({ metadata, spec, status }: StoredObject<'MaintenanceTask'>): boolean =>
+      status === null && (spec.uid ?? metadata.name) === uid;
     return (await this.#tasks()).find(isIt) ?? null;
   }
 
   /** The permanently rejected document with this task uid, or null. */
-  async refused(uid: string): Promise<StoredObject | null> {
-    const isIt = ({ metadata, spec, status }: StoredObject): boolean =>
-      (status as TaskState | null)?.phase === 'Failed' &&
-      ((spec as TaskDocument).uid ?? metadata.name) === uid;
+  async refused(uid: string): Promise<StoredObject<'MaintenanceTask'> | null> {
+    const isIt = ({ metadata, spec, status }: StoredObject<'MaintenanceTask'>): boolean =>
+      status?.phase === 'Failed' && (spec.uid ?? metadata.name) === uid;
     return (await this.#tasks()).find(isIt) ?? null;
   }
 
@@ -189,7 +191,7 @@ export class TaskStore {
   }
 
   /** Marks a document that can never be granted. */
-  async refuse(object: StoredObject, message: string): Promise<void> {
+  async refuse(object: StoredObject<'MaintenanceTask'>, message: string): Promise<void> {
     const { metadata } = object;
     const value = {
       observedGeneration: metadata.generation,
@@ -207,10 +209,10 @@ export class TaskStore {
 const ENDED = { phase: 'Ready', message: 'no actions remain', conditions: [], warnings: [], actions: [] };
 
 /** A rejected task is kept, so that its status shows the reason. */
-const isEnded = ({ status }: StoredObject): boolean =>
-  status !== null && (status as TaskState).phase !== 'Failed';
+const isEnded = ({ status }: StoredObject<'MaintenanceTask'>): boolean =>
+  status !== null && status.phase !== 'Failed';
 
-export const taskRefOf = ({ metadata }: StoredObject): StoredTaskRef => ({
+export const taskRefOf = ({ metadata }: StoredObject<'MaintenanceTask'>): StoredTaskRef => ({
   key: taskKey(metadata.name),
   uid: metadata.uid,
   generation: metadata.generation,

@@ -44,7 +44,7 @@ export interface ProviderOptions {
   /** Grants maintenance locks. */
   readonly gate?: Gate & TaskView;
   /** Reconciles the databases with `spec.watch`, which no planner or effect ever sees. */
-  readonly reconcileWatched?: (database: StoredObject) => Promise<Millis | null>;
+  readonly reconcileWatched?: (database: StoredObject<'MongoDB'>) => Promise<Millis | null>;
   /** The priority of Belay's own locks relative to users' tasks. Smaller is higher. */
   readonly maintenancePriority?: number;
 }
@@ -113,7 +113,7 @@ export function addProvider(options: ProviderOptions): RunningProvider {
     kind: executor.kind,
     drop: (belongs) => executor.drop(belongs),
     reconcile: (uid) => {
-      const object = informer.byUid(uid);
+      const object = informer.byUid(uid, 'MongoDB');
       if (object === null || !isWatched(object)) return executor.reconcile(uid);
       return options.reconcileWatched?.(object) ?? Promise.resolve(null);
     },

@@ -4,18 +4,11 @@ import type { Millis } from '../../base/units.ts';
 import type { Agents, HostReport } from '../../channel/agents.ts';
 import { isDedicatedHost, sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { Informer } from '../../engine/informer.ts';
+import type { Host } from '../../model/index.ts';
 import { FIRST_PORT } from '../../mongodb/plan/core/limits.ts';
 import type { HostQuery } from '../platform.ts';
 import type { ServicesByHost } from '../serviceCache.ts';
 import type { Machine } from './placement/machine.ts';
-
-interface HostSpec {
-  readonly address?: string;
-  readonly unschedulable?: boolean;
-  readonly lost?: boolean;
-  readonly firstPort?: number;
-  readonly failureDomains?: Readonly<Record<string, string>>;
-}
 
 /** Every machine while placing; otherwise only those of the database. */
 export function observeMachines(
@@ -48,7 +41,7 @@ export const firstPortOf = (informer: Informer, host: string): number =>
 
 function declared(informer: Informer, name: string, defaultAddress = name): Machine {
   const host = informer.get({ kind: 'Host', namespace: 'default', name });
-  const spec = (host?.spec ?? {}) as HostSpec;
+  const spec: Partial<Host['spec']> = host?.spec ?? {};
   return {
     name,
     address: spec.address ?? defaultAddress,

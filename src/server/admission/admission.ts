@@ -4,10 +4,10 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import {
   type BelayObject,
   findKind,
-  type MongoDB,
   type MongoDBSpec,
   type SecretDocument,
   startProblems,
@@ -33,7 +33,8 @@ export type Admitted =
   | {
       readonly kind: 'object';
       readonly key: ObjectKey;
-      readonly spec: unknown;
+      /** Validated, with its defaults. */
+      readonly object: BelayObject;
       readonly labels: Readonly<Record<string, string>>;
       readonly annotations: Readonly<Record<string, string>>;
       readonly finalizers: readonly string[];
@@ -100,9 +101,9 @@ export function admit(
   if (result.object === undefined) return { kind: 'nothing', warnings: result.warnings };
   if (result.object.kind !== 'MongoDB' || isWatched(result.object))
     return admitted(result.object, result.warnings, current);
-  const database = result.object as MongoDB;
+  const database = result.object;
   // The adoption of a watched replica set creates all its members.
-  const managed = isWatched(current) ? null : current;
+  const managed = isKind(current, 'MongoDB') && !isWatched(current) ? current : null;
   const { spec, annotations, warnings } = revise(database.spec, managed);
   const object = admitted(
     { ...database, spec },
@@ -112,8 +113,8 @@ export function admit(
   return { ...object, annotations: { ...object.annotations, ...annotations } };
 }
 
-function warningsFor(spec: MongoDBSpec, current: StoredObject | null): readonly Warning[] {
-  const changes = current === null ? [] : fieldChangeWarnings(current.spec as MongoDBSpec, spec);
+function warningsFor(spec: MongoDBSpec, current: StoredObject<'MongoDB'> | null): readonly Warning[] {
+  const changes = current === null ? [] : fieldChangeWarnings(current.spec, spec);
   return [...fieldWarnings(spec), ...changes];
 }
 
@@ -141,7 +142,7 @@ function admitted(
       namespace: info?.scope === 'cluster' ? 'default' : metadata.namespace,
       name: metadata.name,
     },
-    spec: object.spec,
+    object,
     labels: metadata.labels,
     annotations,
     finalizers: FINALIZERS[object.kind] ?? [],

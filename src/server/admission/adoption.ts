@@ -1,7 +1,8 @@
 /** Deleting a half-adopted database gives its replica set back, which must be possible. */
+
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { mapAt } from '../../model/paths.ts';
+import { isKind } from '../../engine/store.ts';
 import { adoptionObstacle } from '../../mongodb/plan/core/activity/adoption.ts';
 import { abortRefusal } from '../../mongodb/plan/external/adoption/operations.ts';
 import { sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
@@ -13,9 +14,9 @@ export async function refuseStrandingDeletion(
   object: StoredObject,
   keepVolumes: boolean,
 ): Promise<void> {
-  const { kind, metadata } = object;
-  if (kind !== 'MongoDB' || metadata.deletionTimestamp !== null || !('adoption' in mapAt(object, 'spec')))
-    return;
+  if (!isKind(object, 'MongoDB')) return;
+  const { metadata, spec } = object;
+  if (metadata.deletionTimestamp !== null || !('adoption' in spec)) return;
   const scene = await sceneOf(deps, object);
   if (!sharesReplicaSet(scene.state)) return;
   const refusal = keepVolumes ? adoptionObstacle(scene.state, scene.desired) : abortRefusal(scene);

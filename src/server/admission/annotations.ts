@@ -40,7 +40,7 @@ export function annotationsOf(
       message: `is ignored: annotations under ${OWN_PREFIX} are reserved`,
     })),
   ];
-  const suspended = (object.spec as { readonly suspend?: unknown }).suspend === true;
+  const suspended = object.kind === 'MongoDB' && object.spec.suspend;
   return {
     warnings: [
       ...found.filter((warning) => warning.once === true).map(({ path, message }) => ({ path, message })),

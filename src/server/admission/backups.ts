@@ -1,13 +1,15 @@
 /** The checks of backup documents and deletions that depend on other objects. */
+
 import { X509Certificate } from 'node:crypto';
 import { BelayError, type Problem } from '../../base/error.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec, Warning } from '../../model/index.ts';
+import { isKind } from '../../engine/store.ts';
+import type { Backup, BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { noPasswordText, notEncryptedText, SHARDED_SNAPSHOT } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/paths.ts';
 import {
-  backupStatusOf,
   databaseKeyOf,
   dependentOf,
   describeDependent,
@@ -22,26 +24,11 @@ import type { ApiDeps } from '../deps.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;
 
-export async function listAll(
-  store: Store,
-  query: { readonly kind: string; readonly namespace?: string },
-): Promise<readonly StoredObject[]> {
-  let page = await store.list({ ...query, limit: 500 });
-  const items = [...page.items];
-  while (page.continue !== null) {
-    page = await store.list({ ...query, limit: 500, continue: page.continue });
-    items.push(...page.items);
-  }
-  return items;
-}
-
 export const backupsOn = async (
   store: Store,
   { namespace, name }: Omit<ObjectKey, 'kind'>,
-): Promise<readonly StoredObject[]> =>
-  (await listAll(store, { kind: 'Backup', namespace })).filter(
-    (backup) => backupStatusOf(backup).storage === name,
-  );
+): Promise<readonly StoredObject<'Backup'>[]> =>
+  (await listAll(store, 'Backup', { namespace })).filter((backup) => backup.status?.storage === name);
 
 /** Problems of a document that has not been validated yet. */
 export async function backupProblems(
@@ -69,7 +56,7 @@ export async function backupProblems(
   const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
   const database = await store.get({ kind: 'MongoDB', namespace: key.namespace, name });
   if (database === null) return [];
-  const { version, backup, type } = database.spec as MongoDBSpec;
+  const { version, backup, type } = database.spec;
   if (backup?.enabled !== true)
     return [
       {
@@ -81,7 +68,7 @@ export async function backupProblems(
     kind: 'BackupStorage',
     namespace: key.namespace,
     name: textAt(spec, 'storage') ?? backup.storage,
-  };
+  } as const;
   const message =
     spec['type'] === 'snapshot'
       ? snapshotProblem(type, await store.get(storage))
@@ -91,7 +78,10 @@ export async function backupProblems(
   return message === null ? [] : [{ path: 'spec.type', message }];
 }
 
-function snapshotProblem(type: MongoDBSpec['type'], storage: StoredObject | null): string | null {
+function snapshotProblem(
+  type: MongoDBSpec['type'],
+  storage: StoredObject<'BackupStorage'> | null,
+): string | null {
   if (type === 'ShardedCluster') return SHARDED_SNAPSHOT;
   return storage !== null && passwordSecretOf(storage) === null
     ? noPasswordText(storage.metadata.name)
@@ -104,10 +94,10 @@ export async function snapshotUsing(
   namespace: string,
   matches: (secret: string) => boolean,
 ): Promise<string | null> {
-  for (const storage of await listAll(store, { kind: 'BackupStorage', namespace })) {
+  for (const storage of await listAll(store, 'BackupStorage', { namespace })) {
     const secret = passwordSecretOf(storage);
     const backups = secret !== null && matches(secret) ? await backupsOn(store, storage.metadata) : [];
-    const found = backups.find((backup) => backupStatusOf(backup).snapshot !== undefined);
+    const found = backups.find((backup) => backup.status?.snapshot !== undefined);
     if (found !== undefined)
       return `snapshot ${found.metadata.name} on BackupStorage ${storage.metadata.name}`;
   }
@@ -148,10 +138,10 @@ async function moveProblems(
 /** A missing reference is not an error, because objects can be applied in any order. */
 export async function backupWarnings(
   { store }: Deps,
-  { kind, namespace }: ObjectKey,
-  spec: unknown,
+  { namespace }: ObjectKey,
+  { kind, spec }: BelayObject,
 ): Promise<readonly Warning[]> {
-  const policy = kind === 'MongoDB' ? (spec as MongoDBSpec).backup : undefined;
+  const policy = kind === 'MongoDB' ? spec.backup : undefined;
   const references: (readonly [path: string, kind: string, name: string | undefined])[] = [];
   if (policy?.enabled === true)
     references.push(
@@ -162,8 +152,8 @@ export async function backupWarnings(
     );
   if (kind === 'Backup')
     references.push(
-      ['spec.storage', 'BackupStorage', textAt(spec, 'storage')],
-      ['spec.mongodbResourceRef', 'MongoDB', textAt(spec, 'mongodbResourceRef', 'name')],
+      ['spec.storage', 'BackupStorage', spec.storage],
+      ['spec.mongodbResourceRef', 'MongoDB', spec.mongodbResourceRef.name],
     );
   const warnings: Warning[] = [];
   for (const [path, other, name] of references)
@@ -184,15 +174,11 @@ export async function backupWarnings(
 async function encryptionWarnings(
   store: Store,
   namespace: string,
-  spec: unknown,
+  spec: Backup['spec'],
 ): Promise<readonly Warning[]> {
-  const type = textAt(spec, 'type') ?? 'logical';
-  const database = await store.get({
-    kind: 'MongoDB',
-    namespace,
-    name: textAt(spec, 'mongodbResourceRef', 'name') ?? '',
-  });
-  const name = textAt(spec, 'storage') ?? textAt(database?.spec, 'backup', 'storage') ?? '';
+  const { type } = spec;
+  const database = await store.get({ kind: 'MongoDB', namespace, name: spec.mongodbResourceRef.name });
+  const name = spec.storage ?? database?.spec.backup?.storage ?? '';
   const storage = type === 'snapshot' ? null : await store.get({ kind: 'BackupStorage', namespace, name });
   return storage === null || passwordSecretOf(storage) === null
     ? []
@@ -214,7 +200,7 @@ export async function backupDeletion(
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
   if (kind === 'MongoDB') {
     if (keep) return { annotations: { ...metadata.annotations, [KEEP_BACKUPS_ANNOTATION]: 'true' } };
-    const own = (await listAll(store, { kind: 'Backup', namespace: metadata.namespace })).filter((backup) =>
+    const own = (await listAll(store, 'Backup', { namespace: metadata.namespace })).filter((backup) =>
       isBackupOf(backup, object),
     );
     await refuseNeeded(
@@ -224,10 +210,10 @@ export async function backupDeletion(
       'wait until the restore has finished, or delete the database with --keep-backups',
     );
   }
-  if (kind !== 'Backup') return {};
+  if (!isKind(object, 'Backup')) return {};
   await refuseNeeded(store, [object], object, 'wait until the restore has finished, or delete its target');
   if (!keep) await refusePitrBase(store, object);
-  return keep && !isUnfinished(backupStatusOf(object))
+  return keep && !isUnfinished(object.status ?? {})
     ? { finalizers: [] }
     : keep
       ? refuseUnfinished(object)
@@ -248,11 +234,11 @@ async function refuseNeeded(
   fix: string,
 ): Promise<void> {
   if (backups.length === 0) return;
-  const databases = (await listAll(store, { kind: 'MongoDB' })).filter(
+  const databases = (await listAll(store, 'MongoDB')).filter(
     ({ metadata }) => metadata.uid !== deleted.metadata.uid,
   );
-  const readers = [...(await listAll(store, { kind: 'Restore' })), ...databases];
-  const find = (key: ObjectKey): StoredObject | null =>
+  const readers = [...(await listAll(store, 'Restore')), ...databases];
+  const find = (key: ObjectKey): StoredObject<'MongoDB'> | null =>
     databases.find(({ metadata }) => metadata.namespace === key.namespace && metadata.name === key.name) ??
     null;
   for (const { metadata } of backups) {
@@ -262,16 +248,16 @@ async function refuseNeeded(
   }
 }
 
-async function refusePitrBase(store: Store, backup: StoredObject): Promise<void> {
-  const { state, problem, storage, restoreTo } = backupStatusOf(backup);
+async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Promise<void> {
+  const { state, problem, storage, restoreTo } = backup.status ?? {};
   const database = await store.get(databaseKeyOf(backup));
   if (state !== 'Succeeded' || problem !== undefined || database === null || !isBackupOf(backup, database))
     return;
-  const policy = (database.spec as MongoDBSpec).backup;
+  const policy = database.spec.backup;
   if (policy?.enabled !== true || !policy.pitr.enabled || policy.storage !== storage) return;
   const superseded = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).some(
     (other) => {
-      const status = backupStatusOf(other);
+      const status = other.status ?? {};
       return (
         isBackupOf(other, database) &&
         other.metadata.deletionTimestamp === null &&
@@ -289,7 +275,7 @@ async function refusePitrBase(store: Store, backup: StoredObject): Promise<void>
 }
 
 async function refuseUsedStorage(store: Store, { metadata }: StoredObject): Promise<void> {
-  const databases = await listAll(store, { kind: 'MongoDB', namespace: metadata.namespace });
+  const databases = await listAll(store, 'MongoDB', { namespace: metadata.namespace });
   const users = [
     ...databases.filter((database) => storageNamesOf(database).includes(metadata.name)),
     ...(await backupsOn(store, metadata)),

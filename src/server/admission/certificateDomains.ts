@@ -8,8 +8,8 @@ import { listAt, mapAt } from '../../model/paths.ts';
 import type { ApiDeps } from '../deps.ts';
 
 const domainsOf = (document: unknown): readonly string[] =>
-  listAt(mapAt(mapAt(mapAt(document, 'spec'), 'security'), 'tls'), 'additionalCertificateDomains').map(
-    (domain) => (typeof domain === 'string' ? domain.toLowerCase() : ''),
+  listAt(document, 'spec', 'security', 'tls', 'additionalCertificateDomains').map((domain) =>
+    typeof domain === 'string' ? domain.toLowerCase() : '',
   );
 
 const horizonHostsOf = (document: unknown): readonly string[] =>

@@ -1,7 +1,9 @@
 /** Admission of changes to a Host's `spec.lost`. */
+
 import type { Problem } from '../../base/error.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { booleanAt } from '../../model/paths.ts';
 import { formerMembers, isDeclaredLost } from '../../mongodb/effects/repair/lostHosts.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -14,7 +16,7 @@ export async function lostHostProblems(
   current: StoredObject | null,
 ): Promise<readonly Problem[]> {
   const lost = booleanAt(document, 'spec', 'lost') === true;
-  if (current?.kind !== 'Host' || lost === isDeclaredLost(current)) return [];
+  if (!isKind(current, 'Host') || lost === isDeclaredLost(current)) return [];
   const { name } = current.metadata;
   const message = lost ? declarationProblem(deps, name) : await returnProblem(deps, name);
   return message === null ? [] : [{ path: 'spec.lost', message }];

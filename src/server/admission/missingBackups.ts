@@ -1,8 +1,7 @@
 /** Checks the storage of a Missing backup again when a restore asks for it. */
-import { type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { SECOND } from '../../base/units.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import { backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
-import { storageStatusOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { timeOf, timeText } from '../../mongodb/plan/protection/backup/catalog.ts';
 import type { ApiDeps } from '../deps.ts';
 
@@ -14,14 +13,13 @@ const POLL: Millis = 100;
 
 export async function recheckedBackup(
   { store, clock }: Pick<ApiDeps, 'store' | 'clock'>,
-  key: ObjectKey,
-): Promise<StoredObject | null> {
-  const isMissing = (one: StoredObject | null): boolean =>
-    one !== null && backupStatusOf(one).state === 'Missing';
+  key: ObjectKey<'Backup'>,
+): Promise<StoredObject<'Backup'> | null> {
+  const isMissing = (one: StoredObject<'Backup'> | null): boolean => one?.status?.state === 'Missing';
   let backup = await store.get(key);
   if (backup === null || !isMissing(backup)) return backup;
   const { uid } = backup.metadata;
-  const storageKey = { ...key, kind: 'BackupStorage', name: backupStatusOf(backup).storage ?? '' };
+  const storageKey = { ...key, kind: 'BackupStorage', name: backup.status?.storage ?? '' } as const;
   const storage = await store.get(storageKey);
   if (storage === null) return backup;
   const requested = clock.now();
@@ -30,7 +28,7 @@ export async function recheckedBackup(
   });
   while (clock.now() < requested + CHECK_WAIT) {
     await new Promise<void>((resolve) => clock.at(clock.now() + POLL, resolve));
-    const { lastChecked, missing = [] } = storageStatusOf((await store.get(storageKey)) ?? storage);
+    const { lastChecked, missing = [] } = ((await store.get(storageKey)) ?? storage).status ?? {};
     backup = await store.get(key);
     if (!isMissing(backup) || (timeOf(lastChecked) >= requested && missing.includes(uid))) break;
   }

@@ -2,7 +2,6 @@
 import type { Problem } from '../../base/error.ts';
 import type { Store } from '../../engine/store.ts';
 import { MAX_SHARDS, type MongoDBSpec } from '../../model/index.ts';
-import type { Loose } from '../../model/paths.ts';
 import { clusterOfGroup, groupNames, type NamedSpec, nameClash } from '../../mongodb/plan/index.ts';
 
 export interface PlacedSpec extends NamedSpec {
@@ -19,7 +18,7 @@ export async function clashesWithStored(
   const found = await Promise.all(
     names.map(async (name) => {
       const there = await store.get({ kind: 'MongoDB', namespace: one.namespace, name });
-      return there === null ? null : nameClash(one, { name, spec: there.spec as Loose });
+      return there === null ? null : nameClash(one, { name, spec: there.spec });
     }),
   );
   return found.flatMap((message) => (message === null ? [] : [{ path: 'metadata.name', message }]));
@@ -28,10 +27,12 @@ export async function clashesWithStored(
 /** Warns when another MongoDB has the name of a future shard, which limits the shard count. */
 export async function shardNamesTaken(
   store: Pick<Store, 'get'>,
-  object: { readonly namespace: string; readonly name: string; readonly spec: unknown },
+  {
+    namespace,
+    name,
+    spec,
+  }: { readonly namespace: string; readonly name: string; readonly spec: MongoDBSpec },
 ): Promise<readonly Problem[]> {
-  const { namespace, name } = object;
-  const spec = object.spec as MongoDBSpec;
   if (spec.type !== 'ShardedCluster') return [];
   for (let index = spec.shardCount; index < MAX_SHARDS; index++) {
     const shard = `${name}-s${index}`;

@@ -84,6 +84,7 @@ function authorizeStorage(by: Identity, role: Role, document: unknown): void {
 
 /** Deleting a user or cancelling an operation changes its database, which may be in another namespace. */
 export function authorizeTarget(by: Identity | null, object: StoredObject | null): void {
+  // By path, so that every kind with such a reference is covered.
   const namespace = textAt(object, 'spec', 'mongodbResourceRef', 'namespace');
   if (by !== null && namespace !== undefined)
     requireRole(by, 'operator', namespace, 'spec.mongodbResourceRef.namespace refers to it');

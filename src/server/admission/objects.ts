@@ -3,14 +3,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { BelayError, type Problem } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
-import {
-  DEFAULT_NAMESPACE,
-  findKind,
-  type MaintenanceTask,
-  type MongoDBSpec,
-  type MongoDBUser,
-  type Warning,
-} from '../../model/index.ts';
+import { isKind } from '../../engine/store.ts';
+import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
@@ -145,7 +139,7 @@ function withOwner(document: unknown, current: StoredObject | null, by: Identity
   const task = document as { readonly kind?: unknown; readonly spec?: { readonly owner?: unknown } } | null;
   if (task?.kind !== 'MaintenanceTask' || typeof task.spec !== 'object' || task.spec === null)
     return document;
-  const owner = current === null ? by?.name : (current.spec as MaintenanceTask['spec']).owner;
+  const owner = isKind(current, 'MaintenanceTask') ? current.spec.owner : by?.name;
   return task.spec.owner == null ? { ...task, spec: { ...task.spec, owner } } : document;
 }
 
@@ -184,14 +178,12 @@ async function applyOver(
     const warnings = [...result.warnings, ...(await unusedCertificateWarnings(deps, admitted.secret))];
     return { ...result, warnings, object: null, name: { kind: 'Secret', namespace, name } };
   }
+  const { key, object } = admitted;
   // Conversion can produce references that the given document spelled differently.
-  authorizeDocument(
-    conditions,
-    { kind: admitted.key.kind, metadata: admitted.key, spec: admitted.spec },
-    current,
-  );
-  authorizeZerops(deps, conditions, { kind: admitted.key.kind, metadata: admitted.key, spec: admitted.spec });
-  authorizeOptions(conditions, admitted.spec, current);
+  const converted = { kind: key.kind, metadata: key, spec: object.spec };
+  authorizeDocument(conditions, converted, current);
+  authorizeZerops(deps, conditions, converted);
+  authorizeOptions(conditions, object.spec, current);
   checkConditions(
     conditions.replace ? withGivenVersion(admitted, given, current) : admitted,
     current,
@@ -201,14 +193,14 @@ async function applyOver(
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
   // Check before storing, or the task would conflict with its own name.
   const ungrantable =
-    admitted.key.kind === 'MaintenanceTask' && current === null
-      ? await newTask(deps, admitted, document, conditions)
+    object.kind === 'MaintenanceTask' && current === null
+      ? await newTask(deps, object, document, conditions)
       : [];
   const missing =
-    admitted.key.kind === 'MongoDBUser'
-      ? await missingReferences(deps, admitted.key.namespace, admitted.spec as MongoDBUser['spec'])
-      : await backupWarnings(deps, admitted.key, admitted.spec);
-  const unrestored = current === null ? await restoreSettingsWarnings(deps, admitted.key, admitted.spec) : [];
+    object.kind === 'MongoDBUser'
+      ? await missingReferences(deps, key.namespace, object.spec)
+      : await backupWarnings(deps, key, object);
+  const unrestored = current === null ? await restoreSettingsWarnings(deps, key, object) : [];
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
     return {
@@ -236,14 +228,13 @@ async function applyOver(
 
 async function newTask(
   { maintenance }: ApiDeps,
-  { key, spec }: AdmittedObject,
+  { metadata, spec }: MaintenanceTask,
   document: unknown,
   { by }: Conditions,
 ): Promise<readonly Warning[]> {
-  const task = spec as MaintenanceTask['spec'];
-  const problems = ownerProblems(task.owner ?? '', by, 'spec.owner');
+  const problems = ownerProblems(spec.owner ?? '', by, 'spec.owner');
   if (problems.length > 0) throw invalid(document, problems);
-  return ungrantableWarnings(maintenance, key.name, task);
+  return ungrantableWarnings(maintenance, metadata.name, spec);
 }
 
 /** Runs on the raw document, so that conflicts are reported with the other errors. */
@@ -254,13 +245,13 @@ async function nameClashes({ store }: ApiDeps, document: unknown): Promise<reado
 
 async function checkRestore(
   deps: ApiDeps,
-  { key, spec }: AdmittedObject,
+  { key, object }: AdmittedObject,
   document: unknown,
   current: StoredObject | null,
 ): Promise<void> {
   const problems = [
-    ...(current === null ? await newRestoreProblems(deps, key, spec) : []),
-    ...(await pbmProblems(deps, key, spec, current)),
+    ...(current === null ? await newRestoreProblems(deps, key, object) : []),
+    ...(await pbmProblems(deps, key, object, current)),
   ];
   if (problems.length > 0) throw invalid(document, problems);
 }
@@ -287,22 +278,20 @@ async function withNames(
   admitted: AdmittedObject,
   current: StoredObject | null,
 ): Promise<AdmittedObject> {
-  if (current !== null || admitted.key.kind !== 'MongoDB') return admitted;
-  const more = await shardNamesTaken(store, { ...admitted.key, spec: admitted.spec });
+  if (current !== null || admitted.object.kind !== 'MongoDB') return admitted;
+  const more = await shardNamesTaken(store, { ...admitted.key, spec: admitted.object.spec });
   return more.length === 0 ? admitted : { ...admitted, warnings: [...admitted.warnings, ...more] };
 }
 
 /** Disk and memory warnings are transient and not stored. */
 function withDisks(
   deps: ApiDeps,
-  { key, spec }: AdmittedObject,
+  { object }: AdmittedObject,
   current: StoredObject | null,
   applied: Applied,
 ): Applied {
-  if (key.kind !== 'MongoDB' || isWatched({ spec })) return applied;
-  const more = [diskWarnings, hostMemoryWarnings].flatMap((check) =>
-    check(deps, spec as MongoDBSpec, current),
-  );
+  if (object.kind !== 'MongoDB' || isWatched(object)) return applied;
+  const more = [diskWarnings, hostMemoryWarnings].flatMap((check) => check(deps, object.spec, current));
   return { ...applied, warnings: [...applied.warnings, ...more] };
 }
 
@@ -369,7 +358,8 @@ async function write(
   admitted: AdmittedObject,
   current: StoredObject | null,
 ): Promise<Applied> {
-  const { key, spec, labels, annotations, finalizers, warnings } = admitted;
+  const { key, labels, annotations, finalizers, warnings } = admitted;
+  const { spec } = admitted.object;
   if (current === null) {
     const object = await deps.store.create({ ...key, spec, labels, annotations, finalizers });
     return { outcome: 'created', object, name: key, warnings };
@@ -382,7 +372,8 @@ async function write(
 
 /** The result of a dry run. A new object's server-assigned fields are empty. */
 function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): Applied {
-  const { key, spec, labels, annotations, warnings } = admitted;
+  const { key, labels, annotations, warnings } = admitted;
+  const { spec } = admitted.object;
   const metadata = current?.metadata ?? {
     namespace: key.namespace,
     name: key.name,
@@ -416,7 +407,10 @@ function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): A
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 /** Throws `NotFound`, listing existing names. */
-export async function getObject(deps: Pick<ApiDeps, 'store'>, key: ObjectKey): Promise<StoredObject> {
+export async function getObject<Kind extends string>(
+  deps: Pick<ApiDeps, 'store'>,
+  key: ObjectKey<Kind>,
+): Promise<StoredObject<Kind>> {
   const object = await deps.store.get(key);
   if (object !== null) return object;
   const info = findKind(key.kind);
@@ -460,23 +454,20 @@ export async function deleteObject(
 }
 
 /** Drops a task in the caller's name, for its events. False for other kinds and tasks without locks. */
-async function droppedTask(
-  { maintenance }: ApiDeps,
-  { kind, metadata, spec }: StoredObject,
-  by = '',
-): Promise<boolean> {
-  if (kind !== 'MaintenanceTask') return false;
-  const uid = (spec as { readonly uid?: string }).uid ?? metadata.name;
+async function droppedTask({ maintenance }: ApiDeps, object: StoredObject, by = ''): Promise<boolean> {
+  if (!isKind(object, 'MaintenanceTask')) return false;
+  const { metadata, spec } = object;
+  const uid = spec.uid ?? metadata.name;
   const entry = await maintenance.find(uid);
   if (entry === null || maintenance.nameOf(entry) !== metadata.name) return false;
   return (await maintenance.drop(uid, {}, by)).status === 'SUCCESS';
 }
 
 /** Read-modify-write; a null change writes nothing. */
-export function changeObject(
+export function changeObject<Kind extends string>(
   deps: ApiDeps,
-  key: ObjectKey,
-  decide: (object: StoredObject) => ObjectChange | null,
+  key: ObjectKey<Kind>,
+  decide: (object: StoredObject<Kind>) => ObjectChange | null,
 ): Promise<StoredObject | null> {
   return untilSettled(async () => {
     const object = await getObject(deps, key);
@@ -501,13 +492,13 @@ async function replaced(
 }
 
 function suspension(object: StoredObject) {
-  if (object.kind !== 'MongoDB')
+  if (!isKind(object, 'MongoDB'))
     throw new BelayError('Malformed', 'keepVolumes applies only to MongoDB', { retry: 'never' });
   if (object.metadata.deletionTimestamp !== null)
     throw new BelayError('Conflict', `${object.metadata.name} is already being deleted with its volumes`, {
       retry: 'never',
     });
   refuseWatched(object);
-  const spec = { ...(object.spec as Readonly<Record<string, unknown>>), suspend: true };
+  const spec = { ...object.spec, suspend: true };
   return { spec, annotations: { ...object.metadata.annotations, [KEPT_ANNOTATION]: 'true' } };
 }

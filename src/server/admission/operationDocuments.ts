@@ -2,9 +2,13 @@
 
 import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
-import { BelayError, type Problem } from '../../base/error.ts';
+import type { Problem } from '../../base/error.ts';
+import { BelayError } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
-import { isDnsName, type MongoDBSpec, type Operation, validate } from '../../model/index.ts';
+import { isKind } from '../../engine/store.ts';
+import type { Operation } from '../../model/index.ts';
+import { isDnsName, validate } from '../../model/index.ts';
+import { isMap } from '../../model/paths.ts';
 import { OPERATION_TARGET_LABEL } from '../../mongodb/effects/core/names.ts';
 import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
 import {
@@ -19,10 +23,6 @@ import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../limits.ts';
 import { invalid } from './admission.ts';
 import { existingNames } from './existingNames.ts';
 import { refuseWatched } from './watched.ts';
-
-type Loose = Readonly<Record<string, unknown>>;
-const isMap = (value: unknown): value is Loose =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Defaults kind, namespace and name (`orders-restart-x7k2`). */
 export function completed(body: unknown, namespace: string): unknown {
@@ -60,7 +60,7 @@ function nameFor(spec: unknown): string {
 
 export interface AdmittedOperation {
   readonly operation: Operation;
-  readonly cluster: StoredObject;
+  readonly cluster: StoredObject<'MongoDB'>;
 }
 
 /** Throws `Invalid`, `BeingDeleted` or `Refused`. */
@@ -86,7 +86,7 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
   return { operation, cluster };
 }
 
-const asStored = ({ kind, metadata, spec }: Operation): StoredObject => ({
+const asStored = ({ kind, metadata, spec }: Operation): StoredObject<'Operation'> => ({
   kind,
   spec,
   status: null,
@@ -124,9 +124,9 @@ async function hostProblems(deps: ApiDeps, { spec }: Operation): Promise<readonl
 }
 
 /** The cluster's current planner input. Read-only. */
-export async function sceneOf(deps: ApiDeps, cluster: StoredObject) {
+export async function sceneOf(deps: ApiDeps, cluster: StoredObject<'MongoDB'>) {
   const { metadata } = cluster;
-  const desired = desiredFrom({ metadata, spec: cluster.spec as MongoDBSpec });
+  const desired = desiredFrom({ metadata, spec: cluster.spec });
   const stored = await deps.store.loadState(metadata.uid);
   const state = stored === null ? initialState(desired) : migrateState(stored.value);
   const observed = await deps.provider.look({ object: cluster, desired, state });
@@ -164,7 +164,7 @@ const FORGET: ObjectChange = { finalizers: [], delete: true };
 
 /** A finished or orphaned operation is deleted immediately; any other is cancelled first. */
 export async function deletionOf(deps: ApiDeps, object: StoredObject): Promise<ObjectChange> {
-  if (object.kind !== 'Operation') return { delete: true };
+  if (!isKind(object, 'Operation')) return { delete: true };
   if (hasEnded(object)) return FORGET;
   const cluster = await deps.store.get(operationTarget(object));
   const orphan = cluster === null || cluster.metadata.creationTimestamp > object.metadata.creationTimestamp;

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { admitted } from '../../../test/support/effects/rig.ts';
+import type { MongoDB } from '../../model/index.ts';
 import { pbmProblems } from './pbmVersions.ts';
 
 test('an upgrade that PBM cannot restore to a point in time names the field to turn off', async () => {
@@ -12,12 +13,14 @@ test('an upgrade that PBM cannot restore to a point in time names the field to t
     });
   const key = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
   const current = {
+    kind: 'MongoDB',
     metadata: { ...key, deletionTimestamp: null },
     spec: spec('8.0.32-14'),
     status: { conditions: [], members: [{}] },
   };
   const agents = { member: () => ({ facts: { pbm: { agent: 'running', version: '2.9.1' } } }) };
-  expect(await pbmProblems({ agents } as never, key, spec('8.3.7'), current as never)).toMatchObject([
+  const upgraded = { kind: 'MongoDB', spec: spec('8.3.7') } as MongoDB;
+  expect(await pbmProblems({ agents } as never, key, upgraded, current as never)).toMatchObject([
     { message: expect.stringContaining('or set spec.backup.pitr.enabled to false') },
   ]);
 });

@@ -1,8 +1,9 @@
 /** Refuses backups and restores that the database's running PBM could not restore. Agents check again before each job. */
+
 import type { Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec, Restore } from '../../model/index.ts';
-import { textAt } from '../../model/paths.ts';
+import { isKind } from '../../engine/store.ts';
+import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import { backupKinds, pbmRefusal } from '../../model/pbmSupport.ts';
 import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
@@ -18,35 +19,36 @@ const membersOf = ({ agents }: Deps, { status }: StoredObject): Parameters<typeo
 
 export async function pbmProblems(
   deps: Deps,
-  { kind, namespace }: ObjectKey,
-  spec: unknown,
+  { namespace }: ObjectKey,
+  { kind, spec }: BelayObject,
   current: StoredObject | null,
 ): Promise<readonly Problem[]> {
-  if (current !== null) return kind === 'MongoDB' ? policyProblems(deps, spec as MongoDBSpec, current) : [];
-  const toTime = kind === 'Restore' && textAt(spec, 'pointInTime') !== undefined;
-  if (kind !== 'Backup' && !toTime) return [];
+  if (current !== null)
+    return kind === 'MongoDB' && isKind(current, kind) ? policyProblems(deps, spec, current) : [];
+  if (kind !== 'Backup' && (kind !== 'Restore' || spec.pointInTime === undefined)) return [];
+  const toTime = kind === 'Restore';
   // mongod itself replays the oplog after a snapshot.
-  const backup = toTime ? await deps.store.get(backupKeyOf(namespace, spec as Restore['spec'])) : null;
-  if (textAt(backup, 'spec', 'type') === 'snapshot') return [];
-  const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
+  const backup = kind === 'Restore' ? await deps.store.get(backupKeyOf(namespace, spec)) : null;
+  if (backup?.spec.type === 'snapshot') return [];
+  const { name } = spec.mongodbResourceRef;
   const database = await deps.store.get({ kind: 'MongoDB', namespace, name });
   if (database === null) return [];
   const message = pbmRefusal(
     runningPbm(membersOf(deps, database)),
-    (database.spec as MongoDBSpec).version,
-    backupKinds(textAt(spec, 'type') === 'physical', toTime),
+    database.spec.version,
+    backupKinds(kind === 'Backup' && spec.type === 'physical', toTime),
   );
   return message === null ? [] : [{ path: toTime ? 'spec.pointInTime' : 'spec.type', message }];
 }
 
 /** A problem that the stored spec already has does not stand in the way of other changes. */
-function policyProblems(deps: Deps, spec: MongoDBSpec, current: StoredObject): readonly Problem[] {
+function policyProblems(deps: Deps, spec: MongoDBSpec, current: StoredObject<'MongoDB'>): readonly Problem[] {
   if (spec.backup?.enabled !== true) return [];
   const all = membersOf(deps, current);
   const refusal = (of: MongoDBSpec): string | null =>
     pbmPolicyRefusal({ desired: desiredFrom({ metadata: current.metadata, spec: of }), all });
   const message = refusal(spec);
-  if (message === null || refusal(current.spec as MongoDBSpec) !== null) return [];
+  if (message === null || refusal(current.spec) !== null) return [];
   const onlyPitr =
     refusal({ ...spec, backup: { ...spec.backup, pitr: { ...spec.backup.pitr, enabled: false } } }) === null;
   const fix = onlyPitr ? 'set spec.backup.pitr.enabled to false' : 'turn that kind of backup off';

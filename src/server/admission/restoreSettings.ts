@@ -1,6 +1,7 @@
 /** Warns about the settings of a backup that a new Restore or clone would not have. */
+
 import type { ObjectKey } from '../../engine/store.ts';
-import type { MongoDBSpec, Warning } from '../../model/index.ts';
+import type { BelayObject, Warning } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { cloneSpec } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
@@ -14,7 +15,7 @@ import { requestOf, restoreTarget } from './restores.ts';
 export async function restoreSettingsWarnings(
   deps: ApiDeps,
   key: ObjectKey,
-  spec: unknown,
+  { kind, spec }: BelayObject,
 ): Promise<readonly Warning[]> {
   const warnings = async (
     input: SettingsInput,
@@ -32,22 +33,21 @@ export async function restoreSettingsWarnings(
       message,
     }));
   };
-  if (key.kind === 'Restore') {
-    const cluster = await deps.store.get(restoreTarget(key.namespace, spec as Restore['spec']));
+  if (kind === 'Restore') {
+    const cluster = await deps.store.get(restoreTarget(key.namespace, spec));
     if (cluster === null) return [];
     const { desired, state, observed } = await sceneOf(deps, cluster);
-    return warnings({ desired, state, all: views(state, observed) }, spec as Restore['spec'], 'spec.backup');
+    return warnings({ desired, state, all: views(state, observed) }, spec, 'spec.backup');
   }
-  const database = spec as MongoDBSpec;
-  if (key.kind !== 'MongoDB' || database.dataSource === undefined) return [];
+  if (kind !== 'MongoDB' || spec.dataSource === undefined) return [];
   const desired = desiredFrom({
     metadata: { ...key, uid: 'new', generation: 1, deletionTimestamp: null },
-    spec: database,
+    spec,
   });
   const state = withRestore(initialState(desired), { initialRestore: 'pending' });
   return warnings(
     { desired, state, all: [] },
-    cloneSpec(key.name, database.dataSource),
+    cloneSpec(key.name, spec.dataSource),
     'spec.dataSource.backup',
   );
 }

@@ -1,11 +1,14 @@
 /** Checks a new Restore or clone against its backup and its database. */
-import { BelayError, type Problem } from '../../base/error.ts';
+
+import type { Problem } from '../../base/error.ts';
+import { BelayError } from '../../base/error.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
+import { isKind } from '../../engine/store.ts';
+import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
-import { backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { Storages } from '../../mongodb/effects/protection/backup/storages.ts';
 import {
   backupKeyOf,
@@ -15,19 +18,22 @@ import {
 } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
-import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
+import type { RestoreProblem } from '../../mongodb/plan/protection/restore/checks.ts';
+import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/method.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/preparation.ts';
 import type { RestoreRequest } from '../../mongodb/plan/protection/restore/types.ts';
 import type { ApiDeps } from '../deps.ts';
-import { listAll } from './backups.ts';
 import { recheckedBackup } from './missingBackups.ts';
 import { sceneOf } from './operationDocuments.ts';
 
 type Spec = Restore['spec'];
 
-export const restoreTarget = (namespace: string, { mongodbResourceRef: target }: Spec): ObjectKey => ({
+export const restoreTarget = (
+  namespace: string,
+  { mongodbResourceRef: target }: Spec,
+): ObjectKey<'MongoDB'> => ({
   kind: 'MongoDB',
   namespace: target.namespace ?? namespace,
   name: target.name,
@@ -37,10 +43,10 @@ export const restoreTarget = (namespace: string, { mongodbResourceRef: target }:
 export async function newRestoreProblems(
   deps: ApiDeps,
   key: ObjectKey,
-  spec: unknown,
+  { kind, spec }: BelayObject,
 ): Promise<readonly Problem[]> {
-  if (key.kind === 'Restore') return inPlaceProblems(deps, key, spec as Spec);
-  return key.kind === 'MongoDB' ? cloneProblems(deps, key, spec as MongoDBSpec) : [];
+  if (kind === 'Restore') return inPlaceProblems(deps, key, spec);
+  return kind === 'MongoDB' ? cloneProblems(deps, key, spec) : [];
 }
 
 export async function requestOf(
@@ -99,11 +105,11 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
 }
 
 /** The backup was taken in pods, and no machine has joined. */
-async function needsPods({ store }: ApiDeps, key: ObjectKey): Promise<boolean> {
+async function needsPods({ store }: ApiDeps, key: ObjectKey<'Backup'>): Promise<boolean> {
   const backup = await store.get(key);
-  const hosts = (backup && backupStatusOf(backup).source?.hosts) ?? [];
+  const hosts = backup?.status?.source?.hosts ?? [];
   if (!hosts.some((host) => isDedicatedHost(host) && host.endsWith('.kubernetes'))) return false;
-  return (await listAll(store, { kind: 'Host' })).every(({ metadata }) => isDedicatedHost(metadata.name));
+  return (await listAll(store, 'Host')).every(({ metadata }) => isDedicatedHost(metadata.name));
 }
 
 async function passwordProblems(
@@ -122,9 +128,10 @@ async function passwordProblems(
 }
 
 /** Only a preparation or the copy of a collection can be cancelled. Otherwise the object protects its backup from deletion. */
-export function refuseRunningRestore({ kind, metadata, spec, status }: StoredObject): void {
-  const { state, stage } = (status as Restore['status']) ?? {};
-  if (kind !== 'Restore' || state !== 'Running' || stage === PREPARING || (spec as Spec).restoreAs) return;
+export function refuseRunningRestore(object: StoredObject): void {
+  if (!isKind(object, 'Restore')) return;
+  const { metadata, spec, status } = object;
+  if (status?.state !== 'Running' || status.stage === PREPARING || spec.restoreAs) return;
   throw new BelayError('Refused', `restore ${metadata.name} is running and cannot be cancelled`, {
     retry: 'later',
     fix: 'wait until it has ended, or delete its database',

@@ -31,7 +31,7 @@ function apply(spec: Loose, current: StoredObject | null = null): StoredObject {
     deletionTimestamp: null,
     annotations: found.annotations,
   };
-  return { kind: 'MongoDB', metadata, spec: found.spec, status: null } as StoredObject;
+  return { kind: 'MongoDB', metadata, spec: found.object.spec, status: null } as StoredObject;
 }
 
 /** As the first release stored it: without a revision, and with default sizes in the components. */

@@ -25,10 +25,10 @@ const NOW_ENFORCED: Warning = {
 };
 
 /** The spec and annotations to store. Re-applying a document, pausing and suspending do not count as changes. */
-export function revise(given: MongoDBSpec, current: StoredObject | null): Revised {
+export function revise(given: MongoDBSpec, current: StoredObject<'MongoDB'> | null): Revised {
   const annotations = { [REVISION_ANNOTATION]: CURRENT_REVISION };
   if (current === null) return { spec: given, annotations, warnings: [] };
-  const stored = current.spec as MongoDBSpec;
+  const stored = current.spec;
   const sized = withStoredSizes(given, stored);
   // Volumes that were created with the stored default cannot shrink to a smaller inherited size.
   const spec = bytes(given.storage.size) < bytes(DEFAULT_VOLUME_SIZE) ? sized : given;

@@ -1,10 +1,12 @@
 /** Refuses an unusable supplied certificate when its Secret is applied, or when a database starts to use it. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { keptFields } from '../../model/convert/conversion.ts';
-import { DEFAULT_NAMESPACE, type MongoDBSpec, type SecretDocument } from '../../model/index.ts';
+import { DEFAULT_NAMESPACE, type SecretDocument } from '../../model/index.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
 import { type ReadSecret, readChains } from '../../mongodb/effects/changes/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/changes/tls/supplied.ts';
@@ -15,8 +17,7 @@ import { type Admitted, keyOf } from './admission.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
 
-const desiredOf = ({ metadata, spec }: StoredObject): Desired =>
-  desiredFrom({ metadata, spec: spec as MongoDBSpec });
+const desiredOf = ({ metadata, spec }: StoredObject<'MongoDB'>): Desired => desiredFrom({ metadata, spec });
 
 /** Whether a document starts to use a certificate prefix for which no Secret exists. */
 export async function lacksCertificates(
@@ -30,7 +31,7 @@ export async function lacksCertificates(
   if (
     !prefix ||
     key === null ||
-    textAt(current, 'spec', 'security', 'tls', 'certsSecretPrefix') !== undefined
+    (isKind(current, 'MongoDB') && current.spec.security.tls.certsSecretPrefix !== undefined)
   )
     return false;
   const names = await secrets.list(`${NAMED_SECRETS}${key.namespace}/${prefix}-${key.name}-`);
@@ -40,10 +41,11 @@ export async function lacksCertificates(
 /** For a database that requires its Secrets. */
 export function missingCertificateWarnings({
   key,
-  spec,
+  object,
 }: Extract<Admitted, { kind: 'object' }>): readonly Problem[] {
-  const prefix = textAt(spec, 'security', 'tls', 'certsSecretPrefix');
-  if (prefix === undefined || textAt(spec, 'platform') === 'kubernetes') return [];
+  if (object.kind !== 'MongoDB') return [];
+  const prefix = object.spec.security.tls.certsSecretPrefix;
+  if (prefix === undefined || object.spec.platform === 'kubernetes') return [];
   const message = `Secret ${prefix}-${key.name}-cert does not exist yet, and the database waits for it; apply the Secret, or remove this field so that Belay issues the certificates`;
   return [{ path: 'spec.security.tls.certsSecretPrefix', message }];
 }
@@ -72,8 +74,8 @@ export async function certificateProblems(
   current: StoredObject | null,
 ): Promise<readonly Problem[]> {
   if (admitted.kind === 'secret') return secretProblems(deps, admitted.secret);
-  if (admitted.kind !== 'object' || admitted.key.kind !== 'MongoDB') return [];
-  const spec = admitted.spec as MongoDBSpec;
+  if (admitted.kind !== 'object' || admitted.object.kind !== 'MongoDB') return [];
+  const { spec } = admitted.object;
   // On Kubernetes the certificates arrive from the pods, after the spec.
   if (spec.security.tls.certsSecretPrefix === undefined || spec.platform === 'kubernetes') return [];
   const metadata = current?.metadata ?? {
@@ -84,7 +86,7 @@ export async function certificateProblems(
   };
   const desired = desiredFrom({ metadata, spec });
   if (
-    current !== null &&
+    isKind(current, 'MongoDB') &&
     isDeepStrictEqual(desiredOf(current).suppliedCertificates, desired.suppliedCertificates)
   )
     return [];
@@ -104,7 +106,7 @@ async function secretProblems(deps: Deps, secret: SecretDocument): Promise<reado
 }
 
 /** The name is PREFIX-DATABASE[-GROUP][-INDEX]-cert, and the prefix and the database may contain dashes. */
-function possibleDatabases({ namespace, name }: SecretDocument): readonly ObjectKey[] {
+function possibleDatabases({ namespace, name }: SecretDocument): readonly ObjectKey<'MongoDB'>[] {
   const words = name.split('-');
   if (words.pop() !== 'cert') return [];
   const names = words.flatMap((_, i) =>

@@ -11,6 +11,7 @@ import type { Agents } from '../../channel/agents.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import { type Informer, keyOf } from '../../engine/informer.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import {
   type BuildChoice,
   type BuildRequest,
@@ -57,12 +58,12 @@ export interface VersionedDocument {
 export async function withExactVersion(
   deps: Deps,
   document: unknown,
-  current: StoredObject | null,
+  stored: StoredObject | null,
 ): Promise<VersionedDocument> {
   if (!isMap(document) || document['kind'] !== 'MongoDB' || !isMap(document['spec'])) return { document };
   if (isWatched(document)) return { document };
   // The members and the version of a watched set are not Belay's.
-  if (isWatched(current)) return withExactVersion(deps, document, null);
+  const current = isKind(stored, 'MongoDB') && !isWatched(stored) ? stored : null;
   const spec = document['spec'];
   const request = requestOf(document, current);
   if (request === null) return { document };
@@ -91,15 +92,15 @@ const untried = (version: string, hosts: readonly HostBuilds[]): Record<string, 
   hosts.every(({ installed }) => installed.includes(version)) ? {} : { [UNTRIED_VERSION]: version };
 
 /** Belay chose the build, and no member has run yet. */
-const isUntried = ({ metadata, spec, status }: StoredObject): boolean =>
-  metadata.annotations[UNTRIED_VERSION] === textAt(spec, 'version') &&
+const isUntried = ({ metadata, spec, status }: StoredObject<'MongoDB'>): boolean =>
+  metadata.annotations[UNTRIED_VERSION] === spec.version &&
   knownStatus(status)?.members.every(
     ({ newestRun, stage }) => newestRun === undefined && stage !== 'active',
   ) === true;
 
 /** Null when there is nothing to choose. In `mongodb.com/v1` and in pods, a Community or Enterprise release is only a preference. */
-function requestOf(document: Loose, stored: StoredObject | null): BuildRequest | null {
-  const recorded = textAt(stored, 'spec', 'version') ?? DEFAULT_SERIES;
+function requestOf(document: Loose, stored: StoredObject<'MongoDB'> | null): BuildRequest | null {
+  const recorded = stored?.spec.version ?? DEFAULT_SERIES;
   const current = distributionOf(recorded) === undefined ? undefined : recorded;
   const isConverted = document['apiVersion'] === MONGODB_COM || isMap(mapAt(document, 'spec')['kubernetes']);
   const given = mapAt(document, 'spec')['version'] ?? (isConverted ? null : seriesOf(recorded));
@@ -114,7 +115,10 @@ const preferenceOf = (version: string): string | undefined =>
   /^(\d+\.\d+\.\d+)(-\D.{0,30})?$/.exec(version)?.[1];
 
 /** Re-applying a document changes no binary. An object without the annotation counts as re-applied. */
-function keepsBuild({ series, preferred, current }: BuildRequest, stored: StoredObject | null): boolean {
+function keepsBuild(
+  { series, preferred, current }: BuildRequest,
+  stored: StoredObject<'MongoDB'> | null,
+): boolean {
   if (seriesOf(current ?? '') !== series) return false;
   return (
     preferred === undefined || preferred === (stored?.metadata.annotations[REQUESTED_VERSION] ?? preferred)
@@ -135,7 +139,7 @@ async function choose(
   deps: Deps,
   request: BuildRequest,
   spec: Loose,
-  stored: StoredObject | null,
+  stored: StoredObject<'MongoDB'> | null,
 ): Promise<BuildChoice> {
   const { clock } = deps;
   const deadline = clock.now() + PROBE_WAIT;
@@ -150,7 +154,7 @@ async function choose(
 function hostBuilds(
   { agents, informer }: Deps,
   spec: Loose,
-  stored: StoredObject | null,
+  stored: StoredObject<'MongoDB'> | null,
 ): readonly HostBuilds[] {
   const used = (knownStatus(stored?.status)?.members ?? []).flatMap(({ hostName }) => hostName ?? []);
   // A new Zerops runtime installs the pinned packages.
@@ -192,7 +196,7 @@ interface ResolverDeps extends Deps {
 
 /** Resolves stored databases whose version is a series or does not run. Call it before the informer opens. Returns a function that stops it. */
 export function resolveStoredVersions(deps: ResolverDeps): () => void {
-  const unresolved = new Map<string, StoredObject>();
+  const unresolved = new Map<string, StoredObject<'MongoDB'>>();
   let cancel: (() => void) | null = null;
   let running = Promise.resolve();
   const resolveAll = async (): Promise<void> => {
@@ -211,8 +215,8 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
   const stopObjects = deps.informer.onChange(({ before, after }) => {
     if (before !== null) unresolved.delete(before.metadata.uid);
     if (after?.kind === 'Host') schedule(RETRY_DELAY);
-    if (after?.kind !== 'MongoDB' || after.metadata.deletionTimestamp !== null || isWatched(after)) return;
-    if (resolveVersion(textAt(after, 'spec', 'version') ?? '').kind !== 'series' && !isUntried(after)) return;
+    if (!isKind(after, 'MongoDB') || after.metadata.deletionTimestamp !== null || isWatched(after)) return;
+    if (resolveVersion(after.spec.version).kind !== 'series' && !isUntried(after)) return;
     unresolved.set(after.metadata.uid, after);
     schedule(RETRY_DELAY);
   });
@@ -228,14 +232,14 @@ export function resolveStoredVersions(deps: ResolverDeps): () => void {
 /** False when the store failed. After a conflict, the informer delivers the newer object. */
 async function record(
   deps: ResolverDeps,
-  object: StoredObject,
+  object: StoredObject<'MongoDB'>,
   choices: Map<string, Resolution>,
   failed: ReadonlySet<string>,
 ): Promise<boolean> {
   const { store, log } = deps;
   const { name, annotations, resourceVersion } = object.metadata;
-  const spec = mapAt(object, 'spec');
-  const version = String(spec['version']);
+  const { spec } = object;
+  const { version } = spec;
   const isExact = resolveVersion(version).kind === 'exact';
   if (isExact && !failed.has(version)) return true;
   const request = { series: seriesOf(version) ?? version, preferred: annotations[REQUESTED_VERSION] };

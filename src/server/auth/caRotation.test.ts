@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { admitted } from '../../../test/support/effects/rig.ts';
 import { ManualClock } from '../../../test/support/store/clock.ts';
 import { openMemoryStore } from '../../../test/support/store/memory.ts';
 import { DAY } from '../../base/units.ts';
@@ -20,7 +21,8 @@ async function installation() {
   const open = async (): Promise<ReplaceableAuthority> =>
     openCertificateAuthority(await openSecrets(store, key), clock, { organization: 'Belay' });
   const ca = await open();
-  const cluster = await store.create({ kind: 'MongoDB', namespace: 'default', name: 'orders', spec: {} });
+  const spec = admitted('MongoDB', 'orders', { type: 'ReplicaSet', members: 3 });
+  const cluster = await store.create({ kind: 'MongoDB', namespace: 'default', name: 'orders', spec });
   const secrets = await openSecrets(store, key);
   await secrets.ensure(keyFileSecret(cluster.metadata.uid), () => 'keyfile');
   const openCas = (controlPlaneCa = ca): StoredDatabaseCas =>

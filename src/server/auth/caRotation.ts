@@ -8,20 +8,15 @@ import type { Clock } from '../../base/clock.ts';
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
-import { DAY, type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { DAY, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
-import type { ObjectMetadata, Store, StoredObject } from '../../engine/store.ts';
-import { textAt } from '../../model/paths.ts';
+import { listAll } from '../../engine/listAll.ts';
+import type { ObjectMetadata, Store } from '../../engine/store.ts';
 import { DATABASE_CAS } from '../../mongodb/effects/core/names.ts';
 import { watchSealed } from '../../mongodb/effects/core/sealedWatch.ts';
-import {
-  type CaRotationPhase,
-  CERTIFICATE_RENEWAL,
-  type CertificateHolder,
-  holdersOf,
-  outdatedHolders,
-  type State,
-} from '../../mongodb/plan/index.ts';
+import type { CaRotationPhase, CertificateHolder, State } from '../../mongodb/plan/index.ts';
+import { CERTIFICATE_RENEWAL, holdersOf, outdatedHolders } from '../../mongodb/plan/index.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { StoredDatabaseCas } from './databaseCas.ts';
 
@@ -172,7 +167,7 @@ export class CaRotation {
   async #hosts(): Promise<readonly CertificateHolder[]> {
     const { store, agents } = this.#deps;
     const holders: CertificateHolder[] = [];
-    for await (const { metadata } of allOf(store, 'Host')) {
+    for (const { metadata } of await listAll(store, 'Host')) {
       const report = agents.host(metadata.name);
       const identity = report?.connected ? report.facts.identity : undefined;
       const why = !report?.connected
@@ -189,11 +184,10 @@ export class CaRotation {
   async #databases(): Promise<readonly DatabaseWithCa[]> {
     const { store, databaseCas } = this.#deps;
     const found: DatabaseWithCa[] = [];
-    for await (const { metadata, spec } of allOf(store, 'MongoDB')) {
+    for (const { metadata, spec } of await listAll(store, 'MongoDB')) {
       if (databaseCas.cached(metadata.uid) === null) await databaseCas.read(metadata.uid);
       const ca = databaseCas.cached(metadata.uid);
-      const supplied =
-        textAt(spec, 'security', 'tls', 'certsSecretPrefix') ?? textAt(spec, 'kubernetes', 'caFile');
+      const supplied = spec.security.tls.certsSecretPrefix ?? spec.kubernetes?.caFile;
       if (ca !== null) found.push({ ...metadata, ca, supplied: supplied !== undefined });
     }
     return found;
@@ -322,14 +316,4 @@ function waitingFor(
     `${what} ${names}${more}`,
     `run ${commandFor(database)} again when they are available${hosts}`,
   );
-}
-
-async function* allOf(store: Store, kind: string): AsyncGenerator<StoredObject> {
-  let next: string | null = null;
-  do {
-    const query: { kind: string; continue?: string } = next === null ? { kind } : { kind, continue: next };
-    const page: Awaited<ReturnType<Store['list']>> = await store.list(query);
-    yield* page.items;
-    next = page.continue;
-  } while (next !== null);
 }

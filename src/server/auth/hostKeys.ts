@@ -36,8 +36,7 @@ interface Deps {
 }
 
 /** The keys that identify a host, oldest first. */
-export const agentKeysOf = (host: StoredObject): readonly AgentKey[] =>
-  (host.status as { agentKeys?: readonly AgentKey[] } | null)?.agentKeys ?? [];
+export const agentKeysOf = (host: StoredObject<'Host'>): readonly AgentKey[] => host.status?.agentKeys ?? [];
 
 /** Returns the name of the host that a certificate identifies, or null. The caller has verified its chain. */
 export async function authenticateHost(store: Store, certificate: X509Certificate): Promise<string | null> {
@@ -74,7 +73,7 @@ export async function authenticateExpired(
 }
 
 /** A certificate that predates the Host, or a recorded key, belongs to an earlier host of that name. */
-function isNewestKey(host: StoredObject, key: AgentKey): boolean {
+function isNewestKey(host: StoredObject<'Host'>, key: AgentKey): boolean {
   return (
     Date.parse(key.issuedAt) >= Date.parse(host.metadata.creationTimestamp) - LEGACY_JOIN_DELAY &&
     agentKeysOf(host).every((recorded) => recorded.issuedAt < key.issuedAt)
@@ -139,7 +138,7 @@ export async function forgetHost(store: Store, uid: string): Promise<void> {
 async function updateKeys(
   store: Store,
   name: string,
-  change: (host: StoredObject) => readonly AgentKey[] | null,
+  change: (host: StoredObject<'Host'>) => readonly AgentKey[] | null,
 ): Promise<boolean> {
   const key = hostKey(name);
   const uid = (await store.get(key))?.metadata.uid;
@@ -172,9 +171,9 @@ async function sign(ca: CertificateAuthority, name: string, csrPem: string): Pro
   return certificatePem;
 }
 
-const hostKey = (name: string): ObjectKey => ({ kind: 'Host', namespace: 'default', name });
+const hostKey = (name: string): ObjectKey<'Host'> => ({ kind: 'Host', namespace: 'default', name });
 
-const hasKey = (host: StoredObject, key: AgentKey): boolean =>
+const hasKey = (host: StoredObject<'Host'>, key: AgentKey): boolean =>
   agentKeysOf(host).some(({ sha256 }) => sha256 === key.sha256);
 
 const subjectField = (certificate: X509Certificate, field: 'CN' | 'OU'): string =>

@@ -5,7 +5,7 @@ import type { Agents } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { NewEvent, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
-import type { DrillStatus, DrillSummary } from '../../model/kinds/drill.ts';
+import type { DrillSummary } from '../../model/kinds/drill.ts';
 import { databaseKeyOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { DRILLS_ANNOTATION, drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import type { Secrets } from '../../security/types.ts';
@@ -18,14 +18,12 @@ export interface DrillDeps {
   readonly secrets: Secrets;
 }
 
-export const drillStatusOf = ({ status }: StoredObject): DrillStatus => status ?? {};
-
 /** The objects of a kind that name the database, oldest first. */
-export const objectsOf = (
+export const objectsOf = <Kind extends 'Backup' | 'Restore' | 'RestoreDrill'>(
   { engine }: DrillDeps,
-  kind: string,
+  kind: Kind,
   database: Omit<ObjectKey, 'kind'>,
-): readonly StoredObject[] =>
+): readonly StoredObject<Kind>[] =>
   engine.informer
     .all(kind)
     .filter(

@@ -2,48 +2,30 @@
 
 import { randomUUID } from 'node:crypto';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { SECOND } from '../../base/units.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { Reconciler } from '../../engine/provider.ts';
 import type { Fence, NewEvent, StoredObject } from '../../engine/store.ts';
-import { API_VERSION, type MongoDBSpec } from '../../model/index.ts';
-import type { DrillStatus, RestoreDrill } from '../../model/kinds/drill.ts';
+import { API_VERSION } from '../../model/index.ts';
+import type { DrillStatus } from '../../model/kinds/drill.ts';
 import {
   DRILL_FAILURE_ANNOTATION,
   DRILL_FINALIZER,
   systemPasswordSecret,
 } from '../../mongodb/effects/core/names.ts';
-import {
-  backupSpecOf,
-  backupStatusOf,
-  databaseKeyOf,
-  storageNamesOf,
-} from '../../mongodb/effects/protection/backup/objects.ts';
-import { storageStatusOf } from '../../mongodb/effects/protection/backup/storages.ts';
+import { databaseKeyOf, storageNamesOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
-import {
-  concluded,
-  type DrillAction,
-  type DrillInput,
-  hasEnded,
-  planDrill,
-  withCheck,
-} from '../../mongodb/plan/protection/drill/plan.ts';
+import type { DrillAction, DrillInput } from '../../mongodb/plan/protection/drill/plan.ts';
+import { concluded, hasEnded, planDrill, withCheck } from '../../mongodb/plan/protection/drill/plan.ts';
 import { withResult } from '../../mongodb/plan/protection/drill/summary.ts';
 import { dataCheckSchema } from '../../protocol/dataCheck.ts';
 import { supports } from '../../protocol/features.ts';
 import { admit } from '../admission/admission.ts';
 import { withExactVersion } from '../admission/versions.ts';
-import {
-  type DrillDeps,
-  drillStatusOf,
-  eventOn,
-  ignoring,
-  objectsOf,
-  saveSummary,
-  summaryOf,
-} from './objects.ts';
+import type { DrillDeps } from './objects.ts';
+import { eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 /** The drill's uid, on its scratch database. Documents cannot set it, so a drill never deletes a user's database. */
 const OWNER_ANNOTATION = 'belay.dev/drill-uid';
@@ -54,9 +36,9 @@ const HISTORY = 10;
 const PHASES = { Waiting: 'Pending', Running: 'Reconciling', Succeeded: 'Ready', Failed: 'Failed' } as const;
 
 interface Work extends DrillDeps {
-  readonly drill: StoredObject;
-  readonly source: StoredObject | null;
-  readonly scratch: StoredObject | null;
+  readonly drill: StoredObject<'RestoreDrill'>;
+  readonly source: StoredObject<'MongoDB'> | null;
+  readonly scratch: StoredObject<'MongoDB'> | null;
   readonly input: DrillInput;
   readonly fence: Fence;
 }
@@ -76,36 +58,36 @@ export const drillReconciler = (deps: DrillDeps): Reconciler => ({
 /** Reads the drill and its databases from the store, because a stale copy would repeat a stage or skip the cleanup. */
 async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
   const { engine, store, agents, clock } = deps;
-  const cached = engine.informer.byUid(uid);
+  const cached = engine.informer.byUid(uid, 'RestoreDrill');
   const fence = engine.leases.fence(uid);
-  if (cached === null || fence === null || hasEnded(drillStatusOf(cached))) return null;
+  if (cached === null || fence === null || hasEnded(cached.status ?? {})) return null;
   const drill = await store.get(keyOf(cached));
-  if (drill?.metadata.uid !== uid || hasEnded(drillStatusOf(drill))) return null;
-  const status = drillStatusOf(drill);
+  if (drill?.metadata.uid !== uid || hasEnded(drill.status ?? {})) return null;
+  const status = drill.status ?? {};
   const key = databaseKeyOf(drill);
   const source = await store.get(key);
   const named = status.scratch === undefined ? null : await store.get({ ...key, name: status.scratch });
   const scratch = named !== null && isScratchOf(drill, named) ? named : null;
   const [first = drill] = objectsOf(deps, 'RestoreDrill', key).filter(
-    (other) => !hasEnded(drillStatusOf(other)),
+    (other) => !hasEnded(other.status ?? {}),
   );
   // A restore that fails for lack of a mount would mark an intact backup.
   const unmounted = (source === null ? [] : storageNamesOf(source)).flatMap((name) => {
     const storage = engine.informer.get({ ...key, kind: 'BackupStorage', name });
-    return (storage && storageStatusOf(storage).hostsWithoutMarker) ?? [];
+    return storage?.status?.hostsWithoutMarker ?? [];
   });
   const input: DrillInput = {
     ...lifecycleOf(drill),
     now: clock.now(),
-    spec: drill.spec as RestoreDrill['spec'],
+    spec: drill.spec,
     status,
     source: databaseOf(source),
     scratch: databaseOf(scratch),
     restore: (scratch && objectsOf(deps, 'Restore', scratch.metadata)[0]?.status) ?? {},
     backups: objectsOf(deps, 'Backup', key).map((backup) => ({
       name: backup.metadata.name,
-      status: backupStatusOf(backup),
-      type: backupSpecOf(backup).type,
+      status: backup.status ?? {},
+      type: backup.spec.type,
     })),
     ahead: first.metadata.uid === uid ? null : first.metadata.name,
     hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
@@ -116,10 +98,13 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
 }
 
 /** The operator's scratch database has no annotation. The drill only reads it, and the operator deletes only its own. */
-function isScratchOf(drill: StoredObject, { metadata, spec }: StoredObject): boolean {
-  const { kubernetes, dataSource } = spec as MongoDBSpec;
+function isScratchOf(
+  drill: StoredObject<'RestoreDrill'>,
+  { metadata, spec }: StoredObject<'MongoDB'>,
+): boolean {
+  const { kubernetes, dataSource } = spec;
   if (kubernetes === undefined) return metadata.annotations[OWNER_ANNOTATION] === drill.metadata.uid;
-  const { backup, startedAt = '' } = drillStatusOf(drill);
+  const { backup, startedAt = '' } = drill.status ?? {};
   return dataSource?.backup === backup && Date.parse(metadata.creationTimestamp) >= Date.parse(startedAt);
 }
 
@@ -129,8 +114,8 @@ const lifecycleOf = ({ metadata }: StoredObject): Pick<DrillInput, 'uid' | 'crea
   deleting: metadata.deletionTimestamp !== null,
 });
 
-const databaseOf = (object: StoredObject | null): DrillInput['source'] =>
-  object && { ...lifecycleOf(object), spec: object.spec as MongoDBSpec, status: object.status ?? {} };
+const databaseOf = (object: StoredObject<'MongoDB'> | null): DrillInput['source'] =>
+  object && { ...lifecycleOf(object), spec: object.spec, status: object.status ?? {} };
 
 async function advance(work: Work): Promise<DrillStatus> {
   const { store, drill, source, input, fence } = work;
@@ -219,7 +204,7 @@ async function createScratch(work: Work, name: string, spec: unknown): Promise<D
         [OWNER_ANNOTATION]: input.uid,
         [KEEP_BACKUPS_ANNOTATION]: 'true',
       };
-      await store.create({ ...key, spec: admitted.spec, labels, annotations, finalizers });
+      await store.create({ ...key, spec: admitted.object.spec, labels, annotations, finalizers });
     }
     return input.status;
   } catch (error) {
@@ -265,7 +250,7 @@ async function deleteRecords(work: Work): Promise<void> {
   const restores = objectsOf(work, 'Restore', scratch);
   const orphaned = restores.length > 0 && (await store.get(scratch)) === null ? restores : [];
   const old = objectsOf(work, 'RestoreDrill', key)
-    .filter((other) => hasEnded(drillStatusOf(other)))
+    .filter((other) => hasEnded(other.status ?? {}))
     .slice(0, 1 - HISTORY);
   for (const object of [...orphaned, ...old])
     await store

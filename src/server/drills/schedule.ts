@@ -1,21 +1,13 @@
 /** Creates the drills that `spec.backup.drill.cron` asks for. */
+
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { keyOf, needsReconcile } from '../../engine/informer.ts';
+import { isChangeOf, keyOf, needsReconcile } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
 import { DRILL_FINALIZER } from '../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../mongodb/plan/protection/drill/summary.ts';
-import {
-  type DrillDeps,
-  drillStatusOf,
-  eventOn,
-  ignoring,
-  objectsOf,
-  saveSummary,
-  summaryOf,
-} from './objects.ts';
+import { type DrillDeps, eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 /** A queue of the engine, keyed by the uids of databases. */
 const QUEUE = 'DrillSchedule';
@@ -24,8 +16,8 @@ const QUEUE = 'DrillSchedule';
 export function scheduledDrill({
   metadata,
   spec,
-}: StoredObject): { readonly cron: string; readonly spec: RestoreDrill['spec'] } | null {
-  const { backup, paused, suspend } = spec as MongoDBSpec;
+}: StoredObject<'MongoDB'>): { readonly cron: string; readonly spec: RestoreDrill['spec'] } | null {
+  const { backup, paused, suspend } = spec;
   if (
     backup?.enabled !== true ||
     backup.drill === undefined ||
@@ -56,8 +48,8 @@ export function scheduleDrills(deps: DrillDeps): () => void {
   };
   engine.add({ kind: QUEUE, drop: () => {}, reconcile: (uid) => reconcile(deps, uid) });
   const stop = engine.informer.onChange((change) => {
+    if (!isChangeOf(change, 'MongoDB') || !needsReconcile(change)) return;
     const { before, after } = change;
-    if ((after ?? before)?.kind !== 'MongoDB' || !needsReconcile(change)) return;
     if (before !== null) databases.delete(before.metadata.uid);
     if (after === null || (scheduledDrill(after) === null && summaryOf(after).cron === undefined)) return;
     databases.add(after.metadata.uid);
@@ -72,7 +64,7 @@ export function scheduleDrills(deps: DrillDeps): () => void {
 
 async function reconcile(deps: DrillDeps, uid: string): Promise<Millis | null> {
   const { engine, store, clock } = deps;
-  const database = engine.informer.byUid(uid);
+  const database = engine.informer.byUid(uid, 'MongoDB');
   if (database === null) return null;
   const schedule = scheduledDrill(database);
   const { summary, due } = advanceSchedule(summaryOf(database), schedule?.cron, clock.now());
@@ -91,7 +83,7 @@ async function start(
   const { store, clock } = deps;
   const key = keyOf(database);
   const name = `${key.name}-${due.slice(0, 16).replace(/[-:]/g, '').replace('T', '-')}`;
-  const running = objectsOf(deps, 'RestoreDrill', key).find((drill) => !hasEnded(drillStatusOf(drill)))
+  const running = objectsOf(deps, 'RestoreDrill', key).find((drill) => !hasEnded(drill.status ?? {}))
     ?.metadata.name;
   if (running === undefined || running === name) {
     await store

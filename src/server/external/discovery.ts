@@ -5,12 +5,12 @@ import { Secret } from '../../base/secret.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import { parseKeyfile } from '../../model/keyfile.ts';
 import { isWatched, WATCH_KEYS } from '../../model/kinds/watch.ts';
-import { booleanAt, textAt } from '../../model/paths.ts';
 import { verifyChain } from '../../mongodb/effects/changes/tls/chain.ts';
 import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import { secretNames } from '../../mongodb/plan/external/discovery/document.ts';
 import { discoveryReport } from '../../mongodb/plan/external/discovery/report.ts';
-import { blocker, type DiscoveryInput } from '../../mongodb/plan/external/discovery/types.ts';
+import type { DiscoveryInput } from '../../mongodb/plan/external/discovery/types.ts';
+import { blocker } from '../../mongodb/plan/external/discovery/types.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../protocol/discovery.ts';
 import { applySecret } from '../admission/secretDocuments.ts';
@@ -100,9 +100,7 @@ async function certificateOf(
 const hostsOf = ({ agents, informer }: ApiDeps): DiscoveryInput['hosts'] =>
   sharedHosts(agents).flatMap(({ connected, facts: { name, address, diskFreeBytes } }) => {
     const host = informer.get({ kind: 'Host', namespace: 'default', name });
-    return connected && !booleanAt(host, 'spec', 'unschedulable')
-      ? { name, address, freeBytes: diskFreeBytes }
-      : [];
+    return connected && !host?.spec.unschedulable ? { name, address, freeBytes: diskFreeBytes } : [];
   });
 
 /** A watched database of this name does not count: its document is being renewed or replaced. */
@@ -125,7 +123,7 @@ async function nameBlockers(
   { replicaSet }: Pick<DiscoveryReport, 'replicaSet'>,
 ): Promise<readonly Finding[]> {
   const existing = await store.get({ kind: 'MongoDB', namespace, name });
-  const setName = textAt(existing, 'spec', 'replicaSetName') ?? name;
+  const setName = (existing?.spec.type === 'ReplicaSet' ? existing.spec.replicaSetName : undefined) ?? name;
   if (existing === null || (isWatched(existing) && setName === (replicaSet?.name ?? setName))) return [];
   return [blocker('NameTaken', `the database ${namespace}/${name} already exists`, 'choose another name')];
 }

@@ -1,7 +1,9 @@
 /** Reconciles the databases that have `spec.watch`: it observes them and writes their status. It has no effects. */
+
 import { hostPort } from '../../base/address.ts';
 import type { Clock } from '../../base/clock.ts';
 import { equalValues } from '../../base/equal.ts';
+import { check } from '../../base/error.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
@@ -56,7 +58,11 @@ interface Entry {
   scrape?: { readonly at: Millis; readonly result: Promise<Scrape> };
 }
 
-const specOf = ({ spec }: StoredObject): ReplicaSetSpec => spec as ReplicaSetSpec;
+function specOf({ spec }: StoredObject<'MongoDB'>): ReplicaSetSpec {
+  check(spec.type === 'ReplicaSet', 'watch', 'only a replica set can be watched');
+  return spec;
+}
+
 const NOTHING: WatchObservation = { config: null, readings: new Map() };
 
 export class Watcher {
@@ -70,7 +76,7 @@ export class Watcher {
     });
   }
 
-  async reconcile(object: StoredObject): Promise<Millis | null> {
+  async reconcile(object: StoredObject<'MongoDB'>): Promise<Millis | null> {
     const { engine, store, clock, holderOf } = this.#deps;
     const { uid, name, namespace, generation, deletionTimestamp } = object.metadata;
     const fence = engine.leases.fence(uid);
@@ -108,13 +114,13 @@ export class Watcher {
   }
 
   /** Observes the members now, before a maintenance lock is granted. */
-  async health(object: StoredObject): Promise<ReadonlyMap<string, FreshHealth>> {
+  async health(object: StoredObject<'MongoDB'>): Promise<ReadonlyMap<string, FreshHealth>> {
     const observed = await this.#observe(object, true);
     const timing = timingFrom(specOf(object).timing);
     return freshWatchedHealth(object.metadata.name, observed.ok ? observed.value : NOTHING, timing);
   }
 
-  async metrics(object: StoredObject): Promise<Scrape> {
+  async metrics(object: StoredObject<'MongoDB'>): Promise<Scrape> {
     const opened = await this.#open(object);
     if (!opened.ok) return new Map();
     const [entry, at] = [opened.value, this.#deps.clock.now()];
@@ -140,17 +146,17 @@ export class Watcher {
     const earlier = before?.members.find(
       (member) => member.host === address && member.port === port,
     )?.hostName;
-    const hasAddress = ({ metadata: { name }, spec }: StoredObject): boolean => {
+    const hasAddress = ({ metadata: { name }, spec }: StoredObject<'Host'>): boolean => {
       const known = agents.host(name)?.facts.address;
       return (
-        [known, textAt(spec, 'address')].some((each) => each?.toLowerCase() === address.toLowerCase()) ||
+        [known, spec.address].some((each) => each?.toLowerCase() === address.toLowerCase()) ||
         (known === undefined && name === earlier)
       );
     };
     return engine.informer.all('Host').find(hasAddress)?.metadata.name ?? address;
   }
 
-  async #observe(object: StoredObject, fresh: boolean): Promise<Result<WatchObservation, string>> {
+  async #observe(object: StoredObject<'MongoDB'>, fresh: boolean): Promise<Result<WatchObservation, string>> {
     const opened = await this.#open(object);
     if (!opened.ok) return opened;
     const { probe } = opened.value;
@@ -162,7 +168,7 @@ export class Watcher {
     return ok(observation);
   }
 
-  async #open(object: StoredObject): Promise<Result<Entry, string>> {
+  async #open(object: StoredObject<'MongoDB'>): Promise<Result<Entry, string>> {
     const { uid, name, namespace } = object.metadata;
     const { watch, replicaSetName = name } = specOf(object);
     const secret = watch?.secretRef.name ?? '';
@@ -189,7 +195,7 @@ export class Watcher {
   }
 }
 
-async function scrape({ metadata, status }: StoredObject, probe: SetProbe): Promise<Scrape> {
+async function scrape({ metadata, status }: StoredObject<'MongoDB'>, probe: SetProbe): Promise<Scrape> {
   const { config, readings } = await probe.observe(knownHosts(knownStatus(status)), false);
   const members = new Map<string, WatchedMetrics>();
   await Promise.all(

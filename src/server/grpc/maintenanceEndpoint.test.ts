@@ -57,7 +57,7 @@ async function applyTopology(server: RunningServer): Promise<void> {
   const { admit } = await import('../admission/admission.ts');
   const admitted = admit(document, null, 0);
   if (admitted.kind !== 'object') throw new Error('not an object');
-  await store.create({ ...admitted.key, spec: admitted.spec });
+  await store.create({ ...admitted.key, spec: admitted.object.spec });
   for (;;) {
     if ((await maintenance.nodes('ydb')).length > 0) return;
     await new Promise((resolve) => setImmediate(resolve));

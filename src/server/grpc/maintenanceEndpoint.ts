@@ -2,7 +2,6 @@
 
 import { Secret } from '../../base/secret.ts';
 import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from '../../maintenance/availability/index.ts';
-import type { Host } from '../../model/index.ts';
 import { listenerCertificate } from '../auth/listenerCertificate.ts';
 import { type CertificateFiles, suppliedCertificate } from '../auth/suppliedCertificate.ts';
 import type { ControlPlane } from '../controlplane.ts';
@@ -58,9 +57,7 @@ export async function openMaintenanceEndpoint(
     tenants,
     legacyNames: options.legacyNames === true,
     failureDomains: () =>
-      new Map(
-        engine.informer.all('Host').map((o) => [o.metadata.name, (o.spec as Host['spec']).failureDomains]),
-      ),
+      new Map(engine.informer.all('Host').map((o) => [o.metadata.name, o.spec.failureDomains])),
     compat: options.compat ? YDB_BEHAVIOUR : BELAY_BEHAVIOUR,
     ...(topology === undefined ? {} : { topology }),
     ...(own === null ? {} : { tls: { pem: new Secret(own.pem) } }),

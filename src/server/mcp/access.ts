@@ -4,7 +4,6 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { MemberRef } from '../../channel/agents.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import { MCP_READER, MCP_WRITER } from '../../model/kinds/dataAccess.ts';
 import { readMember } from '../../mongodb/effects/observe.ts';
 import { dataAccessUsers, isGranted } from '../../mongodb/plan/changes/users/dataAccess.ts';
@@ -38,7 +37,7 @@ export async function resolveAccess(
   { identity, namespace, name, write }: Caller,
 ): Promise<Access> {
   const { metadata, spec } = await getObject(deps, { kind: 'MongoDB', namespace, name });
-  const desired = desiredFrom({ metadata, spec: spec as MongoDBSpec });
+  const desired = desiredFrom({ metadata, spec });
   const { dataAccess } = desired;
   if (dataAccess === undefined || (write && !dataAccess.readWrite))
     throw new BelayError('NotFound', `${write ? 'read-write ' : ''}data access is not enabled for ${name}`, {

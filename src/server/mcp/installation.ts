@@ -7,7 +7,7 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { within } from '../../base/within.ts';
 import type { Informer } from '../../engine/informer.ts';
-import { booleanAt } from '../../model/paths.ts';
+import { isKind } from '../../engine/store.ts';
 import { INSTALL_RETRY, INSTALL_WAIT } from './limits.ts';
 
 /** To change it, replace packaging/mcp/lock.json and review the tools in policy.ts. */
@@ -28,7 +28,7 @@ interface Parts {
 export function installOnDemand(installer: McpInstaller, informer: Informer, parts: Parts): McpInstallation {
   const installation = new McpInstallation(installer, parts);
   informer.onChange(({ after }) => {
-    if (after?.kind === 'MongoDB' && booleanAt(after.spec, 'dataAccess', 'enabled')) installation.prepare();
+    if (isKind(after, 'MongoDB') && after.spec.dataAccess?.enabled) installation.prepare();
   });
   return installation;
 }

@@ -28,10 +28,15 @@ function fleet(count: number, fields: object = {}) {
     metadata: { namespace: `team${n}`, name: 'db' },
     status,
   }));
+  const jobs = databases.map(({ metadata }) => ({
+    metadata,
+    spec: { mongodbResourceRef: { name: 'db' } },
+    status: null,
+  }));
   const objects: Record<string, unknown[]> = {
     MongoDB: databases,
-    Backup: databases,
-    Restore: databases,
+    Backup: jobs,
+    Restore: jobs,
     Host: [{ metadata: { name: 'h' } }],
   };
   const host = { connected: true, facts: { features: ['monitor'] } };

@@ -1,25 +1,23 @@
 /** Scrapes of the per-database metrics. They read caches and ask each host at most once, and never use the store. */
 
 import type { Clock } from '../../base/clock.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { numberAt, textAt } from '../../model/paths.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import type { WatchedMetrics, Watcher } from '../external/watcher.ts';
 import { batches, labels, render } from './exposition.ts';
+import type { DatabaseRow, JobsRow, MemberRow } from './families.ts';
 import {
   BACKUP_FAMILIES,
   DATABASE_FAMILIES,
-  type DatabaseRow,
   HOST_FAMILIES,
-  type JobsRow,
   MEMBER_FAMILIES,
-  type MemberRow,
   RECOVERY_FAMILIES,
   RESTORE_FAMILIES,
 } from './families.ts';
@@ -64,7 +62,7 @@ export class DatabaseMetrics {
   /** Null selects all namespaces, and the hosts. */
   async *scrape(namespaces: readonly string[] | null): AsyncGenerator<string> {
     const { informer, agents } = this.#deps;
-    const visible = (kind: string): readonly StoredObject[] =>
+    const visible = <Kind extends string>(kind: Kind): readonly StoredObject<Kind>[] =>
       informer.all(kind).filter(({ metadata }) => namespaces?.includes(metadata.namespace) ?? true);
     const objects = visible('MongoDB');
     const [statistics, watched] = await Promise.all([this.#statistics(objects), this.#watched(objects)]);
@@ -115,7 +113,7 @@ export class DatabaseMetrics {
   }
 
   async #watched(
-    databases: readonly StoredObject[],
+    databases: readonly StoredObject<'MongoDB'>[],
   ): Promise<ReadonlyMap<StoredObject, WatchedMembers | undefined>> {
     const asked = databases
       .filter(isWatched)
@@ -152,18 +150,20 @@ export class DatabaseMetrics {
   }
 }
 
-async function countByState(jobs: readonly StoredObject[]): Promise<readonly JobsRow[]> {
+async function countByState(
+  jobs: readonly StoredObject<'Backup' | 'Restore'>[],
+): Promise<readonly JobsRow[]> {
   const rows = new Map<string, JobsRow>();
   for await (const batch of batches(jobs))
-    for (const { metadata, spec, status } of batch) {
+    for (const { kind, metadata, spec, status } of batch) {
       const key = labels({
         namespace: metadata.namespace,
-        database: textAt(spec, 'mongodbResourceRef', 'name') ?? '',
-        state: textAt(status, 'state') ?? 'Waiting',
+        database: spec.mongodbResourceRef.name,
+        state: status?.state ?? 'Waiting',
       });
       const row = rows.get(key) ?? { labels: key, count: 0, bytes: 0 };
       row.count++;
-      row.bytes += numberAt(status, 'sizeBytes') ?? 0;
+      if (kind === 'Backup') row.bytes += status?.sizeBytes ?? 0;
       rows.set(key, row);
     }
   return [...rows.values()];

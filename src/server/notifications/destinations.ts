@@ -1,14 +1,16 @@
 /** Destinations are objects of an internal kind, which the generic routes do not serve. Their URLs are sealed. */
+
 import { randomUUID } from 'node:crypto';
 import { isIP } from 'node:net';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { formatMoment } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { DeliveryStatus, Destination, TestResult } from '../../protocol/notifications.ts';
 import type { ApiDeps } from '../deps.ts';
-import { listObjects, recordKey } from '../opsmanager/records.ts';
+import { recordKey } from '../opsmanager/records.ts';
 import { MAX_DESTINATIONS } from './limits.ts';
 import { EMPTY_OUTBOX, statusOf } from './outbox.ts';
 import { type Send, type SendFailure, sendWebhook } from './webhook.ts';
@@ -31,7 +33,7 @@ function present(object: StoredObject): Destination {
 }
 
 export const listDestinations = async ({ store }: Deps): Promise<readonly Destination[]> =>
-  (await listObjects(store, { kind: DESTINATION_KIND })).map(present);
+  (await listAll(store, DESTINATION_KIND)).map(present);
 
 async function find({ store }: Deps, name: string): Promise<StoredObject> {
   const object = await store.get(recordKey(DESTINATION_KIND, name));
@@ -50,7 +52,7 @@ export async function setDestination(
   settings: Pick<Destination, 'format' | 'namespaces'>,
 ): Promise<Destination> {
   const { store, secrets } = deps;
-  const all = await listObjects(store, { kind: DESTINATION_KIND });
+  const all = await listAll(store, DESTINATION_KIND);
   const old = all.find(({ metadata }) => metadata.name === name);
   if (old === undefined && all.length >= MAX_DESTINATIONS)
     throw new BelayError('Refused', `an installation can have at most ${MAX_DESTINATIONS} destinations`, {

@@ -1,12 +1,16 @@
 /** A project's BackupStorages, Backups, Restores and RestoreDrills, for clients that have only an Ops Manager key. */
+
 import { z } from 'zod';
 import { equalValues } from '../../base/equal.ts';
 import { secret } from '../../base/secret.ts';
 import { keyOf } from '../../engine/informer.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { someText, timestampText } from '../../model/fields.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
-import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import type { Loose } from '../../model/paths.ts';
+import { textAt } from '../../model/paths.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
@@ -14,14 +18,14 @@ import { selectSnapshot } from '../../mongodb/plan/protection/collectionRestore/
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { applyDocument, deleteObject } from '../admission/objects.ts';
 import { applySecret } from '../admission/secretDocuments.ts';
-import { drillStatusOf } from '../drills/objects.ts';
 import { presentObject } from '../rest/present.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
 import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
 import { OPERATION_ROUTES } from './operationRoutes.ts';
-import { derivedId, listObjects } from './records.ts';
-import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+import { derivedId } from './records.ts';
+import type { ProjectCall, ProjectRoute } from './route.ts';
+import { page } from './route.ts';
 import { CONTENT_ROUTES, importNamed } from './storageContents.ts';
 
 const jobSchema = z.object({ spec: z.record(z.string(), z.unknown()).default({}) });
@@ -49,7 +53,7 @@ function routesOf(kind: string): readonly ProjectRoute[] {
       path: list,
       action: `list${kind}s`,
       handle: async (call) => {
-        const all = await listObjects(call.deps.store, { kind, namespace: call.project.namespace });
+        const all = await listAll(call.deps.store, kind, { namespace: call.project.namespace });
         return page(call, (await visible(call, all)).map(presentObject));
       },
     },
@@ -70,16 +74,16 @@ function routesOf(kind: string): readonly ProjectRoute[] {
 }
 
 /** The project's own objects, and the scheduled backups and drills of its database. */
-async function visible(
+async function visible<Item extends StoredObject>(
   { deps, project }: ProjectCall,
-  objects: readonly StoredObject[],
-): Promise<readonly StoredObject[]> {
+  objects: readonly Item[],
+): Promise<readonly Item[]> {
   const database = await databaseOf(deps.store, project);
   return objects.filter(
-    (object) =>
+    (object: StoredObject) =>
       owns(project, object) ||
-      (object.kind === 'Backup' && database !== null && isBackupOf(object, database)) ||
-      (object.kind === 'RestoreDrill' && databaseKeyOf(object).name === database?.metadata.name),
+      (isKind(object, 'Backup') && database !== null && isBackupOf(object, database)) ||
+      (isKind(object, 'RestoreDrill') && databaseKeyOf(object).name === database?.metadata.name),
   );
 }
 
@@ -87,8 +91,8 @@ async function visible(
 async function drillStatus(call: ProjectCall): Promise<Json> {
   const { deps, project } = call;
   const database = await databaseOf(deps.store, project);
-  const all = await listObjects(deps.store, { kind: 'RestoreDrill', namespace: project.namespace });
-  const active = (await visible(call, all)).find((drill) => drillStatusOf(drill).scratchSpec !== undefined);
+  const all = await listAll(deps.store, 'RestoreDrill', { namespace: project.namespace });
+  const active = (await visible(call, all)).find((drill) => drill.status?.scratchSpec !== undefined);
   return {
     summary: drillSummary(database?.metadata.annotations ?? {}).drills,
     active: active && presentObject(active),
@@ -195,7 +199,7 @@ async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
       )),
     ];
     if (problems.length > 0) throw invalidRequest(problems);
-  } else if (omitsBackup) spec['backup'] = textAt(existing.spec, 'backup');
+  } else if (omitsBackup && isKind(existing, 'Restore')) spec['backup'] = existing.spec.backup;
   return apply(call, kind, { ...spec, mongodbResourceRef: { name: project.database } });
 }
 
@@ -211,9 +215,9 @@ async function backupForTime(
     throw invalidRequest([
       { path, message: 'must be a time such as 2026-11-29T10:00:00Z, or set spec.backup' },
     ]);
-  const backups = await listObjects(deps.store, { kind: 'Backup', namespace: metadata.namespace });
+  const backups = await listAll(deps.store, 'Backup', { namespace: metadata.namespace });
   const chosen = (textAt(spec, 'restoreAs') === undefined ? selectBackup : selectSnapshot)(
-    backups.map((backup) => ({ name: backup.metadata.name, status: mapAt(backup, 'status') })),
+    backups.map((backup) => ({ name: backup.metadata.name, status: backup.status ?? {} })),
     { database: metadata.name, uid: metadata.uid, time: Date.parse(time) },
   );
   if (!chosen.ok) throw invalidRequest([{ path, message: chosen.error }]);

@@ -1,11 +1,13 @@
 /** Organisations and programmatic API keys. */
+
 import { randomInt, randomUUID } from 'node:crypto';
 import { type Secret, secret } from '../../base/secret.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { Store } from '../../engine/store.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ignoring } from '../drills/objects.ts';
 import { keyDigest } from './digest.ts';
-import { derivedId, isId, listObjects, recordKey } from './records.ts';
+import { derivedId, isId, recordKey } from './records.ts';
 
 const ORGANIZATION = 'OpsManagerOrganization';
 const KEY = 'OpsManagerKey';
@@ -28,6 +30,13 @@ export interface ApiKey {
   readonly bootstrap?: true;
 }
 
+declare module '../../base/objectTypes.ts' {
+  interface ObjectTypes {
+    [ORGANIZATION]: { spec: Organization; status: never };
+    [KEY]: { spec: ApiKey; status: never };
+  }
+}
+
 export const isPublicKey = (text: string): boolean => /^[\w.-]{4,64}$/.test(text);
 export const allowsOrganization = (key: ApiKey, orgId: string): boolean => (key.orgId ?? orgId) === orgId;
 export const allowsProject = (
@@ -37,11 +46,11 @@ export const allowsProject = (
 
 export async function readOrganization(store: Store, id: string): Promise<Organization | null> {
   const object = isId(id) ? await store.get(recordKey(ORGANIZATION, id)) : null;
-  return object && (object.spec as Organization);
+  return object?.spec ?? null;
 }
 
 export const listOrganizations = async (store: Store): Promise<readonly Organization[]> =>
-  (await listObjects(store, { kind: ORGANIZATION })).map(({ spec }) => spec as Organization);
+  (await listAll(store, ORGANIZATION)).map(({ spec }) => spec);
 
 export async function createOrganization(store: Store, spec: Organization): Promise<Organization> {
   await store.create({ ...recordKey(ORGANIZATION, spec.id), spec }).catch(ignoring('AlreadyExists'));
@@ -65,12 +74,12 @@ export async function readKey(
   if (!isPublicKey(publicKey)) return null;
   const object = await store.get(recordKey(KEY, publicKey));
   const digest = await secrets.get(digestSecret(publicKey));
-  return object && digest && { key: object.spec as ApiKey, digest };
+  return object && digest && { key: object.spec, digest };
 }
 
 export const listKeys = async (store: Store): Promise<readonly (ApiKey & { readonly createdAt: string })[]> =>
-  (await listObjects(store, { kind: KEY })).map(({ spec, metadata }) => ({
-    ...(spec as ApiKey),
+  (await listAll(store, KEY)).map(({ spec, metadata }) => ({
+    ...spec,
     createdAt: metadata.creationTimestamp,
   }));
 

@@ -1,10 +1,11 @@
 /** The Belay objects that belong to a project. A namespace can also contain objects that the project must not use. */
+
 import type { Problem } from '../../base/error.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { type Loose, listAt, textAt } from '../../model/paths.ts';
 import { managerOf } from '../admission/managed.ts';
 import type { Project } from './projects.ts';
-import { listObjects } from './records.ts';
 
 /** For selecting. Only the manager annotation proves ownership. */
 export const PROJECT_LABEL = 'belay.dev/project';
@@ -24,22 +25,28 @@ export const metadataFor = ({ id, namespace }: Owner, name: string): Loose => ({
   labels: { [PROJECT_LABEL]: id },
 });
 
-export async function ownObject(
+export async function ownObject<Kind extends string>(
   store: Pick<Store, 'get'>,
   owner: Owner,
-  kind: string,
+  kind: Kind,
   name: string | null,
-): Promise<StoredObject | null> {
+): Promise<StoredObject<Kind> | null> {
   const object = name === null ? null : await store.get({ kind, namespace: owner.namespace, name });
   return object !== null && owns(owner, object) ? object : null;
 }
 
-export const databaseOf = (store: Pick<Store, 'get'>, project: Project): Promise<StoredObject | null> =>
-  ownObject(store, project, 'MongoDB', project.database);
+export const databaseOf = (
+  store: Pick<Store, 'get'>,
+  project: Project,
+): Promise<StoredObject<'MongoDB'> | null> => ownObject(store, project, 'MongoDB', project.database);
 
-export async function ownObjects(store: Store, owner: Owner, kind: string): Promise<readonly StoredObject[]> {
-  const query = { kind, namespace: owner.namespace, labelSelector: `${PROJECT_LABEL}=${owner.id}` };
-  return (await listObjects(store, query)).filter((object) => owns(owner, object));
+export async function ownObjects<Kind extends string>(
+  store: Store,
+  owner: Owner,
+  kind: Kind,
+): Promise<readonly StoredObject<Kind>[]> {
+  const filter = { namespace: owner.namespace, labelSelector: `${PROJECT_LABEL}=${owner.id}` };
+  return (await listAll(store, kind, filter)).filter((object) => owns(owner, object));
 }
 
 export async function storageProblems(
@@ -64,7 +71,7 @@ export async function sourceProblems(
   if (namespace !== owner.namespace)
     return [{ path, message: `must be a Backup in namespace ${owner.namespace}` }];
   const backup = await store.get({ kind: 'Backup', namespace, name });
-  const storage = await ownObject(store, owner, 'BackupStorage', textAt(backup, 'status', 'storage') ?? null);
+  const storage = await ownObject(store, owner, 'BackupStorage', backup?.status?.storage ?? null);
   return storage === null
     ? [{ path, message: `Backup ${name} does not exist on a storage of this project` }]
     : [];

@@ -6,7 +6,7 @@ import { nameText } from '../../model/fields.ts';
 import { cancelSchema, KUBERNETES_OPERATIONS } from '../../model/kinds/operation.ts';
 import { CANCEL_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { hasEnded, isAbout } from '../../mongodb/effects/core/operationObjects.ts';
-import { backupStatusOf, isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { changeObject, deleteObject } from '../admission/objects.ts';
 import { admitOperation, completed, pruneOperations } from '../admission/operationDocuments.ts';
@@ -26,11 +26,14 @@ async function own(
   { deps, project }: ProjectCall,
   kind: 'Operation' | 'Backup',
   given: string | undefined,
-): Promise<StoredObject | null> {
+): Promise<StoredObject<'Operation' | 'Backup'> | null> {
   const { name } = parse(z.object({ name: nameText('orders-1') }), { name: given });
   const object = await deps.store.get({ kind, namespace: project.namespace, name });
   const database = await databaseOf(deps.store, project);
-  return object && database && (kind === 'Backup' ? isBackupOf : isAbout)(object, database) ? object : null;
+  if (object === null || database === null) return null;
+  return (object.kind === 'Backup' ? isBackupOf(object, database) : isAbout(object, database))
+    ? object
+    : null;
 }
 
 async function find(call: ProjectCall): Promise<StoredObject> {
@@ -65,7 +68,7 @@ async function cancel(call: ProjectCall): Promise<Json> {
     backup === undefined ? (['Operation', operation] as const) : (['Backup', backup] as const);
   const object = await own(call, kind, name);
   if (object === null) throw notFound(`${kind} ${name}`);
-  if (kind === 'Backup' ? !isUnfinished(backupStatusOf(object)) : hasEnded(object))
+  if (object.kind === 'Backup' ? !isUnfinished(object.status ?? {}) : hasEnded(object))
     throw invalidRequest([{ path: `spec.${kind.toLowerCase()}`, message: `${name} has already ended` }]);
   await changeObject(call.deps, keyOf(object), ({ metadata }) => ({
     annotations: { [CANCEL_ANNOTATION]: managerFor(call.project, kind), ...metadata.annotations },

@@ -1,10 +1,11 @@
 /** Carries out restart and resync requests as Operations. */
-import { BelayError, type Problem } from '../../base/error.ts';
+
+import type { Problem } from '../../base/error.ts';
+import { BelayError } from '../../base/error.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec, OperationSpec } from '../../model/index.ts';
+import type { OperationSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
-import { textAt } from '../../model/paths.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { operationRefusal } from '../../mongodb/plan/index.ts';
 import {
@@ -42,7 +43,7 @@ interface Job {
  * The restarts of one config version are one rolling restart, and each resync is an Operation of its own. A job is
  * left out until its processes are members.
  */
-function jobsOf(database: StoredObject, pending: readonly ProcessRequest[]): readonly Job[] {
+function jobsOf(database: StoredObject<'MongoDB'>, pending: readonly ProcessRequest[]): readonly Job[] {
   const { name, uid } = database.metadata;
   const groups = Map.groupBy(pending, (request) => (request.type === 'Restart' ? request.version : request));
   return [...groups.values()].flatMap(([first, ...others]) => {
@@ -70,7 +71,7 @@ function jobsOf(database: StoredObject, pending: readonly ProcessRequest[]): rea
 export async function operationProblems(
   deps: ApiDeps,
   { goal }: Project,
-  database: StoredObject | null,
+  database: StoredObject<'MongoDB'> | null,
   processes: readonly ProcessAddress[],
   requests: readonly ProcessRequest[],
 ): Promise<readonly Problem[]> {
@@ -79,7 +80,7 @@ export async function operationProblems(
     path: `processes[${processes.findIndex((other) => sameAddress(other, process))}].${REQUEST_FIELDS[type]}`,
     message,
   });
-  if ((database.spec as MongoDBSpec).suspend)
+  if (database.spec.suspend)
     return requests.map((request) =>
       problem(
         request,
@@ -99,9 +100,6 @@ export async function operationProblems(
     return refusal === null ? [] : problem(first, refusal);
   });
 }
-
-const stateOf = (operation: StoredObject | undefined): string | undefined =>
-  textAt(operation?.status, 'state');
 
 /** Repairs come first, and the primary is last, so that it steps down once. */
 const rankOf = ({ members }: Job): number =>
@@ -136,13 +134,13 @@ export async function runRequests(
   const isResync = ({ spec }: Job): boolean => spec.type === 'Resync';
   let resyncing = jobs.some((job) => {
     const operation = operations.get(job.name);
-    return isResync(job) && operation !== undefined && stateOf(operation) !== 'Succeeded';
+    return isResync(job) && operation !== undefined && operation.status?.state !== 'Succeeded';
   });
   for (const job of jobs.toSorted((a, b) => rankOf(a) - rankOf(b))) {
     const operation = operations.get(job.name);
-    if (stateOf(operation) === 'Succeeded') done.push(...job.requests);
+    if (operation?.status?.state === 'Succeeded') done.push(...job.requests);
     else if (operation !== undefined) {
-      if (hasEnded(operation)) fail(job, `operation ${job.name}: ${textAt(operation.status, 'message')}`);
+      if (hasEnded(operation)) fail(job, `operation ${job.name}: ${operation.status?.message}`);
     } else if (!isResync(job) || !resyncing || rankOf(job) === 0) {
       // Healthy members are resynced one at a time, and not after a failure. A repair never waits for them.
       resyncing ||= isResync(job);

@@ -1,6 +1,8 @@
 /** Reads restart and resync requests from the timestamps of an automation config's processes. */
+
 import type { Problem } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { timestampText } from '../../model/fields.ts';
 import type { Loose } from '../../model/paths.ts';
@@ -10,7 +12,6 @@ import { type Process, readProcess } from './deployment.ts';
 import { parse } from './errors.ts';
 import { managerFor, PROJECT_LABEL } from './objects.ts';
 import type { ProcessAddress, ProcessRequest, Project } from './projects.ts';
-import { listObjects } from './records.ts';
 
 export const REQUEST_FIELDS = { Restart: 'lastRestart', Resync: 'lastResync' } as const;
 
@@ -38,10 +39,12 @@ export const pendingRequests = (project: Pick<Project, 'goal' | 'status'>): read
 export const describeRequests = (requests: readonly ProcessRequest[]): string =>
   `${requests[0]?.type.toLowerCase()} of ${requests.map(({ process }) => process.name).join(', ')}`;
 
-export async function operationsOf(store: Store, project: Project): Promise<readonly StoredObject[]> {
+export async function operationsOf(
+  store: Store,
+  project: Project,
+): Promise<readonly StoredObject<'Operation'>[]> {
   const labelSelector = `${PROJECT_LABEL}=${project.id}`;
-  const labelled = await listObjects(store, {
-    kind: 'Operation',
+  const labelled = await listAll(store, 'Operation', {
     namespace: project.namespace,
     labelSelector,
   });

@@ -1,10 +1,12 @@
 /** Projects ("groups" in URLs) and their agent keys. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import type { Millis } from '../../base/units.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import type { Loose } from '../../model/paths.ts';
 import { ApiError, notFound } from './errors.ts';
-import { derivedId, hasCode, isId, listObjects, randomId, recordKey } from './records.ts';
+import { derivedId, hasCode, isId, randomId, recordKey } from './records.ts';
 
 export const PROJECT_KIND = 'OpsManagerProject';
 const WRITE_ATTEMPTS = 20;
@@ -80,6 +82,19 @@ export interface Project extends ProjectSpec {
   readonly status: ProjectStatus;
 }
 
+declare module '../../base/objectTypes.ts' {
+  interface ObjectTypes {
+    [PROJECT_KIND]: { spec: ProjectSpec; status: ProjectStatus };
+  }
+}
+
+const INITIAL_STATUS: ProjectStatus = {
+  appliedVersion: 1,
+  users: [],
+  achieved: { version: 1, processes: [] },
+  failure: null,
+};
+
 export const deploymentName = ({ goal, database }: ProjectSpec): string | null => goal.deployment ?? database;
 
 export const projectOf = ({ spec, status }: StoredObject): Project => ({
@@ -92,11 +107,15 @@ export const projectOf = ({ spec, status }: StoredObject): Project => ({
  * both lookups are one read. The rest is random, so a recreated project has a new id.
  */
 const HASH_LENGTH = 16;
-export const projectKey = (id: string): ObjectKey => recordKey(PROJECT_KIND, id.slice(0, HASH_LENGTH));
+export const projectKey = (id: string): ObjectKey<typeof PROJECT_KIND> =>
+  recordKey(PROJECT_KIND, id.slice(0, HASH_LENGTH));
 export const projectSecrets = (id: string): string => `opsmanager/projects/${id}/`;
 export const projectNotFound = (id: string): ApiError => notFound(`project ${id}`, 'GROUP_NOT_FOUND');
 
-async function readObject(store: Pick<Store, 'get'>, id: string): Promise<StoredObject | null> {
+async function readObject(
+  store: Pick<Store, 'get'>,
+  id: string,
+): Promise<StoredObject<'OpsManagerProject'> | null> {
   const object = isId(id) ? await store.get(projectKey(id)) : null;
   return object !== null && projectOf(object).id === id ? object : null;
 }
@@ -112,7 +131,7 @@ export async function findProject(store: Store, orgId: string, name: string): Pr
 }
 
 export const listProjects = async (store: Store): Promise<readonly Project[]> =>
-  (await listObjects(store, { kind: PROJECT_KIND })).map(projectOf);
+  (await listAll(store, PROJECT_KIND)).map(projectOf);
 
 export async function createProject(
   store: Store,
@@ -128,14 +147,8 @@ export async function createProject(
     warnings: [],
   };
   const spec: ProjectSpec = { ...given, id, database: null, goal };
-  const status: ProjectStatus = {
-    appliedVersion: 1,
-    users: [],
-    achieved: { version: 1, processes: [] },
-    failure: null,
-  };
   try {
-    return projectOf(await store.create({ ...projectKey(id), spec, status }));
+    return projectOf(await store.create({ ...projectKey(id), spec, status: INITIAL_STATUS }));
   } catch (error) {
     if (!hasCode(error, 'AlreadyExists')) throw error;
     throw new ApiError(409, 'GROUP_ALREADY_EXISTS', `project ${given.name} already exists`);
@@ -157,7 +170,7 @@ export async function updateProject(
       const change = await decide(projectOf(object));
       const updated = await store.update(
         projectKey(id),
-        change === 'delete' ? { delete: true } : { spec: { ...(object.spec as ProjectSpec), ...change } },
+        change === 'delete' ? { delete: true } : { spec: { ...object.spec, ...change } },
         object.metadata.resourceVersion,
       );
       return projectOf(updated ?? object);

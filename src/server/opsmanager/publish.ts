@@ -8,6 +8,7 @@ import { equalValues } from '../../base/equal.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { admit } from '../admission/admission.ts';
@@ -181,12 +182,13 @@ async function checkAdmission(
   const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB') };
   // Admission would describe another tenant's backup, so references come first.
   const references = await referenceProblems(deps.store, project, document['spec'], current === null);
-  let admitted: StoredObject | null = null;
+  let admitted: StoredObject<'MongoDB'> | null = null;
   const refused =
     references.length > 0
       ? references
       : await problemsOf(async () => {
-          admitted = (await applyDocument(deps, document, project.namespace, conditions)).object;
+          const { object } = await applyDocument(deps, document, project.namespace, conditions);
+          if (isKind(object, 'MongoDB')) admitted = object;
         });
   const problems = [
     ...(await operationProblems(deps, project, admitted, translation.processes, requests)),
@@ -212,7 +214,7 @@ async function checkAdmission(
 function checkSequence(
   project: Project,
   { deployment, origins }: Translation,
-  current: StoredObject | null,
+  current: StoredObject<'MongoDB'> | null,
 ): void {
   const { goal, status, database } = project;
   if (goal.processes.length > 0 && deploymentName(project) !== deployment) {
@@ -235,14 +237,16 @@ async function problemsOf(check: () => unknown): Promise<readonly Problem[]> {
   }
 }
 
-function fcvProblems(goal: Goal, translation: Translation, current: StoredObject | null): readonly Problem[] {
+function fcvProblems(
+  goal: Goal,
+  translation: Translation,
+  current: StoredObject<'MongoDB'> | null,
+): readonly Problem[] {
   const path = 'processes[0].featureCompatibilityVersion';
   const wanted = translation.featureCompatibilityVersion;
   const series = /^\d+\.\d+/.exec(textAt(translation.document, 'spec', 'version') ?? '')?.[0];
   if (wanted === null || series === undefined || wanted === series) return [];
-  const actual =
-    textAt(current, 'status', 'featureCompatibilityVersion') ??
-    seriesOf(textAt(current, 'spec', 'version') ?? '');
+  const actual = current?.status?.featureCompatibilityVersion ?? seriesOf(current?.spec.version ?? '');
   if (Number(wanted) < Number(series) && [actual, goal.featureCompatibilityVersion].includes(wanted))
     return [];
   const accepted = [...new Set([actual ?? series, series])].join(' or ');

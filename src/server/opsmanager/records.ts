@@ -2,9 +2,13 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import type { ListQuery, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
+import type { ObjectKey } from '../../engine/store.ts';
 
-export const recordKey = (kind: string, name: string): ObjectKey => ({ kind, namespace: 'default', name });
+export const recordKey = <Kind extends string>(kind: Kind, name: string): ObjectKey<Kind> => ({
+  kind,
+  namespace: 'default',
+  name,
+});
 
 /** Ops Manager's ids have the form of an ObjectId. */
 export const isId = (text: string): boolean => /^[0-9a-f]{24}$/.test(text);
@@ -14,16 +18,6 @@ export const derivedId = (...parts: readonly unknown[]): string =>
 
 export const hasCode = (error: unknown, code: string): error is BelayError =>
   error instanceof BelayError && error.code === code;
-
-export async function listObjects(store: Store, query: ListQuery): Promise<readonly StoredObject[]> {
-  let page = await store.list({ ...query, limit: 500 });
-  const items = [...page.items];
-  while (page.continue !== null) {
-    page = await store.list({ ...query, limit: 500, continue: page.continue });
-    items.push(...page.items);
-  }
-  return items;
-}
 
 /** A name or description. */
 export const shortText = z.string().refine((text) => /^[^\p{Cc}\p{Surrogate}]{1,200}$/u.test(text), {

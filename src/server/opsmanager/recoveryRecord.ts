@@ -2,26 +2,28 @@
  * A recovery record has everything that a new store needs to manage a project's database again: objects, state and
  * secrets. It is encrypted with the master key, so the client that keeps it can neither read nor forge it.
  */
+
 import { hash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { secret } from '../../base/secret.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { SECOND } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
-import { type Loose, textAt } from '../../model/paths.ts';
 import { clusterSecrets, databaseCaSecrets, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { isRestoreOpen } from '../../mongodb/effects/protection/restore/objects.ts';
 import type { State } from '../../mongodb/plan/index.ts';
 import { keptBy } from '../../mongodb/plan/protection/restore/state.ts';
 import { markRestored } from '../../mongodb/plan/repair/restoredState.ts';
-import { type MasterKey, seal, unseal } from '../../security/seal.ts';
+import type { MasterKey } from '../../security/seal.ts';
+import { seal, unseal } from '../../security/seal.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ApiError } from './errors.ts';
 import { databaseOf, ownObjects, owns } from './objects.ts';
-import { type Project, projectKey, projectOf, projectSecrets } from './projects.ts';
-import { listObjects } from './records.ts';
+import type { Project } from './projects.ts';
+import { projectKey, projectOf, projectSecrets } from './projects.ts';
 import { restoredProject } from './restored.ts';
 
 const SEALED_AS = 'opsmanager/recovery-record';
@@ -31,7 +33,7 @@ const LEASES_ADVANCED = 'leasesAdvancedAt';
 interface RecoveryRecord {
   readonly createdAt: Millis;
   readonly project: Project;
-  readonly database: StoredObject;
+  readonly database: StoredObject<'MongoDB'>;
   readonly state: State;
   /** Users, finished backups, and the Restores that keep data. */
   readonly related: readonly StoredObject[];
@@ -39,9 +41,12 @@ interface RecoveryRecord {
 }
 
 /** A recovered control plane would repeat an unfinished restore, and an operation would have lost its document. */
-function isSettled({ goal, status }: Project, { metadata, spec }: StoredObject, state: State): boolean {
-  const cloning =
-    (spec as MongoDBSpec).dataSource && (state.restore?.initialRestore ?? 'pending') === 'pending';
+function isSettled(
+  { goal, status }: Project,
+  { metadata, spec }: StoredObject<'MongoDB'>,
+  state: State,
+): boolean {
+  const cloning = spec.dataSource && (state.restore?.initialRestore ?? 'pending') === 'pending';
   const busy = cloning || state.restore?.active || state.operation || state.repairs?.length;
   const current = goal.restored === undefined && status.appliedVersion === goal.version;
   return current && !busy && state.credentialsReady && metadata.deletionTimestamp === null;
@@ -58,10 +63,10 @@ export async function exportRecord(
   if (!database || !state || !isSettled(project, database, state)) return null;
   const { uid, namespace } = database.metadata;
   const users = await ownObjects(store, project, 'MongoDBUser');
-  const backups = (await listObjects(store, { kind: 'Backup', namespace })).filter(
-    (backup) => isBackupOf(backup, database) && textAt(backup.status, 'state') === 'Succeeded',
+  const backups = (await listAll(store, 'Backup', { namespace })).filter(
+    (backup) => isBackupOf(backup, database) && backup.status?.state === 'Succeeded',
   );
-  const restores = (await listObjects(store, { kind: 'Restore', namespace })).filter(
+  const restores = (await listAll(store, 'Restore', { namespace })).filter(
     (restore) => keptBy(state, restore.metadata.uid) !== undefined && !isRestoreOpen(restore),
   );
   const related = [...users, ...backups, ...restores].filter(
@@ -146,7 +151,7 @@ export async function importRecord(
   await put(store, {
     ...database,
     metadata: { ...database.metadata, generation: database.metadata.generation + 1 },
-    spec: { ...(database.spec as Loose), paused: true },
+    spec: { ...database.spec, paused: true },
     status: null,
   });
   for (const object of related) await put(store, object);

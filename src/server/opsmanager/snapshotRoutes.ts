@@ -1,14 +1,18 @@
 /** The database's Backups as Ops Manager's snapshots. */
+
 import { z } from 'zod';
+import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { type Backup, parseDuration } from '../../model/index.ts';
+import { parseDuration } from '../../model/index.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import type { Json } from '../rest/routes.ts';
 import { notFound, parse } from './errors.ts';
-import { cluster, clusters, type Entity } from './inventoryRoutes.ts';
+import type { Entity } from './inventoryRoutes.ts';
+import { cluster, clusters } from './inventoryRoutes.ts';
 import { databaseOf } from './objects.ts';
-import { derivedId, listObjects } from './records.ts';
-import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+import { derivedId } from './records.ts';
+import type { ProjectCall, ProjectRoute } from './route.ts';
+import { page } from './route.ts';
 
 const listSchema = z.object({ completed: z.enum(['true', 'false', 'all']).default('true') });
 
@@ -39,11 +43,8 @@ export const SNAPSHOT_ROUTES: readonly ProjectRoute[] = [
   },
 ];
 
-type Status = Partial<NonNullable<Backup['status']>>;
-
-const statusOf = (backup: StoredObject): Status => backup.status ?? {};
-const startOf = (backup: StoredObject): string =>
-  statusOf(backup).startedAt ?? backup.metadata.creationTimestamp;
+const startOf = (backup: StoredObject<'Backup'>): string =>
+  backup.status?.startedAt ?? backup.metadata.creationTimestamp;
 
 /** Newest first. A backup that failed, is damaged or has lost its files is not a snapshot. */
 async function snapshots(call: ProjectCall): Promise<readonly Entity[]> {
@@ -51,11 +52,11 @@ async function snapshots(call: ProjectCall): Promise<readonly Entity[]> {
   const { id } = await cluster(call);
   const database = await databaseOf(deps.store, project);
   const sets = await clusters(call);
-  const backups = await listObjects(deps.store, { kind: 'Backup', namespace: project.namespace });
+  const backups = await listAll(deps.store, 'Backup', { namespace: project.namespace });
   return backups
     .filter((backup) => database !== null && isBackupOf(backup, database))
     .filter((backup) => {
-      const { state, problem } = statusOf(backup);
+      const { state, problem } = backup.status ?? {};
       return state === 'Running' || (state === 'Succeeded' && problem === undefined);
     })
     .sort((a, b) => Date.parse(startOf(b)) - Date.parse(startOf(a)))
@@ -64,9 +65,9 @@ async function snapshots(call: ProjectCall): Promise<readonly Entity[]> {
 
 const timestamp = (date: string): Json => ({ date, increment: 0 });
 
-function present(backup: StoredObject, sets: readonly Entity[]): Entity {
-  const { state, source, restoreTo, finishedAt, sizeBytes, mongodbVersion } = statusOf(backup);
-  const lifetime = parseDuration((backup.spec as Backup['spec']).expireAfter ?? '');
+function present(backup: StoredObject<'Backup'>, sets: readonly Entity[]): Entity {
+  const { state, source, restoreTo, finishedAt, sizeBytes, mongodbVersion } = backup.status ?? {};
+  const lifetime = parseDuration(backup.spec.expireAfter ?? '');
   const names = source?.replicaSets.map(({ name }) => name) ?? [];
   return {
     id: derivedId(backup.metadata.uid),

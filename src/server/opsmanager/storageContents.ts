@@ -1,19 +1,19 @@
 /** Lists the backups in a project's storages, and imports the one that a new database or a Restore names. */
+
 import { BelayError } from '../../base/error.ts';
-import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { MINUTE, SECOND } from '../../base/units.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
-import { mapAt } from '../../model/paths.ts';
-import { backupSpecOf, backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
-import { storageStatusOf } from '../../mongodb/effects/protection/backup/storages.ts';
 import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
 import { backupsOn } from '../admission/backups.ts';
 import type { ApiDeps } from '../deps.ts';
-import { type Entry, importAll, listStorage, withExisting } from '../rest/backupImport.ts';
+import type { Entry } from '../rest/backupImport.ts';
+import { importAll, listStorage, withExisting } from '../rest/backupImport.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
 import { databaseOf, ownObject, owns } from './objects.ts';
-import { listObjects } from './records.ts';
 import type { ProjectCall, ProjectRoute } from './route.ts';
 
 /** Listing reads the metadata of every backup, so a result is reused: longer for display than for a restore. */
@@ -36,7 +36,7 @@ const listings = new WeakMap<ApiDeps['store'], Map<string, Listing>>();
 /** Another `revision` discards the earlier result. Throws 409 while the listing runs. */
 async function contentsOf(
   deps: ApiDeps,
-  storage: StoredObject,
+  storage: StoredObject<'BackupStorage'>,
   maxAge: Millis,
   revision: string,
 ): Promise<readonly Entry[]> {
@@ -71,7 +71,10 @@ async function contentsOf(
   return withExisting(deps, storage, found);
 }
 
-async function storageNamed({ deps, project }: ProjectCall, name: string): Promise<StoredObject> {
+async function storageNamed(
+  { deps, project }: ProjectCall,
+  name: string,
+): Promise<StoredObject<'BackupStorage'>> {
   const storage = await ownObject(deps.store, project, 'BackupStorage', name);
   if (storage === null) throw notFound(`BackupStorage ${name}`);
   return storage;
@@ -86,8 +89,8 @@ async function listContents(call: ProjectCall): Promise<Json> {
   // Backup objects are newer than the listing.
   const stored = (await backupsOn(deps.store, storage.metadata)).map((backup) => ({
     name: backup.metadata.name,
-    spec: backupSpecOf(backup),
-    status: backupStatusOf(backup),
+    spec: backup.spec,
+    status: backup.status ?? {},
   }));
   const all = [...stored, ...listed.filter(({ existing }) => existing === undefined)]
     .filter(({ status }) => status.state === 'Succeeded')
@@ -113,8 +116,7 @@ async function resolveDataSource(call: ProjectCall): Promise<Json> {
   const wanted = parse(storageSourceSchema.required({ database: true }), call.body);
   const database = await databaseOf(deps.store, project);
   audit.changed = false;
-  if (database?.metadata.deletionTimestamp === null)
-    return { dataSource: mapAt(database.spec)['dataSource'] ?? null };
+  if (database?.metadata.deletionTimestamp === null) return { dataSource: database.spec.dataSource ?? null };
   const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
   const candidates = entries.map((entry) => ({
     entry,
@@ -122,7 +124,7 @@ async function resolveDataSource(call: ProjectCall): Promise<Json> {
     // A drill's verdict is not in the storage.
     status: {
       ...entry.status,
-      problem: entry.status.problem ?? (entry.existing && backupStatusOf(entry.existing).problem),
+      problem: entry.status.problem ?? entry.existing?.status?.problem,
     },
   }));
   const chosen = selectInStorage(candidates, wanted);
@@ -137,8 +139,8 @@ async function resolveDataSource(call: ProjectCall): Promise<Json> {
 export async function importNamed({ deps, project }: ProjectCall, name: string | undefined): Promise<void> {
   const { namespace } = project;
   if (name === undefined || (await deps.store.get({ kind: 'Backup', namespace, name })) !== null) return;
-  for (const storage of await listObjects(deps.store, { kind: 'BackupStorage', namespace })) {
-    if (!owns(project, storage) || storageStatusOf(storage).phase !== 'Ready') continue;
+  for (const storage of await listAll(deps.store, 'BackupStorage', { namespace })) {
+    if (!owns(project, storage) || storage.status?.phase !== 'Ready') continue;
     const entries = await contentsOf(deps, storage, RESTORED_FOR, '');
     const entry = entries.find((one) => one.name === name);
     if (entry !== undefined) return void (await importAll(deps, [entry]));

@@ -10,7 +10,6 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import { memberKey, type TaskReply, type TaskSpec } from '../../maintenance/availability/index.ts';
 import type { MaintenanceService } from '../../maintenance/service/index.ts';
 import { labelText } from '../../model/fields.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import { podHostnameText } from '../../model/kinds/kubernetes.ts';
 import { readMember } from '../../mongodb/effects/observe.ts';
 import { type MemberView, view } from '../../mongodb/plan/core/interpret.ts';
@@ -91,12 +90,15 @@ export class Disruptions {
   }
 
   /** Grants at most one serving pod of each replica set, and one router. */
-  async request(database: StoredObject | null, request: DisruptionRequest): Promise<DisruptionReply> {
+  async request(
+    database: StoredObject<'MongoDB'> | null,
+    request: DisruptionRequest,
+  ): Promise<DisruptionReply> {
     const { store, agents, clock } = this.#deps;
     const stored =
       database?.metadata.deletionTimestamp === null ? await store.loadState(database.metadata.uid) : null;
     if (database === null || stored === null) return { granted: request.pods.map(({ uid }) => uid) };
-    const desired = desiredFrom({ metadata: database.metadata, spec: database.spec as MongoDBSpec });
+    const desired = desiredFrom({ metadata: database.metadata, spec: database.spec });
     const state = migrateState(stored.value);
     let obstacle = databaseObstacle(desired, state, request.cause);
     if (obstacle !== null) return replyOf([], obstacle);

@@ -6,7 +6,6 @@ import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { Registration } from '../../channel/registration.ts';
 import { type Informer, keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import { podHostnameText } from '../../model/kinds/kubernetes.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
 import type { CertificateAuthority } from '../../security/types.ts';
@@ -96,7 +95,7 @@ export class Pods {
   }
 
   #listed(project: string): readonly string[] {
-    const spec = this.#index.databaseOf(project)?.spec as MongoDBSpec | undefined;
+    const spec = this.#index.databaseOf(project)?.spec;
     return spec?.suspend ? [] : podHosts(spec?.kubernetes);
   }
 

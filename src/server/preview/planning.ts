@@ -1,7 +1,9 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
 import type { StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
+import { isMap } from '../../model/paths.ts';
 import {
   type DetailedPreview,
   detailedPreview,
@@ -16,8 +18,6 @@ import type { ApiDeps } from '../deps.ts';
 import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
 import { planRestore } from './restore.ts';
-
-type Json = Readonly<Record<string, unknown>>;
 
 /** Previews applying a document. */
 export async function planDocument(
@@ -50,9 +50,9 @@ export async function planDocument(
     warnings: applied.warnings,
   };
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
-  if (object?.kind === 'Restore' && current === null)
+  if (isKind(object, 'Restore') && current === null)
     return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
-  if (object === null || name.kind !== 'MongoDB' || isWatched(object)) {
+  if (!isKind(object, 'MongoDB') || isWatched(object)) {
     const step = {
       number: 1,
       verb: 'store',
@@ -116,7 +116,7 @@ const MAX_CHANGES = 50;
 
 async function previewOf(
   deps: ApiDeps,
-  object: StoredObject,
+  object: StoredObject<'MongoDB'>,
   current: StoredObject | null,
   generation: number,
 ): Promise<PlannedSteps> {
@@ -155,6 +155,3 @@ export function differences(
   const keys = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
   return keys.flatMap((key) => differences(before[key], after[key], `${path}.${key}`));
 }
-
-const isMap = (value: unknown): value is Json =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -2,7 +2,6 @@
 
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { Backup, Restore } from '../../model/kinds/backup.ts';
 import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
 import { disruptionsOf, views } from '../../mongodb/plan/index.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../mongodb/plan/preview/restore.ts';
@@ -17,8 +16,8 @@ import { requestOf, restoreTarget } from '../admission/restores.ts';
 import type { ApiDeps } from '../deps.ts';
 import { waitsForLocks } from './planLocks.ts';
 
-export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<PlannedSteps> {
-  const spec = object.spec as Restore['spec'];
+export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>): Promise<PlannedSteps> {
+  const { spec } = object;
   const cluster = await getObject(deps, restoreTarget(object.metadata.namespace, spec));
   const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
   const { desired, state, observed, now } = await sceneOf(deps, cluster);
@@ -41,7 +40,7 @@ export async function planRestore(deps: ApiDeps, object: StoredObject): Promise<
   return {
     destroys: describeLoss(scene, request),
     undoable: canBeUndone(scene, request),
-    steps: previewRestore(scene, request, (backup?.status as Backup['status'])?.destination ?? ''),
+    steps: previewRestore(scene, request, backup?.status?.destination ?? ''),
     refusals: [],
     waits: [
       ...(obstacle === null ? [] : [{ on: 'RestoreQueued', detail: obstacle }]),

@@ -61,7 +61,7 @@ function connectionRoutes(deps: ApiDeps): readonly Route[] {
   const path = '/api/v1/namespaces/{ns}/mongodb/{name}/connection';
   const answers = { 200: { description: 'Connection string, whether it needs TLS, and the CA to trust' } };
   const give = async (call: Call, user: string | undefined): Promise<unknown> => {
-    const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
+    const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') } as const;
     return connectionOf(deps, await getObject(deps, key), user);
   };
   const base = { path, tag: 'MongoDB', answers };

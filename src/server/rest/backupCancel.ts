@@ -1,7 +1,6 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { CANCEL_ANNOTATION } from '../../mongodb/effects/core/names.ts';
-import { backupStatusOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { changeObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -17,9 +16,9 @@ export const cancelBackupRoute = (deps: ApiDeps): Route => ({
   role: 'operator',
   answers: { 202: { description: 'It will stop', schema: { $ref: '#/components/schemas/Backup' } } },
   handle: async (call) => {
-    const key = { kind: 'Backup', namespace: call.param('ns'), name: call.param('name') };
+    const key = { kind: 'Backup', namespace: call.param('ns'), name: call.param('name') } as const;
     const object = await changeObject(deps, key, (backup) => {
-      const status = backupStatusOf(backup);
+      const status = backup.status ?? {};
       if (!isUnfinished(status))
         throw new BelayError('Refused', `backup ${key.name} has ended: ${status.state}`, {
           retry: 'never',

@@ -2,37 +2,40 @@
 
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
-import { MINUTE, type Millis } from '../../base/units.ts';
+import type { Millis } from '../../base/units.ts';
+import { MINUTE } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { API_VERSION } from '../../model/index.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
-import { backupStatusOf, storageNamesOf } from '../../mongodb/effects/protection/backup/objects.ts';
+import { storageNamesOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { storageHosts } from '../../mongodb/effects/protection/backup/storageHosts.ts';
 import {
   folderOf,
   identityOf,
   Storages,
-  storageSpecOf,
   succeeded,
   withoutMarker,
 } from '../../mongodb/effects/protection/backup/storages.ts';
-import { type DiscoveredBackup, discoveredBackups } from '../../mongodb/plan/protection/backup/discovery.ts';
-import { type PbmStorage, type StoredBackups, storageLocation } from '../../protocol/pbm.ts';
+import type { DiscoveredBackup } from '../../mongodb/plan/protection/backup/discovery.ts';
+import { discoveredBackups } from '../../mongodb/plan/protection/backup/discovery.ts';
+import type { PbmStorage, StoredBackups } from '../../protocol/pbm.ts';
+import { storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
 import { LOCAL_ACCESS } from '../storageAccess.ts';
 import { ref } from './openapi.ts';
 import { presentList, presentObject } from './present.ts';
-import { type Call, type Json, query, type Route } from './routes.ts';
+import type { Call, Json, Route } from './routes.ts';
+import { query } from './routes.ts';
 
 const LIST_LIMIT: Millis = 4 * MINUTE;
 const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
 
 export interface Entry extends DiscoveredBackup {
   readonly namespace: string;
-  readonly existing: StoredObject | undefined;
+  readonly existing: StoredObject<'Backup'> | undefined;
 }
 
 export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
@@ -83,7 +86,7 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
 
 export async function listStorage(
   { store, secrets, agents }: ApiDeps,
-  object: StoredObject,
+  object: StoredObject<'BackupStorage'>,
 ): Promise<readonly StoredBackups[]> {
   const { metadata } = object;
   const { namespace, name } = metadata;
@@ -114,14 +117,14 @@ export async function listStorage(
 /** Call after the listing, so that a backup that finished meanwhile is known. */
 export async function withExisting(
   { store }: ApiDeps,
-  storage: StoredObject,
+  storage: StoredObject<'BackupStorage'>,
   found: readonly StoredBackups[],
 ): Promise<readonly Entry[]> {
   const { namespace, name } = storage.metadata;
-  const spec = storageSpecOf(storage);
+  const { spec } = storage;
   const idOf = ({ prefix, pbmName }: Partial<Entry['status']>): string => `${prefix}/${pbmName}`;
   const known = new Map(
-    (await backupsOn(store, storage.metadata)).map((backup) => [idOf(backupStatusOf(backup)), backup]),
+    (await backupsOn(store, storage.metadata)).map((backup) => [idOf(backup.status ?? {}), backup]),
   );
   return found
     .flatMap((folder) => discoveredBackups(name, storageLocation(folderOf(spec, folder.prefix)), folder))
@@ -135,7 +138,7 @@ export async function importAll({ store }: ApiDeps, entries: readonly Entry[]): 
     if (existing === undefined)
       created.push(presentObject(await store.create({ kind: 'Backup', ...backup })));
     // The oplog of an earlier import may have grown.
-    else if (backupStatusOf(existing).source?.uid === backup.status.source?.uid)
+    else if (existing.status?.source?.uid === backup.status.source?.uid)
       await store.commit({
         status: [{ key: keyOf(existing), uid: existing.metadata.uid, value: backup.status }],
       });

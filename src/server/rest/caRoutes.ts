@@ -50,7 +50,7 @@ export function caRoutes(deps: ApiDeps, caPem: () => string): readonly Route[] {
       tag: 'MongoDB',
       subject: 'a database’s CA',
       database: async (call) => {
-        const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
+        const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') } as const;
         const database = await getObject(deps, key);
         refuseWatched(database);
         refuseSuppliedCa(database, 'to change the CA, update its Secret');

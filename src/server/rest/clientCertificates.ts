@@ -4,7 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { DAY } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { EXTERNAL_DB, type MongoDBSpec } from '../../model/index.ts';
+import { EXTERNAL_DB } from '../../model/index.ts';
 import { parseSubject, type Subject } from '../../security/subject.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -22,8 +22,8 @@ const REQUEST = z.strictObject({
 const refused = (message: string, fix: string): BelayError =>
   new BelayError('Refused', message, { retry: 'never', fix });
 
-export function refuseSuppliedCa({ metadata, spec }: StoredObject, fix: string): void {
-  if ((spec as MongoDBSpec).security.tls.certsSecretPrefix !== undefined)
+export function refuseSuppliedCa({ metadata, spec }: StoredObject<'MongoDB'>, fix: string): void {
+  if (spec.security.tls.certsSecretPrefix !== undefined)
     throw refused(`${metadata.name} uses a supplied CA, whose key Belay does not have`, fix);
 }
 
@@ -37,14 +37,14 @@ export const clientCertificateRoute = (deps: ApiDeps): Route => ({
   body: jsonBody(REQUEST),
   answers: { 200: { description: 'certificatePem, username, notAfter' } },
   handle: async (call) => {
-    const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') };
+    const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') } as const;
     return issue(deps, await getObject(deps, key), call.body as z.infer<typeof REQUEST>);
   },
 });
 
 async function issue(
   deps: ApiDeps,
-  database: StoredObject,
+  database: StoredObject<'MongoDB'>,
   { user, csrPem, days = DEFAULT_DAYS }: z.infer<typeof REQUEST>,
 ): Promise<unknown> {
   const { uid, name, namespace } = database.metadata;

@@ -4,18 +4,13 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../model/index.ts';
+import { SYSTEM_USERNAMES } from '../../model/index.ts';
 import { suppliedCaPem } from '../../mongodb/effects/changes/tls/supplied.ts';
-import { clusterKeyOf, passwordSecret, userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
+import { clusterKeyOf, passwordSecret } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { userConnectionString, withCredentials } from '../../mongodb/effects/core/connection.ts';
 import { systemPasswordSecret, userPrefixSecret } from '../../mongodb/effects/core/names.ts';
-import {
-  connectionString,
-  desiredFrom,
-  knownStatus,
-  migrateState,
-  type State,
-} from '../../mongodb/plan/index.ts';
+import type { State } from '../../mongodb/plan/index.ts';
+import { connectionString, desiredFrom, knownStatus, migrateState } from '../../mongodb/plan/index.ts';
 import { refuseWatched } from '../admission/watched.ts';
 import type { ApiDeps } from '../deps.ts';
 
@@ -35,11 +30,11 @@ export interface Connection {
 /** Includes the password if `user` is given. Throws `NotReady` until every member has an address. */
 export async function connectionOf(
   deps: ApiDeps,
-  object: StoredObject,
+  object: StoredObject<'MongoDB'>,
   user: string | undefined,
 ): Promise<Connection> {
   refuseWatched(object);
-  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
+  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec });
   const stored = await deps.store.loadState(object.metadata.uid);
   const state =
     stored === null ? undefined : withoutForeignMembers(migrateState(stored.value), object.status);
@@ -85,19 +80,23 @@ interface FoundLogin {
 }
 
 /** A MongoDBUser of this cluster by its object name or user name, else one of the system users. */
-export async function findLogin(deps: ApiDeps, cluster: StoredObject, user: string): Promise<FoundLogin> {
+export async function findLogin(
+  deps: ApiDeps,
+  cluster: StoredObject<'MongoDB'>,
+  user: string,
+): Promise<FoundLogin> {
   const { namespace, name, uid } = cluster.metadata;
   const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
   const own = items.filter((o) => {
     const key = clusterKeyOf(o);
     return key.namespace === namespace && key.name === name;
   });
-  const found = own.find((o) => o.metadata.name === user) ?? own.find((o) => userSpec(o).username === user);
+  const found = own.find((o) => o.metadata.name === user) ?? own.find((o) => o.spec.username === user);
   if (found !== undefined) {
     const path = passwordSecret(found);
     return {
-      username: userSpec(found).username,
-      db: userSpec(found).db,
+      username: found.spec.username,
+      db: found.spec.db,
       password: path === null ? null : await deps.secrets.get(path),
     };
   }

@@ -2,6 +2,7 @@
 
 import { BelayError } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { namespacesWith } from '../../security/grants.ts';
@@ -31,11 +32,11 @@ export function keyOfCall(call: Call, info: KindInfo): ObjectKey {
 /** Adds live status to Hosts and Topologies. */
 export function view(deps: ApiDeps, object: StoredObject): Json {
   const { name } = object.metadata;
-  if (object.kind === 'Host') {
+  if (isKind(object, 'Host')) {
     const held = deps.maintenance.hostHolderOf(name);
     return presentHost(object, deps.agents.host(name), deps.membersOn(name), held);
   }
-  return object.kind === 'Topology' ? presentTopology(object, deps.clock.now()) : presentObject(object);
+  return isKind(object, 'Topology') ? presentTopology(object, deps.clock.now()) : presentObject(object);
 }
 
 /** A page of objects, or their changes as a stream. */

@@ -1,10 +1,13 @@
 /** Replaces the password of a MongoDBUser. */
+
 import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import { type Secret, secret } from '../../base/secret.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import type { Secret } from '../../base/secret.ts';
+import { secret } from '../../base/secret.ts';
+import type { Millis } from '../../base/units.ts';
+import { SECOND } from '../../base/units.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { BackupStorage } from '../../model/index.ts';
 import {
   connectionSecretName,
   passwordSecret,
@@ -17,8 +20,8 @@ import { normalize } from '../../security/scram.ts';
 import { checkManager } from '../admission/managed.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
-import { listObjects } from '../opsmanager/records.ts';
-import { jsonBody, type Route } from './routes.ts';
+import type { Route } from './routes.ts';
+import { jsonBody } from './routes.ts';
 
 const CONFIRM_WITHIN: Millis = 15 * SECOND;
 const POLL: Millis = 250;
@@ -54,7 +57,7 @@ export const passwordRoute = (deps: ApiDeps): Route => ({
 });
 
 /** Refuses a secret whose change would affect anything but this user. */
-async function replaceableSecret(deps: ApiDeps, user: StoredObject): Promise<string> {
+async function replaceableSecret(deps: ApiDeps, user: StoredObject<'MongoDBUser'>): Promise<string> {
   const { namespace, name, uid, deletionTimestamp } = user.metadata;
   const refused = (why: string, fix: string): BelayError =>
     new BelayError('Refused', `MongoDBUser ${namespace}/${name} ${why}`, { retry: 'never', fix });
@@ -65,15 +68,15 @@ async function replaceableSecret(deps: ApiDeps, user: StoredObject): Promise<str
     throw refused('has no password that Belay knows', 'replace its certificate or its SCRAM credentials');
   if (!(await new UserSecrets(deps.secrets).ownsConnectionSecret(user)))
     throw refused('does not own its connection string secret', 'change spec.connectionStringSecretName');
-  for (const { metadata, spec } of await listObjects(deps.store, { kind: 'BackupStorage', namespace })) {
-    const reference = (spec as BackupStorage['spec']).encryption?.passwordSecretKeyRef;
+  for (const { metadata, spec } of await listAll(deps.store, 'BackupStorage', { namespace })) {
+    const reference = spec.encryption?.passwordSecretKeyRef;
     if (reference !== undefined && namedSecret(namespace, reference.name, reference.key) === path)
       throw refused(
         `shares its password with the snapshots on ${metadata.name}`,
         'give the user its own Secret in spec.passwordSecretKeyRef',
       );
   }
-  const sharing = (await listObjects(deps.store, { kind: 'MongoDBUser', namespace })).find(
+  const sharing = (await listAll(deps.store, 'MongoDBUser', { namespace })).find(
     (other) => other.metadata.uid !== uid && passwordSecret(other) === path,
   );
   if (sharing === undefined) return path;
@@ -86,7 +89,7 @@ async function replaceableSecret(deps: ApiDeps, user: StoredObject): Promise<str
 /** The connection string is published only after MongoDB has stored the password. */
 async function isApplied(
   { secrets, clock }: ApiDeps,
-  user: StoredObject,
+  user: StoredObject<'MongoDBUser'>,
   password: Secret<string>,
 ): Promise<boolean> {
   const path = namedSecret(user.metadata.namespace, connectionSecretName(user), 'connectionString.standard');

@@ -5,7 +5,7 @@ import type { HostReport } from '../../channel/agents.ts';
 import type { StoredEvent, StoredObject } from '../../engine/store.ts';
 import { topologyStatus } from '../../maintenance/availability/index.ts';
 import type { Holder } from '../../maintenance/service/ports.ts';
-import { API_VERSION, type Topology } from '../../model/index.ts';
+import { API_VERSION } from '../../model/index.ts';
 import { agentKeysOf } from '../auth/hostKeys.ts';
 
 type Json = Readonly<Record<string, unknown>>;
@@ -70,7 +70,7 @@ export function presentEvent(event: StoredEvent): Json {
 
 /** Adds the agent's live report to a stored Host. */
 export function presentHost(
-  object: StoredObject,
+  object: StoredObject<'Host'>,
   report: HostReport | null,
   members: readonly string[],
   held: Holder | null,
@@ -116,10 +116,9 @@ export function presentHost(
 }
 
 /** Conditions are computed on read, because reported health expires. */
-export function presentTopology(object: StoredObject, now: Millis): Json {
+export function presentTopology(object: StoredObject<'Topology'>, now: Millis): Json {
   const { name, generation, creationTimestamp: createdAt } = object.metadata;
-  const spec = object.spec as Topology['spec'];
-  const status = object.status as Topology['status'] | null;
+  const { spec, status } = object;
   return {
     ...presentObject(object),
     status: topologyStatus({ name, generation, createdAt, spec, status }, now),

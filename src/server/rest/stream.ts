@@ -2,11 +2,12 @@
  * Watches as server-sent events: `event` is the type, `id` the resourceVersion to resume from, `data` the object.
  * Without a version, existing objects are sent as ADDED, then a BOOKMARK. A running watch fails with an ERROR event.
  */
+
 import { setTimeout as after } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import type { ObjectEvent, StoredEvent, StoredObject } from '../../engine/store.ts';
+import type { ObjectEvent, ObjectList, StoredEvent, StoredObject } from '../../engine/store.ts';
 import { parseSelector } from '../../store/selector.ts';
 import type { ApiDeps } from '../deps.ts';
 import { presentEvent } from './present.ts';
@@ -172,7 +173,7 @@ async function existing(
   let next: string | null = null;
   let since: string | null = null;
   do {
-    const page = await store.list({
+    const page: ObjectList = await store.list({
       kind,
       namespaces,
       ...(namespace === undefined ? {} : { namespace }),

@@ -40,16 +40,16 @@ async function tryRecord(
   const uid = `health of topology ${name}`;
   // Read the counter first, so any later update fails this write.
   const counter = await store.loadState(uid);
-  const key = { kind: 'Topology', namespace: DEFAULT_NAMESPACE, name };
+  const key = { kind: 'Topology', namespace: DEFAULT_NAMESPACE, name } as const;
   const object = await getObject({ store }, key);
-  const spec = object.spec as Topology['spec'];
+  const { spec } = object;
   const now = clock.now();
   const problems = healthProblems(news, spec, now);
   if (problems.length > 0) {
     const count = formatCount(problems.length, 'problem');
     throw new BelayError('Invalid', `health of topology ${name} has ${count}`, { retry: 'never', problems });
   }
-  const health = mergedHealth((object.status as Topology['status'] | null)?.health, news, spec, now);
+  const health = mergedHealth(object.status?.health, news, spec, now);
   const { generation } = object.metadata;
   const value = { observedGeneration: generation, phase: 'Ready', conditions: [], warnings: [], health };
   const version = counter?.version ?? 0;

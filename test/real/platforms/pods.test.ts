@@ -92,7 +92,7 @@ async function countWrites(): Promise<number> {
 }
 
 const disrupt = async (cause: 'eviction' | 'update', ordinals: number[], dryRun = false) =>
-  plane().pods.disruptions.request(await plane().store.get(key), {
+  plane().pods.disruptions.request(await plane().store.get({ ...key, kind: 'MongoDB' }), {
     cause,
     dryRun,
     pods: ordinals.map((i) => pods[i]!),

@@ -1,6 +1,7 @@
 /** Conformance: objects, lists and watches. */
+
 import { expect, test } from 'vitest';
-import type { ObjectEvent } from '../../../src/engine/store.ts';
+import type { ObjectEvent, ObjectList } from '../../../src/engine/store.ts';
 import { type Bench, brief, codeOf, key, object, take } from './bench.ts';
 
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -152,7 +153,7 @@ export function listTests(at: Bench): void {
       const seen: string[] = [];
       let next: string | null = '';
       while (next !== null) {
-        const page = await at.store.list({
+        const page: ObjectList = await at.store.list({
           kind: 'MongoDB',
           limit,
           ...(next === '' ? {} : { continue: next }),

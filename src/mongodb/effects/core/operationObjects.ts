@@ -6,7 +6,7 @@ import { isOperationOver, type Operation } from '../../../model/index.ts';
 import type { OperationRequest } from '../../plan/index.ts';
 import { CANCEL_ANNOTATION, REQUESTED_BY_ANNOTATION } from './names.ts';
 
-export function operationTarget(operation: StoredObject): ObjectKey {
+export function operationTarget(operation: StoredObject): ObjectKey<'MongoDB'> {
   const { name, namespace } = (operation.spec as Operation['spec']).mongodbResourceRef;
   return { kind: 'MongoDB', namespace: namespace ?? operation.metadata.namespace, name };
 }

@@ -11,7 +11,6 @@ import {
 } from '../../../../../test/support/effects/rig.ts';
 import { secret } from '../../../../base/secret.ts';
 import { MINUTE, SECOND } from '../../../../base/units.ts';
-import type { StoredObject } from '../../../../engine/store.ts';
 
 interface UserStatus {
   readonly phase: string;
@@ -27,7 +26,7 @@ async function ready() {
   await create(rig.store, 'MongoDB', 'orders', replicaSet());
   await rig.clock.advance(5 * SECOND);
   const status = async (name: string): Promise<UserStatus | null> =>
-    ((await rig.store.get(userKey(name))) as StoredObject<unknown, UserStatus> | null)?.status ?? null;
+    ((await rig.store.get(userKey(name)))?.status ?? null) as UserStatus | null;
   const reason = async (name: string): Promise<string | undefined> =>
     (await status(name))?.conditions[0]?.reason;
   return { ...rig, control, status, reason };

@@ -11,7 +11,7 @@ export const hasSnapshots = (backups: readonly StoredObject[]): boolean =>
   backups.some((backup) => backupSpecOf(backup).type === 'snapshot');
 
 /** The MongoDB that a Backup or Restore names. */
-export function databaseKeyOf(object: StoredObject): ObjectKey {
+export function databaseKeyOf(object: StoredObject): ObjectKey<'MongoDB'> {
   const { name, namespace = object.metadata.namespace } = backupSpecOf(object).mongodbResourceRef;
   return { kind: 'MongoDB', namespace, name };
 }

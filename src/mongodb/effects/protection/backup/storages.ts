@@ -114,7 +114,7 @@ function noHostText({ storage }: StorageCommand, preferred: readonly string[]): 
 
 /** Runs storage commands in the control plane's own process. */
 export interface LocalAccess {
-  serves(storage: StoredObject): boolean;
+  serves(storage: StoredObject<'BackupStorage'>): boolean;
   run(command: StorageCommand, timeoutMillis: Millis): Promise<StorageResult>;
 }
 
@@ -165,7 +165,7 @@ export class Storages {
     return password === null ? {} : { password };
   }
 
-  async #object(namespace: string, name: string): Promise<StoredObject> {
+  async #object(namespace: string, name: string): Promise<StoredObject<'BackupStorage'>> {
     const object = await this.#store.get({ kind: 'BackupStorage', namespace, name });
     if (object !== null) return object;
     throw new BelayError('StorageNotFound', `BackupStorage ${namespace}/${name} does not exist`, {

@@ -21,7 +21,7 @@ type Spec = Restore['spec'];
 export const isRestoreOpen = ({ status }: StoredObject): boolean =>
   ['Waiting', 'Running'].includes((status as Restore['status'])?.state ?? 'Waiting');
 
-export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey => ({
+export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey<'Backup'> => ({
   kind: 'Backup',
   namespace: spec.backupNamespace ?? namespace,
   name: spec.backup ?? '',
@@ -85,7 +85,7 @@ const refusesWrites = (storage: StoredObject): boolean =>
     ({ type, reason }) => type === 'Ready' && reason === 'StorageAccessDenied',
   ) === true;
 
-export const storageKeyOf = (backup: StoredObject): ObjectKey => ({
+export const storageKeyOf = (backup: StoredObject): ObjectKey<'BackupStorage'> => ({
   kind: 'BackupStorage',
   namespace: backup.metadata.namespace,
   name: backupStatusOf(backup).storage ?? '',
