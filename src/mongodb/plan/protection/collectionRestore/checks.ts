@@ -76,6 +76,8 @@ export function collectionProblems(
       );
 }
 
+export const NO_PRIMARY = 'the database has no primary';
+
 /** Why nothing can be copied into the database now. */
 export function databaseObstacle(input: PlannerInput): string | null {
   const { state, desired } = input;
@@ -84,7 +86,7 @@ export function databaseObstacle(input: PlannerInput): string | null {
   if (desired.suspend) return 'the database is suspended';
   if (full !== undefined) return `restore ${full.name} is running`;
   if (awaitsClone(state)) return 'the database is being cloned';
-  return hasPrimaries(input) ? null : 'the database has no primary';
+  return hasPrimaries(input) ? null : NO_PRIMARY;
 }
 
 export const NO_MEMBER =

@@ -124,6 +124,21 @@ test('an interrupted job is sent a limited number of times, and a bad source onl
   expect(g.status).toMatchObject({ state: 'Failed', message: 'text' });
 });
 
+test.each([
+  [29, { state: 'Running', message: expect.stringContaining('orders-1') }, ['restoreCollection 1']],
+  [31, { state: 'Failed', message: 'the database had no primary for 30 min' }, ['removeCollectionJob 1']],
+])('no attempt is spent during %i minutes without a primary', (minutes, status, steps) => {
+  const f = new Fixture();
+  f.next();
+  f.report(1, { fault: 'transient' });
+  f.facts([0, 2], null);
+  expect(f.status).toMatchObject({ state: 'Running', message: 'waiting: the database has no primary' });
+  for (let i = 0; i < minutes; i++, f.now += MINUTE) expect(f.next()).not.toContain('restoreCollection 1');
+  f.facts([0, 2], {});
+  expect(f.next()).toEqual(steps);
+  expect(f.status).toMatchObject(status);
+});
+
 test('a second request waits for the first, and begins when that is deleted', () => {
   const f = new Fixture();
   const second = { ...f.request, uid: 's', name: 'later' };

@@ -10,6 +10,7 @@ import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { describeSource } from '../restore/checks.ts';
 import { withMemoryRemedy } from '../restore/jobMemory.ts';
+import { hasPrimaries } from '../restore/members.ts';
 import { DELETED } from '../restore/queue.ts';
 import type { RestoreOutcome } from '../restore/types.ts';
 import {
@@ -76,8 +77,13 @@ function follow(
   if (desired.deleting !== null) return failed(DELETED);
   const full = state.restore?.active;
   if (full?.exclusive) return failed(`restore ${full.name} is replacing the data`);
-  const { waitingSince: _, ...running } = active;
+  const { waitingSince = input.now, ...running } = active;
   if (desired.paused) return running;
+  // Every attempt would fail, through no fault of the member.
+  if (!hasPrimaries(input))
+    return input.now - waitingSince < WAIT_LIMIT
+      ? { ...active, waitingSince }
+      : failed(`the database had no primary for ${formatDuration(WAIT_LIMIT)}`);
   const view = all.find(({ member }) => member.name === active.member);
   if (view === undefined) return reassign(input, request, active);
   const job = jobOf(input, active, view);

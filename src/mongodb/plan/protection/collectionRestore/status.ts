@@ -5,8 +5,9 @@ import type { PlannedSteps } from '../../../../protocol/responses.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { describeSource } from '../restore/checks.ts';
+import { hasPrimaries } from '../restore/members.ts';
 import { statusOf } from '../restore/status.ts';
-import { chooseMember, NO_MEMBER, reportOf, sourceOf } from './checks.ts';
+import { chooseMember, NO_MEMBER, NO_PRIMARY, reportOf, sourceOf } from './checks.ts';
 import { waitReason } from './progress.ts';
 import type { CollectionRequest } from './types.ts';
 
@@ -27,8 +28,9 @@ export function collectionStatus(
   const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
   const working = report?.state === 'failed' ? `${message}; trying again` : message + bytes;
   const doing = view?.facts === null ? 'waiting for its agent' : working;
+  const job = view === undefined ? NO_MEMBER : `${view.member.name}: ${doing}`;
   return {
-    ...statusOf('Running', view === undefined ? NO_MEMBER : `${view.member.name}: ${doing}`, active),
+    ...statusOf('Running', hasPrimaries(input) ? job : `waiting: ${NO_PRIMARY}`, active),
     stage: stage === 'copy' || stage === 'indexes' ? COPYING : PREPARING,
     ...(totalBytes > 0 && { progress: { doneBytes, totalBytes } }),
   };

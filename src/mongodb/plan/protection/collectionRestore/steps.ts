@@ -5,6 +5,7 @@ import { refuse } from '../../core/guard.ts';
 import { backingOff, type PlannerInput } from '../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
+import { hasPrimaries } from '../restore/members.ts';
 import { requestIdOf } from './checks.ts';
 import { jobOf } from './progress.ts';
 import type { CollectionRestoreStep } from './types.ts';
@@ -24,7 +25,7 @@ function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
       ({ kind, requestId }) => kind === 'collection' && !isWanted(state, member, requestId),
     );
     const starts = request && active?.member === member && jobOf(input, active, view).kind === 'due';
-    if (starts) return [{ kind: 'restoreCollection', member, request }];
+    if (starts && hasPrimaries(input)) return [{ kind: 'restoreCollection', member, request }];
     return stale ? [{ kind: 'removeCollectionJob', member, requestId: stale.requestId }] : [];
   });
 }

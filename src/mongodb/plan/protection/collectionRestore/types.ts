@@ -14,7 +14,7 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly startedAt: Millis;
   /** Its agent runs the job. Null while no member can. */
   readonly member: string | null;
-  /** Since when there has been no member, or no report from it. */
+  /** Since when there has been no primary, no member, or no report from it. */
   readonly waitingSince?: Millis;
   /** By member, why it could not run the job. */
   readonly failures: Readonly<Record<string, string>>;
