@@ -1,6 +1,7 @@
 /** What a destination adds to status updates, and what a fleet-wide failure sends. BELAY_BENCH_DATABASES sets the size. */
 import { MINUTE } from '../src/base/units.ts';
-import { NotifiedFleet, statusWith } from '../test/support/notifications.ts';
+import { NotifiedFleet } from '../test/support/notifications.ts';
+import { EXITED, statusWith } from '../test/support/plan/statuses.ts';
 import { type BenchResult, compared, measured, median, none } from './lib.ts';
 
 export const name = 'notifications';
@@ -38,7 +39,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     withOne.push(await updateAll(watched, {}, `round ${round}`));
   }
   const idle = await timed(() => watched.clock.advance(10 * MINUTE));
-  await updateAll(watched, { 1: { state: 'DOWN' } }, 'down');
+  await updateAll(watched, { 1: EXITED }, 'down');
   await watched.clock.advance(10 * MINUTE);
   await Promise.all([plain.stop(), watched.stop()]);
   return [

@@ -139,7 +139,7 @@ test('describe of a degraded set shows the down members, the fault tolerance and
   const { code, out } = await cli.belay(['describe', 'mongodb', 'orders']);
   expect(code).toBe(0);
   expect(out).toMatch(
-    /\nPhase {8}Degraded: 2 of 3 voters healthy, majority 2: one more failure stops writes\n/,
+    /\nPhase {8}Degraded: .*: orders-1 is (unreachable|running, but its agent is not connected)\n/,
   );
   expect(out).toMatch(/\nConditions\n {2}Ready +False +MemberUnreachable +see above/);
   expect(out).toMatch(/\n {2}orders-0 +PRIMARY +healthy +8\.0\.32-14 .*priority 1 {2}votes 1/);

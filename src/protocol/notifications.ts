@@ -3,17 +3,19 @@
 export const WEBHOOK_FORMATS = ['generic', 'slack'] as const;
 export type WebhookFormat = (typeof WEBHOOK_FORMATS)[number];
 
-export type AlertType =
-  | 'Degraded'
-  | 'NotWritable'
-  | 'Blocked'
-  | 'BackupFailing'
-  | 'BackupOverdue'
-  | 'DrillFailed'
-  | 'DrillOverdue'
-  | 'DiskSpaceLow'
-  | 'CertificateExpiring'
-  | 'Test';
+export const ALERT_TYPES = [
+  'Degraded',
+  'NotWritable',
+  'Blocked',
+  'BackupFailing',
+  'BackupOverdue',
+  'DrillFailed',
+  'DrillOverdue',
+  'DiskSpaceLow',
+  'CertificateExpiring',
+  'Test',
+] as const;
+export type AlertType = (typeof ALERT_TYPES)[number];
 
 export interface AlertRemedy {
   readonly description: string;

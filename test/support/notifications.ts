@@ -21,29 +21,6 @@ import { openMemoryStore } from './store/memory.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** The status of a three-member replica set. Members are healthy unless `members` changes them by index. */
-export function statusWith(members: Readonly<Record<number, Fields>> = {}, fields: Fields = {}): Fields {
-  const all = [0, 1, 2].map((index) => ({
-    name: `orders-${index}`,
-    hostName: `db${index}`,
-    replicaSet: 'orders',
-    stage: 'active',
-    health: members[index] ? 'unhealthy' : 'healthy',
-    state: index === 0 ? 'PRIMARY' : 'SECONDARY',
-    votes: 1,
-    ...members[index],
-  }));
-  const primary = all.find(({ state }) => state === 'PRIMARY')?.name;
-  return {
-    phase: Object.keys(members).length > 0 ? 'Degraded' : 'Ready',
-    message: 'summary',
-    conditions: [],
-    members: all,
-    replicaSets: [{ name: 'orders', stage: 'ready', ...(primary && { primary }) }],
-    ...fields,
-  };
-}
-
 export class NotifiedFleet {
   readonly clock = new ManualClock();
   readonly store: Store = openMemoryStore({ clock: this.clock });
@@ -99,7 +76,7 @@ export class NotifiedFleet {
   }
 
   /** Creates the database `NAMESPACE/NAME` if needed. */
-  async report(database: string, value: Fields, fields: Fields = {}): Promise<void> {
+  async report(database: string, value: object, fields: Fields = {}): Promise<void> {
     const [namespace = '', name = ''] = database.split('/');
     const key = { kind: 'MongoDB', namespace, name };
     const { metadata } =

@@ -14,10 +14,8 @@ export type Reads = (typeof READS)[number];
 export const WRITES = ['Unavailable', 'Stalled', 'Unknown', 'Delayed', 'Available'] as const;
 export type Writes = (typeof WRITES)[number];
 
-/** Causes that concern a replica set or all routers. They prevent writes. */
+/** Causes that prevent writes to a replica set, or through the routers. */
 export const OUTAGE_CAUSES = [
-  'RestoreFailed',
-  'Restoring',
   'MajorityLost',
   'NoPrimary',
   'WriteConcernUnsatisfiable',
@@ -25,8 +23,9 @@ export const OUTAGE_CAUSES = [
   'NotObserved',
 ] as const;
 
-/** Causes that concern members. */
+/** Causes that concern members, most urgent first. */
 export const MEMBER_CAUSES = [
+  'VolumeLost',
   'OutOfMemory',
   'DataDamaged',
   'DiskFull',
@@ -34,16 +33,18 @@ export const MEMBER_CAUSES = [
   'HostUnreachable',
   'Unresponsive',
   'Partitioned',
+  'ConfigServersUnreachable',
   'NotReplicating',
   'Lagging',
+  'AgentNotConnected',
   'InitialSync',
   'Starting',
   'Restarting',
+  'Snapshot',
   'Maintenance',
 ] as const;
 export type MemberCause = (typeof MEMBER_CAUSES)[number];
 export type OutageCause = (typeof OUTAGE_CAUSES)[number];
-export type ProblemCause = OutageCause | MemberCause;
 
 export const lockSchema = z.strictObject({
   task: z.string().describe('Maintenance task that holds the lock.'),
@@ -53,7 +54,9 @@ export const lockSchema = z.strictObject({
 export type LockStatus = DeepReadonly<z.output<typeof lockSchema>>;
 
 const problemSchema = z.strictObject({
-  cause: z.enum([...OUTAGE_CAUSES, ...MEMBER_CAUSES]).describe('Cause of the problem. More may be added.'),
+  cause: z
+    .enum(['RestoreFailed', 'Restoring', ...OUTAGE_CAUSES, ...MEMBER_CAUSES])
+    .describe('Cause of the problem. More may be added.'),
   replicaSet: z.string().optional().describe('Replica set that cannot accept writes.'),
   members: z.array(z.string()).describe('Members that have the problem, or that the replica set lacks.'),
   expected: z.boolean().describe('A planned change or a maintenance lock explains the problem.'),
@@ -61,6 +64,16 @@ const problemSchema = z.strictObject({
   message: z.string().describe('The problem, for people.'),
 });
 export type HealthProblem = DeepReadonly<z.output<typeof problemSchema>>;
+
+export const isOutage = ({ cause }: HealthProblem): boolean =>
+  (OUTAGE_CAUSES as readonly string[]).includes(cause);
+
+export const isMemberProblem = ({ cause }: HealthProblem): boolean =>
+  (MEMBER_CAUSES as readonly string[]).includes(cause);
+
+/** Whether writes are acknowledged, if late. */
+export const isWritable = ({ writes }: { readonly writes: Writes }): boolean =>
+  writes === 'Available' || writes === 'Delayed';
 
 const service = {
   reads: z.enum(READS).describe('Whether a primary or secondary serves reads.'),

@@ -96,6 +96,10 @@ export const memberStatusSchema = z.strictObject({
   stage: z.enum(MEMBER_STAGES).optional().describe('Lifecycle stage of the member.'),
   replaces: z.string().optional().describe('Member that this member replaces.'),
   message: z.string().optional().describe('Current activity of the member, or the reason it is waiting.'),
+  failure: z
+    .string()
+    .optional()
+    .describe('Why the process last failed. Absent once the member answers again.'),
   maintenance: lockSchema
     .optional()
     .describe('Maintenance lock on the member. Downtime is expected while it is locked.'),

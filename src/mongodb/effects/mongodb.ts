@@ -27,7 +27,6 @@ import {
   operationStatus,
   type Plan,
   plan,
-  plannedDisruptions,
   type State,
   type Step,
   type StepResult,
@@ -157,7 +156,7 @@ function report(
   const regarding = { kind: 'MongoDB', name: desired.name, uid: object.metadata.uid };
   const events = [
     ...failureEvents(plannerInput),
-    ...eventsFor(was, is, now, plannedDisruptions(input)),
+    ...eventsFor(was, is, now),
     ...backupEvents(plannerInput, was, is),
   ].map((draft): NewEvent => ({ namespace: desired.namespace, regarding, ...draft, at: now }));
   const leaving = observation.userObjects.filter((user) => mayLeave(user, desired, state));

@@ -48,7 +48,7 @@ export { clusterOfGroup, groupNames, type NamedSpec, nameClash } from './spec/na
 export { fieldChangeWarnings, fieldWarnings } from './spec/warnings.ts';
 export { eventsFor } from './status/events.ts';
 export { operationStatus } from './status/operationStatus.ts';
-export { knownStatus, plannedDisruptions, type StatusInput, status } from './status/status.ts';
+export { knownStatus, type StatusInput, status } from './status/status.ts';
 export {
   applyOutcome,
   cancelStep,

@@ -21,6 +21,7 @@ function fleet(count: number, fields: object = {}) {
   };
   const status = {
     conditions: [{ type: 'Ready', status: 'True' }],
+    health: { state: 'Healthy', writes: 'Available' },
     members: [member],
     replicaSets: [{ name: 'rs', stage: 'ready' }],
   };

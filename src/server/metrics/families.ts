@@ -1,6 +1,8 @@
 /** The metrics of databases and hosts. A stored status can be stale, so health also needs a connected agent's report. */
+
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
+import { isWritable } from '../../model/kinds/health.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
@@ -45,13 +47,12 @@ const isPrimary = ({ status, facts, direct }: MemberRow): boolean =>
   status.state === 'PRIMARY' &&
   (facts?.database?.kind === 'reachable' ? facts.database : direct)?.writablePrimary === true;
 
-/** Undefined before the first bootstrap and while the database is meant to be down. */
-function isWritable({ status, members }: DatabaseRow): boolean | undefined {
-  const sets = (status.replicaSets ?? []).filter((set) => set.stage === 'ready' && set.registered !== false);
-  if (sets.length === 0 || status.phase === 'Suspended' || status.phase === 'Deleting') return undefined;
-  const led = new Set(members.filter(isPrimary).map((member) => member.status.replicaSet));
-  const routers = members.filter((member) => member.status.role === 'router');
-  return sets.every(({ name }) => led.has(name)) && (routers.length === 0 || routers.some(isHealthy));
+/** Undefined before the first bootstrap and while the database is meant to be down. The stored status may be stale. */
+function acceptsWrites({ status: { health }, members }: DatabaseRow): boolean | undefined {
+  if (health === undefined || health.state === 'Inactive') return undefined;
+  return (
+    isWritable(health) && members.every((member) => member.status.state !== 'PRIMARY' || isPrimary(member))
+  );
 }
 
 export const DATABASE_FAMILIES: readonly Family<DatabaseRow>[] = [
@@ -68,8 +69,8 @@ export const DATABASE_FAMILIES: readonly Family<DatabaseRow>[] = [
   },
   {
     name: 'belay_database_writable',
-    help: '1 if every replica set is known to have a primary, and a sharded cluster a router',
-    value: isWritable,
+    help: '1 if every replica set is known to acknowledge writes, and a sharded cluster has a router',
+    value: acceptsWrites,
   },
   {
     name: 'belay_database_blocked',

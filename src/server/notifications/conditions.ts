@@ -4,15 +4,16 @@ import { remembered } from '../../base/memo.ts';
 import { formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { isProblem } from '../../model/fleet.ts';
-import type { Condition, MemberStatus, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
+import type { Condition, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
+import { type HealthProblem, isMemberProblem, isOutage, isWritable } from '../../model/kinds/health.ts';
 import { kubectl } from '../../model/kubectl.ts';
 import { parseDuration } from '../../model/quantity.ts';
-import { type RemedyScope, remedyCommand } from '../../model/remedy.ts';
+import type { RemedyScope } from '../../model/remedy.ts';
 import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
 import { backUpText, scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
-import type { AlertRemedy, AlertType } from '../../protocol/notifications.ts';
+import { ALERT_TYPES, type AlertRemedy, type AlertType } from '../../protocol/notifications.ts';
 import {
   AGENT_CERTIFICATE_WARNING,
   BACKUP_FAULT_AFTER,
@@ -42,6 +43,7 @@ export interface Findings {
 }
 
 export const NOTHING: Findings = { found: [], undecided: [] };
+export const UNKNOWN: Findings = { found: [], undecided: ALERT_TYPES };
 
 interface Database {
   readonly object: StoredObject;
@@ -57,10 +59,10 @@ export function databaseFindings(object: StoredObject, now: Millis): Findings {
   const status = knownStatus(object.status);
   if (status === null || status.phase === 'Suspended' || isScratch(object)) return NOTHING;
   const database = { object, spec: object.spec as MongoDBSpec, status, now };
-  const rules =
+  const rules: readonly Rule[] =
     status.phase === 'Deleting'
-      ? [blocked]
-      : [availability, blocked, backupFailing, backupOverdue, drills, diskSpace, certificate];
+      ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
+      : [degraded, notWritable, blocked, backupFailing, backupOverdue, drills, diskSpace, certificate];
   const results = rules.flatMap((rule) => rule(database));
   if (results.length === 0) return NOTHING;
   return {
@@ -111,102 +113,78 @@ function describe(database: Database, description = 'see the conditions and even
   );
 }
 
-function statusRemedies(database: Database, failed?: MemberStatus): readonly AlertRemedy[] {
+function statusRemedies(database: Database): readonly AlertRemedy[] {
   const { remedies = [] } = database.status;
-  if (remedies.length > 0)
-    return remedies.map(({ description, command = null, losesData }) => ({
-      ...remedy(description, command),
-      losesData,
-    }));
-  if (failed === undefined) return [describe(database)];
-  if (failed.external)
-    return [describe(database, `Belay only watches ${failed.name}; check it on ${failed.host}`)];
-  const description = `${hasCrashed(database, failed) ? `the agent restarts ${failed.name}; ` : ''}read its log for the cause`;
-  const command = remedyCommand({ action: 'ReadLogs', member: failed.name, description }, scope(database));
-  return [remedy(description, command), describe(database)];
-}
-
-// ── availability ───────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** In the other stages Belay is starting, restarting, syncing or removing the member. */
-const isExpectedUp = ({ stage, maintenance }: MemberStatus): boolean =>
-  stage === 'active' && maintenance === undefined;
-
-/** The agent may restart a process before the status shows it as down. */
-const hasCrashed = ({ now }: Database, { state, startedAt = '' }: MemberStatus): boolean =>
-  state === 'DOWN' || (state === 'STARTUP' && now - Date.parse(startedAt) < FIRE_AFTER);
-
-/** Forced maintenance holds so many voters of the replica set that it can have no primary. */
-function hasLockedMajority({ members }: MongoDBStatus, replicaSet: string | undefined): boolean {
-  const voters = members.filter((member) => member.replicaSet === replicaSet && member.votes !== 0);
-  const locked = voters.filter(({ maintenance, health }) => maintenance && health !== 'healthy');
-  return locked.length > 0 && 2 * locked.length >= voters.length;
-}
-
-const availability: Rule = (database) => {
-  const { status, spec } = database;
-  if (status.phase === 'Ready') return [];
-  const unhealthy = status.members.filter(({ health }) => health !== 'healthy');
-  const leaderless = (status.replicaSets ?? [])
-    .filter(({ stage, registered, primary }) => stage === 'ready' && registered !== false && !primary)
-    .map(({ name }) => name);
-  const degraded = status.phase === 'Degraded';
-  // A secondary without a primary is unhealthy through no fault of its own.
-  const failed = unhealthy.filter(
-    (member) =>
-      isExpectedUp(member) && !(member.state === 'SECONDARY' && leaderless.includes(member.replicaSet ?? '')),
-  );
-  // While a member is being added, the phase does not show the failure of another.
-  const growing = status.members.some(({ stage }) => /^(planned|imported|deployed)$/.test(stage ?? ''));
-  const counted = degraded
-    ? failed
-    : failed.filter(({ state = 'DOWN' }) => growing && !spec.suspend && state === 'DOWN');
-  const results: (Finding | AlertType)[] = counted.map((member) => ({
-    type: 'Degraded',
-    cause: member.name,
-    after: degraded && hasCrashed(database, member) ? 0 : FIRE_AFTER,
-    message: `${counted.map((each) => `${each.name} ${stateText(database, each)}`).join(', ')}; ${status.message}`,
-    remedies: statusRemedies(database, member),
+  const known = remedies.map(({ description, command = null, losesData }) => ({
+    ...remedy(description, command),
+    losesData,
   }));
-  if (degraded) {
-    const problem = { after: FIRE_AFTER, message: status.message ?? '', remedies: statusRemedies(database) };
-    // Any other reason is a failed restore.
-    const reason = conditionOf(database, 'Ready')?.reason ?? 'Degraded';
-    if (reason !== 'Degraded' && reason !== 'MemberUnreachable')
-      results.push({ ...problem, type: 'Degraded', cause: reason });
-    for (const name of leaderless)
-      if (!hasLockedMajority(status, name)) results.push({ ...problem, type: 'NotWritable', cause: name });
-    const routers = status.members.filter(({ role }) => role === 'router');
-    if (routers.some(isExpectedUp) && routers.every(({ health }) => health !== 'healthy'))
-      results.push({ ...problem, type: 'NotWritable', cause: 'routers' });
-  }
-  if (unhealthy.length > 0) results.push('Degraded');
-  if (leaderless.length > 0) results.push('NotWritable');
-  return results;
+  return known.some(({ command }) => command !== undefined) ? known : [...known, describe(database)];
+}
+
+// ── health ─────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** The agent may restart the process before a minute has passed. */
+const CRASHES: readonly HealthProblem['cause'][] = [
+  'ProcessExited',
+  'OutOfMemory',
+  'DataDamaged',
+  'DiskFull',
+];
+
+const degraded: Rule = (database) => {
+  const { health, members, message = '' } = database.status;
+  if (health === undefined || health.state === 'Inactive') return ['Degraded'];
+  const found = health.problems
+    .filter((problem) => !problem.expected && !isOutage(problem))
+    .flatMap((problem) => {
+      const after = CRASHES.includes(problem.cause) ? 0 : FIRE_AFTER;
+      const causes = isMemberProblem(problem)
+        ? problem.members
+        : [conditionOf(database, 'Ready')?.reason ?? problem.cause];
+      return causes.map(
+        (cause): Finding => ({ type: 'Degraded', cause, after, message, remedies: statusRemedies(database) }),
+      );
+    });
+  const recovered = health.problems.length === 0 && members.every((member) => member.health === 'healthy');
+  return recovered ? [] : [...found, 'Degraded'];
 };
 
-const stateText = (database: Database, member: MemberStatus): string =>
-  member.health === 'unknown'
-    ? `is not reporting from host ${member.hostName}`
-    : hasCrashed(database, member)
-      ? 'stopped unexpectedly'
-      : `is unhealthy (${member.state})`;
+/** A maintenance lock or a restore explains an outage. A restart by Belay does not, once it has lasted a minute. */
+const notWritable: Rule = (database) => {
+  const { health, message = '' } = database.status;
+  if (health === undefined) return ['NotWritable'];
+  const restoring = health.problems.some(({ cause }) => cause === 'Restoring');
+  const found = health.problems
+    .filter(
+      (problem) => isOutage(problem) && !(problem.expected && (restoring || problem.lock !== undefined)),
+    )
+    .map(
+      ({ replicaSet: cause = 'routers' }): Finding => ({
+        type: 'NotWritable',
+        cause,
+        after: FIRE_AFTER,
+        message,
+        remedies: statusRemedies(database),
+      }),
+    );
+  return isWritable(health) && !restoring ? [] : [...found, 'NotWritable'];
+};
 
 const blocked: Rule = (database) => {
   const condition = conditionOf(database, 'Blocked');
-  if (condition?.status !== 'True') return [];
-  const { status } = database;
-  const locked = status.members.filter(({ maintenance, health }) => maintenance && health !== 'healthy');
-  const explained =
-    locked.length > 0 &&
-    condition.message.split(' · ').every((problem) => {
-      const words = problem.split(/[^\w-]+/);
-      return locked.some(
-        ({ name, replicaSet = '' }) =>
-          words.includes(name) || (/majority|primary/.test(problem) && hasLockedMajority(status, replicaSet)),
-      );
-    });
-  if (explained) return ['Blocked'];
+  const { health, blocks = [], members } = database.status;
+  // A member that does not report cannot show that its block has ended.
+  if (condition?.status !== 'True')
+    return members.some((member) => member.health === 'unknown') ? ['Blocked'] : [];
+  const locked = health?.problems.filter(({ lock }) => lock !== undefined) ?? [];
+  const isLocked = (name: string): boolean => locked.some((problem) => problem.members.includes(name));
+  const explained = blocks.every(({ replicaSet, members: names }) =>
+    replicaSet === undefined
+      ? names.length > 0 && names.every(isLocked)
+      : locked.some((problem) => problem.replicaSet === replicaSet),
+  );
+  if (blocks.length > 0 && explained) return ['Blocked'];
   return [{ ...fromCondition('Blocked', FIRE_AFTER, condition), remedies: statusRemedies(database) }];
 };
 

@@ -1,12 +1,16 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { NotifiedFleet, statusWith } from '../../../test/support/notifications.ts';
+import { NotifiedFleet } from '../../../test/support/notifications.ts';
+import {
+  EXITED as DOWN,
+  LOCKED,
+  RESTARTING,
+  HOST_DOWN as SILENT,
+  statusWith,
+} from '../../../test/support/plan/statuses.ts';
 import { DAY, MINUTE, SECOND } from '../../base/units.ts';
 import { removeDestination } from './destinations.ts';
 
 const ORDERS = 'shop/orders';
-const DOWN = { state: 'DOWN' };
-const SILENT = { state: undefined, health: 'unknown' };
-const LOCKED = { ...DOWN, maintenance: { task: 'kernel', owner: 'ops' } };
 let fleet: NotifiedFleet;
 
 beforeEach(async () => {
@@ -57,25 +61,40 @@ test('a block is reported although its reason keeps changing', async () => {
 
 test('maintenance is quiet, but another failure during it is not', async () => {
   await fleet.addDestination();
-  await lasting(3 * MINUTE, { 1: LOCKED }, { phase: 'Reconciling' });
+  await lasting(3 * MINUTE, { 1: LOCKED });
   expect(sent()).toEqual([]);
   await lasting(10 * SECOND, { 1: LOCKED, 2: DOWN });
-  expect(fleet.alerts.map(({ message }) => message)).toEqual(['orders-2 stopped unexpectedly; summary']);
+  expect(fleet.alerts).toMatchObject([{ message: expect.stringContaining('orders-2 stopped unexpectedly') }]);
 });
 
 test('locking a failed member does not resolve it, and a second failure is reported', async () => {
   await fleet.addDestination();
   await lasting(MINUTE, { 1: DOWN });
-  await lasting(2 * MINUTE, { 1: LOCKED }, { phase: 'Reconciling' });
+  await lasting(2 * MINUTE, { 1: LOCKED });
   expect(sent()).toEqual(['firing Degraded']);
-  await lasting(2 * MINUTE, { 0: { state: 'SECONDARY' }, 1: LOCKED, 2: DOWN });
+  await lasting(2 * MINUTE, { 1: LOCKED, 2: DOWN });
   await lasting(MINUTE);
   expect(sent().slice(1)).toEqual([
     'firing Degraded',
     'firing NotWritable',
+    'firing Blocked',
     'resolved Degraded',
     'resolved NotWritable',
+    'resolved Blocked',
   ]);
+});
+
+test.each([
+  ['no member reports', { 0: SILENT, 1: SILENT, 2: SILENT }, {}],
+  ['the members are locked', { 0: LOCKED, 1: LOCKED }, {}],
+  ['Belay restarts the members', { 0: RESTARTING, 1: RESTARTING }, {}],
+  ['the database is being deleted', { 0: DOWN, 1: DOWN }, { phase: 'Deleting' }],
+  ['an earlier release wrote the status', {}, { health: undefined }],
+])('S18 an outage is not resolved because %s', async (_, members, fields) => {
+  await fleet.addDestination();
+  await lasting(2 * MINUTE, { 0: DOWN, 1: DOWN });
+  await lasting(5 * MINUTE, members, fields);
+  expect(sent().filter((each) => /NotWritable|resolved Degraded/.test(each))).toEqual(['firing NotWritable']);
 });
 
 test('failures of many databases are grouped, and none is lost to the limit of the queue', async () => {

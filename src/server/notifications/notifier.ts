@@ -20,6 +20,7 @@ import {
   type Findings,
   hostFindings,
   NOTHING,
+  UNKNOWN,
 } from './conditions.ts';
 import { DESTINATION_KIND, deliver, specOf } from './destinations.ts';
 import { MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
@@ -197,7 +198,7 @@ export class Notifier implements Reconciler {
       return databaseFindings(database, this.#deps.clock.now());
     } catch (error) {
       this.#deps.log.error('cannot check for alerts', { subject: subjectOf(database), error: String(error) });
-      return NOTHING;
+      return UNKNOWN;
     }
   }
 

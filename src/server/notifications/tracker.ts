@@ -26,8 +26,8 @@ export interface Transitions {
 }
 
 const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
-  Degraded: 'the database is no longer degraded',
-  NotWritable: 'no replica set is without a primary',
+  Degraded: 'every member is healthy again',
+  NotWritable: 'the database accepts writes again',
   Blocked: 'reconciliation is no longer blocked',
   BackupFailing: 'backups are no longer failing',
   BackupOverdue: 'no backup is overdue',

@@ -170,7 +170,7 @@ test('the topology follows a failover', async () => {
   for (const pid of frozen) kill(pid, 'SIGSTOP');
   try {
     await sees(/PRIMARY/, card.filter({ hasNot: page.getByText(primary!.name, { exact: true }) }));
-    await sees('one more failure stops writes');
+    await sees('one more failure can stop them');
     await sees('Replication lag');
     await sees(`belay restart orders --member ${primary!.name} -n default`, region('What to do'));
     await check('overview');

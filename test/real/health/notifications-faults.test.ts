@@ -79,7 +79,7 @@ test.skipIf(postgresMissing() !== undefined)(
         body.alerts.map(({ state, message }) => `${state}: ${message}`),
       ),
     ).toEqual([
-      expect.stringMatching(`^firing: ${other!.name} stopped unexpectedly;`),
+      expect.stringMatching(`^firing: .*: ${other!.name} stopped unexpectedly`),
       'resolved: the database is no longer degraded',
     ]);
   },

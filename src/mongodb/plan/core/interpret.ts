@@ -61,6 +61,24 @@ export function view(
   return { member, observed, facts, database, lagLimit: timing.maxReplicationLag };
 }
 
+/** The view of a member that has no agent. `answer` is null if it did not respond. */
+export function remoteView(
+  member: MemberState,
+  answer: { readonly database: Reachable; readonly startedAt: Millis } | null,
+  timing = DEFAULT_TIMING,
+): MemberView {
+  const facts: MemberFacts | null = answer && {
+    serviceId: '',
+    configVersion: 0,
+    configError: null,
+    process: { kind: 'running', pid: 0, since: answer.startedAt, adopted: true },
+    database: answer.database,
+    certificate: null,
+    volume: null,
+  };
+  return view(member, { name: member.name, connected: true, observedAt: null, facts }, timing);
+}
+
 /** The process runs its assigned config and responds. */
 export function runsAssignedConfig(view: MemberView): boolean {
   const wanted = view.member.activated?.configVersion ?? 0;

@@ -1,5 +1,6 @@
 /** Lookups and messages for members locked by a user's maintenance task. */
 import { formatMoment } from '../../../base/units.ts';
+import type { LockStatus } from '../../../model/kinds/health.ts';
 import type { Decision } from './decisions.ts';
 import type { InMaintenance, Observed } from './types.ts';
 
@@ -8,6 +9,12 @@ export const holderOf = ({ maintenance = [] }: Observed, member: string): InMain
 
 export const taskText = ({ task, owner, until }: Omit<InMaintenance, 'member'>): string =>
   `task ${task} (owner ${owner})${until === null ? '' : ` until ${formatMoment(until)}`}`;
+
+export const lockStatus = ({ task, owner, until }: Omit<InMaintenance, 'member'>): LockStatus => ({
+  task,
+  owner,
+  ...(until === null ? {} : { until: new Date(until).toISOString() }),
+});
 
 export const maintenanceText = (held: InMaintenance): string => `is in maintenance: ${taskText(held)}`;
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../test/support/plan/fixtures.ts';
 import { plan } from '../plan.ts';
-import { plannedDisruptions, type StatusInput, status } from '../status/status.ts';
+import { type StatusInput, status } from '../status/status.ts';
 import { RESUME_GRACE, trackResume } from './resume.ts';
 import type { Observed, State } from './types.ts';
 
@@ -25,18 +25,13 @@ function inputAt(now: number, before: State, observed: Observed): StatusInput {
 
 test('members that start after a suspension raise no alarm until the grace period is over', () => {
   expect(status(inputAt(1_000, resuming, electing)).phase).toBe('Reconciling');
-  expect(plannedDisruptions(inputAt(1_000, resuming, electing)).size).toBe(3);
+  expect(status(inputAt(1_000, resuming, electing)).health?.state).toBe('Inactive');
   expect(status(inputAt(RESUME_GRACE + 1, resuming, electing)).phase).toBe('Degraded');
 });
 
 test('a failure after a completed resume is reported at once', () => {
   const { state } = inputAt(1_000, resuming, seen(ready, want, ['PRIMARY', 'SECONDARY', 'SECONDARY']));
   expect(status(inputAt(2_000, state, electing)).phase).toBe('Degraded');
-});
-
-test('secondaries that are not caught up are not reported as stopped writes', () => {
-  const behind = seen(ready, want, ['PRIMARY', 'SECONDARY', 'SECONDARY'], { peers: [] });
-  expect(status(inputAt(0, ready, behind)).message).toContain('majority writes may be delayed');
 });
 
 test('a member that is shutting down shows as STOPPING', () => {

@@ -1,10 +1,11 @@
 /** The Blocked condition, `status.blocks` and `status.remedies`. */
 
 import { formatCount, MINUTE } from '../../../base/units.ts';
-import type { BlockStatus } from '../../../model/kinds/health.ts';
+import type { BlockStatus, Health } from '../../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/meta.ts';
 import { DATA_RISK, manual, remedyCommand } from '../../../model/remedy.ts';
+import { firstRemedy } from '../core/health/remedies.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
 import { isDiskFull } from '../core/memberFailure.ts';
@@ -107,12 +108,23 @@ function fullDisks(input: StallInput): readonly Pick<Problem, 'by' | 'remedies'>
 }
 
 /** From the least to the most destructive. */
-export function remediesStatus(input: StallInput, phase: Phase): Pick<MongoDBStatus, 'remedies'> {
+export function remediesStatus(
+  input: StallInput,
+  phase: Phase,
+  health: Health,
+): Pick<MongoDBStatus, 'remedies'> {
   const settled = phase === 'Ready' || phase === 'Suspended';
-  const remedies = [
+  const known = [
     ...(settled ? [] : [...silentAgents(input), ...fullDisks(input)]),
     ...blockingProblems(input),
-  ]
+  ];
+  const first = known.some(({ remedies }) => remedies.length > 0)
+    ? null
+    : firstRemedy(
+        health,
+        input.state.members.map(({ name }) => name),
+      );
+  const remedies = (first === null ? known : [{ by: first.reason, remedies: [first.remedy] }])
     .flatMap(({ by: reason, remedies }) =>
       remedies.map((remedy) => {
         const command = remedyCommand(remedy, scopeOf(input.desired));

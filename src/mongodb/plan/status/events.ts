@@ -1,14 +1,14 @@
 /** Derives events from two consecutive statuses. Unplanned changes are warnings. */
 import { formatDuration, type Millis } from '../../../base/units.ts';
+import { isMemberProblem, isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { EventDraft } from '../core/events.ts';
+import { faultText } from '../core/health/text.ts';
 
-/** `ours`: the members in a planned disruption (`plannedDisruptions`). */
 export function eventsFor(
   before: MongoDBStatus | null,
   after: MongoDBStatus,
   now: Millis,
-  ours: ReadonlySet<string> = new Set(),
 ): readonly EventDraft[] {
   const events: EventDraft[] = [];
   if (after.primary !== undefined && before?.primary !== after.primary) {
@@ -24,7 +24,7 @@ export function eventsFor(
   if (space?.status === 'False' && before?.conditions.find((c) => c.type === 'DiskSpace')?.status !== 'False')
     events.push({ type: 'Warning', reason: 'DiskSpaceLow', message: space.message });
   events.push(...operationEvents(before, after), ...overrideEvents(before, after));
-  events.push(...memberEvents(before, after, ours));
+  events.push(...memberEvents(before, after), ...outageEvents(before, after));
   // The phase change comes last, so that it follows its causes.
   if (before?.phase !== after.phase && after.phase !== undefined) {
     const bad = after.phase === 'Degraded' || after.phase === 'Failed';
@@ -75,11 +75,21 @@ function readyAfter(before: MongoDBStatus, now: Millis): string {
   return since === undefined ? '' : ` after ${formatDuration(Math.max(0, now - Date.parse(since)))}`;
 }
 
-function memberEvents(
+/** The start and end of an unplanned outage. */
+function outageEvents(
   before: MongoDBStatus | null,
-  after: MongoDBStatus,
-  ours: ReadonlySet<string>,
-): EventDraft[] {
+  { health, message = '' }: MongoDBStatus,
+): readonly EventDraft[] {
+  const was = before?.health;
+  if (health === undefined) return [];
+  if (health.state === 'Down' && was?.state !== 'Down')
+    return [{ type: 'Warning', reason: 'NotWritable', message }];
+  return (was?.state === 'Down' || was?.state === 'Unknown') && isWritable(health)
+    ? [{ type: 'Normal', reason: 'Writable', message: 'the database accepts writes' }]
+    : [];
+}
+
+function memberEvents(before: MongoDBStatus | null, after: MongoDBStatus): EventDraft[] {
   const events: EventDraft[] = [];
   // Members are expected to stop during deletion.
   if (after.phase === 'Deleting') return events;
@@ -96,21 +106,23 @@ function memberEvents(
     if (old === undefined || old.health === member.health || member.stage === 'removing') continue;
     if (member.health === 'healthy')
       events.push({ type: 'Normal', reason: 'MemberHealthy', message: `${member.name} is ${member.state}` });
-    else if (old.health === 'healthy') {
-      const kept = member.maintenance !== undefined;
-      const bad = member.health === 'unknown' ? 'MemberUnreachable' : 'MemberUnhealthy';
-      const wanted = ours.has(member.name);
-      const reason = kept ? 'MemberInMaintenance' : wanted ? 'MemberInterrupted' : bad;
-      const said = member.message ?? `is ${member.state ?? 'unknown'}`;
-      const message = names(said, member.name) ? said : `${member.name} ${said}`;
-      events.push({ type: kept || wanted ? 'Normal' : 'Warning', reason, message });
-    }
+    else if (old.health === 'healthy') events.push(...faultEvents(member, after));
   }
   return events;
 }
 
-/** Whether the message already contains the member's name. */
-const names = (said: string, member: string): boolean => said.split(/[\s,:;()]+/).includes(member);
+/** A secondary that only lacks a primary has no problem of its own. */
+function faultEvents({ name, health, failure }: MemberStatus, after: MongoDBStatus): readonly EventDraft[] {
+  const problem = after.health?.problems.find((each) => isMemberProblem(each) && each.members.includes(name));
+  if (problem === undefined) return [];
+  const fault = faultText(problem.cause as MemberCause, [name], problem.lock);
+  const message = problem.cause === 'ProcessExited' && failure !== undefined ? `${fault}: ${failure}` : fault;
+  if (problem.expected)
+    return [{ type: 'Normal', reason: problem.lock ? 'MemberInMaintenance' : 'MemberInterrupted', message }];
+  return [
+    { type: 'Warning', reason: health === 'unknown' ? 'MemberUnreachable' : 'MemberUnhealthy', message },
+  ];
+}
 
 /** The start and end of a member replacement. */
 function replacementEvents(

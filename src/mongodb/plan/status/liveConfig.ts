@@ -100,15 +100,6 @@ function settingsWarnings(view: MemberView, all: readonly MemberView[]): readonl
     : [`settings of ${view.member.replicaSet} were changed outside Belay: ${changed.join(', ')}`];
 }
 
-/** Says so if the healthy members of a replica set acknowledge majority writes, but not those with its default write concern. */
-export function stalledDefaultWrites(members: readonly MemberView[]): string | null {
-  if (members[0] === undefined) return null;
-  const set = replicaSetOf(members[0], members);
-  return onlyDefaultFails(set, [])
-    ? `writes with the default write concern w:${set.writeConcern} may be stalled`
-    : null;
-}
-
 const onlyDefaultFails = (set: ReplicaSetModel, stopping: readonly string[]): boolean =>
   checkAvailability(set, stopping).writeProblem !== null &&
   checkAvailability({ ...set, writeConcern: 'majority' }, stopping).writeProblem === null;

@@ -12,12 +12,13 @@ import {
   primaryOf,
   quorumOf,
 } from '../core/interpret.ts';
-import { holderOf, maintenanceText } from '../core/maintenanceLocks.ts';
-import { withoutElapsedTime } from '../core/planner.ts';
+import { holderOf, lockStatus, maintenanceText } from '../core/maintenanceLocks.ts';
+import { failureOf } from '../core/memberFailure.ts';
+import { settingsOf } from '../core/memberSettings.ts';
 import type { ReplicaSetState } from '../core/replicaSetState.ts';
 import { pendingOf } from '../core/state.ts';
 import { isRouter, memberHost } from '../core/topology.ts';
-import type { Desired, InMaintenance, MemberState, Observed, State } from '../core/types.ts';
+import type { Desired, MemberState, Observed, State } from '../core/types.ts';
 import { newestRunOf } from '../core/versions.ts';
 import { liveConfigStatus, restrictionStatus } from './liveConfig.ts';
 
@@ -44,6 +45,7 @@ export function memberStatus(
   const { member, database, facts } = view;
   const holder = holderOf(observed, member.name);
   const row = configRowOf(view, all) ?? shownRow(view, all);
+  const failure = failureOf(view);
   const lag = lagOf(view, all);
   const health: MemberHealth = facts === null ? 'unknown' : isHealthy(view, all) ? 'healthy' : 'unhealthy';
   const shown = shownState(view, all);
@@ -77,7 +79,8 @@ export function memberStatus(
     stage: desired.suspend && member.serviceId === null ? 'suspended' : member.stage,
     ...(member.replacement === undefined ? {} : { replaces: member.replacement.of }),
     ...(message === null ? {} : { message }),
-    ...(holder === null ? {} : { maintenance: maintenanceStatus(holder) }),
+    ...(failure === null ? {} : { failure: failure.message }),
+    ...(holder === null ? {} : { maintenance: lockStatus(holder) }),
     ...(syncPercent == null ? {} : { progressPercent: syncPercent }),
     ...(facts === null && view.observed?.observedAt
       ? { lastSeen: new Date(view.observed.observedAt).toISOString() }
@@ -112,22 +115,6 @@ function volumeSize(state: State, { name, volumeId, volumeBytes }: MemberState):
 const startedAt = (process: ProcessFacts | undefined): Partial<MemberStatus> =>
   process?.kind === 'running' ? { startedAt: new Date(process.since).toISOString() } : {};
 
-export function settingsOf({
-  votes,
-  priority,
-  hidden = false,
-  secondaryDelaySecs = 0,
-  tags = {},
-}: ConfigMember): Partial<MemberStatus> {
-  return {
-    votes,
-    priority,
-    hidden,
-    ...(secondaryDelaySecs > 0 ? { secondaryDelaySecs } : {}),
-    ...(Object.keys(tags).length > 0 ? { tags } : {}),
-  };
-}
-
 /** The member may get its vote before an observation shows it. Availability checks must account for that. */
 function getsVote(member: MemberState, plan: Plan): boolean {
   const votes = (step: Step): boolean =>
@@ -135,12 +122,6 @@ function getsVote(member: MemberState, plan: Plan): boolean {
     step.config.members.some((row) => row.host === memberHost(member) && row.votes === 1);
   return member.voteSent === true || (plan.act?.steps.some(votes) ?? false);
 }
-
-export const maintenanceStatus = ({ task, owner, until }: InMaintenance): MemberStatus['maintenance'] => ({
-  task,
-  owner,
-  ...(until === null ? {} : { until: new Date(until).toISOString() }),
-});
 
 /** Without a primary, uses the newest configuration that any member reports. */
 function shownRow({ member }: MemberView, all: readonly MemberView[]): ConfigMember | undefined {
@@ -156,7 +137,7 @@ function shownRow({ member }: MemberView, all: readonly MemberView[]): ConfigMem
 
 function memberMessage(view: MemberView, plan: Plan): string | null {
   const wait = plan.waits.find((w) => w.member === view.member.name);
-  if (wait) return withoutElapsedTime(wait.detail);
+  if (wait) return wait.detail;
   if (view.facts?.configError) return view.facts.configError;
   if (view.facts?.process.kind === 'exited') return view.facts.process.message;
   return view.member.replacement === undefined ? null : `replaces ${view.member.replacement.of}`;

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { availabilityObstacle } from '../../changes/rollout/availability.ts';
 import { failedPeer } from '../../lifecycle/pods/disruptions.ts';
-import { driftWarnings, stalledDefaultWrites } from '../../status/liveConfig.ts';
+import { driftWarnings } from '../../status/liveConfig.ts';
 import { freshHealth } from '../freshHealth.ts';
 import { isHealthy, type MemberView, quorumOf, replicaSetOf, views } from '../interpret.ts';
 import { memberHost } from '../topology.ts';
@@ -103,17 +103,3 @@ test('only a member without a process is known to be stopped', () => {
   const health = freshHealth([{ name: 'a' }, { name: 'b' }, { name: 'c' }], [...facts, null]);
   expect(['a', 'b', 'c'].filter((name) => health.get(name)?.stopped)).toEqual(['a']);
 });
-
-test.each([
-  [3, 'writes with the default write concern w:3 may be stalled'],
-  [2, null],
-])(
-  'the status says whether an outage stalls the default write concern w:%i',
-  (defaultWriteConcern, expected) => {
-    const all = views(state, seen(state, want, ['PRIMARY', 'SECONDARY', null])).map((view) => ({
-      ...view,
-      database: view.database && { ...view.database, replication: { defaultWriteConcern } },
-    }));
-    expect(stalledDefaultWrites(all)).toBe(expected);
-  },
-);

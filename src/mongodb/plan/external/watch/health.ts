@@ -2,10 +2,10 @@
 import { splitHostPort } from '../../../../base/address.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
-import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { DatabaseFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { ReplicaSetModel } from '../../core/availability/check.ts';
 import type { FreshHealth } from '../../core/freshHealth.ts';
-import { isHealthy, type MemberView, replicaSetOf, view } from '../../core/interpret.ts';
+import { isHealthy, type MemberView, remoteView, replicaSetOf } from '../../core/interpret.ts';
 import { plannedMember } from '../../core/state.ts';
 
 export type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
@@ -34,20 +34,6 @@ export interface WatchedHealth {
 /** Differs from the names of the members that would replace it in an adoption. */
 export const watchedName = (database: string, id: number): string => `${database}-ext-${id}`;
 
-/** What an agent would report of this member. */
-export const factsOf = (reading: Reading | undefined): MemberFacts | null =>
-  reading?.kind !== 'data'
-    ? null
-    : {
-        serviceId: '',
-        configVersion: 0,
-        configError: null,
-        process: { kind: 'running', pid: 0, since: reading.startedAt, adopted: true },
-        database: reading.database,
-        certificate: null,
-        volume: null,
-      };
-
 /** A member that does not answer the control plane is not healthy, whatever its heartbeats say. */
 export function watchedHealth(
   database: string,
@@ -61,12 +47,8 @@ export function watchedHealth(
     if (arbiterOnly) continue;
     const name = watchedName(database, _id);
     const member = { ...plannedMember(group, _id), name, ...splitHostPort(host) };
-    const seen = view(member, {
-      name,
-      connected: true,
-      observedAt: null,
-      facts: factsOf(readings.get(host)),
-    });
+    const reading = readings.get(host);
+    const seen = remoteView(member, reading?.kind === 'data' ? reading : null);
     // The availability model knows that a delayed voter acknowledges no writes.
     views.set(host, { ...seen, lagLimit: timing.maxReplicationLag + votes * secondaryDelaySecs * SECOND });
   }

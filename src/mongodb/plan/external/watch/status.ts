@@ -5,9 +5,14 @@ import type { Timing } from '../../../../model/kinds/timing.ts';
 import type { Condition, Phase } from '../../../../model/meta.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { checkAvailability } from '../../core/availability/check.ts';
+import { causeOf } from '../../core/health/faults.ts';
+import { type Assessment, assessHealth } from '../../core/health/health.ts';
+import { firstRemedy } from '../../core/health/remedies.ts';
+import type { Fault } from '../../core/health/types.ts';
 import { lagOf } from '../../core/interpret.ts';
+import { lockStatus } from '../../core/maintenanceLocks.ts';
+import { settingsOf } from '../../core/memberSettings.ts';
 import type { InMaintenance } from '../../core/types.ts';
-import { maintenanceStatus, settingsOf } from '../../status/memberStatus.ts';
 import {
   isStopped,
   type WatchedHealth,
@@ -43,7 +48,7 @@ export function watchedStatus(input: WatchInput): WatchStatus {
   const members = rows.map((row) => memberStatus(row, setName, health, input));
   const primary = members.find(({ state, health }) => state === 'PRIMARY' && health === 'healthy');
   const leader = [...health.views.values()].find(({ member }) => member.name === primary?.name)?.database;
-  const { voters, availableVoters, majority, writeProblem } = checkAvailability(health.model);
+  const { voters, availableVoters, majority } = checkAvailability(health.model);
   const { writeConcern, writeConcernTags } = health.model;
   const fcv = leader?.featureCompatibilityVersion ?? input.before?.featureCompatibilityVersion;
   const set: ReplicaSetStatus = {
@@ -58,17 +63,17 @@ export function watchedStatus(input: WatchInput): WatchStatus {
     ...(writeConcern !== 'majority' && { defaultWriteConcern: writeConcern }),
     ...(writeConcernTags && { writeConcernTags }),
   };
-  const unhealthy = members.filter((member) => member.health !== 'healthy');
-  const writes = primary === undefined ? 'no primary is known' : writeProblem;
-  const planned = writes === null && unhealthy.every(({ maintenance }) => maintenance !== undefined);
-  const phase = !planned ? 'Degraded' : unhealthy.length === 0 ? 'Ready' : 'Reconciling';
-  const faults = unhealthy.map((member) => `${member.name} ${faultOf(member)}`);
-  const ready = members.length - unhealthy.length;
-  const summary = `${ready} of ${members.length} members healthy (watched only)`;
+  const assessed = assess(setName, members, health);
+  const phase = phaseOf(assessed);
+  const first = firstRemedy(assessed.health, []);
+  const ready = members.filter((member) => member.health === 'healthy').length;
+  const message = assessed.summary ?? `${ready} of ${members.length} members healthy (watched only)`;
   const [version, ...others] = new Set(members.flatMap((member) => member.version ?? []));
   const visible = rows.filter(({ hidden, arbiterOnly }) => !hidden && !arbiterOnly).map(({ host }) => host);
   return {
-    ...header(input, phase, [summary, ...(writes === null ? [] : [writes]), ...faults].join('; '), null),
+    ...header(input, phase, message, null),
+    health: assessed.health,
+    ...(first && { remedies: [{ reason: first.reason, ...first.remedy, losesData: false }] }),
     warnings: [
       ...(rows.length === expected.members
         ? []
@@ -90,10 +95,24 @@ export function watchedStatus(input: WatchInput): WatchStatus {
   };
 }
 
-const faultOf = ({ maintenance, message, state }: MemberStatus): string =>
-  maintenance === undefined
-    ? `is ${state === 'SECONDARY' ? 'lagging or cut off' : state}${message === undefined ? '' : `: ${message}`}`
-    : `is in maintenance (task ${maintenance.task})`;
+function assess(name: string, members: readonly MemberStatus[], { views, model }: WatchedHealth): Assessment {
+  const all = [...views.values()];
+  const faults = members.flatMap(({ name: member, health, state, maintenance: lock }): Fault[] => {
+    if (health === 'healthy') return [];
+    const view = all.find((each) => each.member.name === member);
+    const silent = state === 'DOWN' ? 'ProcessExited' : 'Unresponsive';
+    // The time matters only for a process that does not answer.
+    const cause = view?.database ? causeOf(view, all, all, Number.POSITIVE_INFINITY) : silent;
+    if (cause === null) return [];
+    return [
+      lock ? { member, cause: 'Maintenance', planned: 'stopped', lock } : { member, cause, planned: null },
+    ];
+  });
+  return assessHealth({ sets: [{ name, views: all, model, faults, shared: true }] });
+}
+
+const phaseOf = ({ health: { state, problems } }: Assessment): Phase =>
+  state !== 'Healthy' ? 'Degraded' : problems.length === 0 ? 'Ready' : 'Reconciling';
 
 /** The last known members stay listed, so that their hosts are not mistaken for empty ones and locked. */
 function unobserved(input: WatchInput): WatchStatus {
@@ -101,7 +120,8 @@ function unobserved(input: WatchInput): WatchStatus {
   const failures = [...observation.readings].flatMap(([host, reading]) =>
     reading.kind === 'failed' ? `${host}: ${reading.message}` : [],
   );
-  const cause = problem ?? (failures.slice(0, 3).join('; ') || 'no data-bearing member is listed');
+  const more = failures.length > 1 ? ` (and ${failures.length - 1} more)` : '';
+  const cause = problem ?? `${failures[0] ?? 'no data-bearing member is listed'}${more}`;
   const message = `the replica set cannot be observed: ${cause}`;
   const members = (before?.members ?? []).map(
     ({ lagMillis: _, maintenance: __, message: ___, ...member }): MemberStatus => ({
@@ -111,8 +131,18 @@ function unobserved(input: WatchInput): WatchStatus {
       health: 'unknown',
     }),
   );
+  const model = { members: [], writeConcern: 'majority' };
+  const sets = (before?.replicaSets ?? []).map(({ name }) => ({
+    name,
+    views: [],
+    model,
+    faults: [],
+    shared: true,
+  }));
   return {
     ...header(input, members.length === 0 ? 'Failed' : 'Degraded', message, 'WatchFailed'),
+    health: assessHealth({ sets }).health,
+    blocks: [{ reason: 'WatchFailed', members: [], message }],
     warnings: [],
     readyMembers: 0,
     totalMembers: members.length || input.expected.members,
@@ -150,7 +180,7 @@ function header(
 
 function lockOf(member: string, { holderOf }: WatchInput): Pick<MemberStatus, 'maintenance'> {
   const holder = holderOf(member);
-  return holder === null ? {} : { maintenance: maintenanceStatus({ ...holder, member }) };
+  return holder === null ? {} : { maintenance: lockStatus(holder) };
 }
 
 function memberStatus(

@@ -63,7 +63,7 @@ test('A7.4 QRM-01 a set that ran and has no primary takes no writes: it is Degra
   const state = running(want);
   const is = statusOf(seen(state, want, LEADERLESS), state);
   expect([is.phase, is.primary]).toEqual(['Degraded', undefined]);
-  expect(is.message).toContain('no primary is elected, so writes are stopped');
+  expect(is.message).toContain('writes and primary reads are stopped: orders has no primary');
   expect(is.conditions.find((c) => c.type === 'Ready')).toMatchObject({
     status: 'False',
     reason: 'Degraded',
@@ -82,9 +82,12 @@ test('A7.4 the election after a hand-over of ours is work in progress, one that 
   ]);
 });
 
-test('A7.4 while nobody reports the rest, a missing primary is not known rather than not there', () => {
+test('A7.4 a set without a primary names the members that are unreachable', () => {
   const want = desired({}, 5);
   const state = running(want);
   const is = statusOf(seen(state, want, ['SECONDARY', 'SECONDARY', 'SECONDARY', null, null]), state, want);
-  expect([is.phase, is.message]).toEqual(['Degraded', expect.stringContaining('no primary is known')]);
+  expect([is.phase, is.message]).toEqual([
+    'Degraded',
+    expect.stringContaining('orders-3 and orders-4 are unreachable'),
+  ]);
 });

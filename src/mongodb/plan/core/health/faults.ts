@@ -1,0 +1,59 @@
+/** Finds the cause of a member's fault in the reports of its agent and its peers. */
+import { MINUTE, type Millis } from '../../../../base/units.ts';
+import type { MemberCause } from '../../../../model/kinds/health.ts';
+import { isHealthy, isStopping, lagOf, type MemberView, peerReportingDown, stateOf } from '../interpret.ts';
+import { failureOf } from '../memberFailure.ts';
+import { isRouter, memberHost } from '../topology.ts';
+import { heartbeatsOf, knowsPrimary } from './service.ts';
+
+/** A process of this age that does not answer yet has been restarted. An older one has stopped answering. */
+const RECENT_START: Millis = MINUTE;
+
+/**
+ * Null if the member is healthy, or only lacks a primary. `set` is its replica set, or for a router the config servers.
+ */
+export function causeOf(
+  view: MemberView,
+  set: readonly MemberView[],
+  all: readonly MemberView[],
+  now: Millis,
+): MemberCause | null {
+  if (isHealthy(view, all)) return null;
+  if (view.facts === null && heartbeatsOf(memberHost(view.member), set).some(({ healthy }) => healthy))
+    return 'AgentNotConnected';
+  const failure = failureOf(view);
+  if (view.facts === null) return failure?.persistent ? failure.cause : 'HostUnreachable';
+  if (failure !== null) return failure.cause;
+  if (isStopping(view)) return 'Restarting';
+  if (view.database === null || stateOf(view) === 'STARTUP') return processCause(view, now);
+  if (isRouter(view.member)) return knowsPrimary(set) ? 'ConfigServersUnreachable' : null;
+  return replicationCause(view, set, all);
+}
+
+function processCause({ member, facts, database }: MemberView, now: Millis): MemberCause {
+  const process = facts?.process;
+  if (member.unresponsiveSince !== undefined) return 'Unresponsive';
+  if (process?.kind === 'starting') return process.answered ? 'Unresponsive' : 'ProcessExited';
+  if (process?.kind !== 'running' || now - process.since < RECENT_START) return 'ProcessExited';
+  return database === null ? 'Unresponsive' : 'NotReplicating';
+}
+
+function replicationCause(
+  view: MemberView,
+  set: readonly MemberView[],
+  all: readonly MemberView[],
+): MemberCause | null {
+  const state = stateOf(view);
+  if (state === 'STARTUP2') return 'InitialSync';
+  if (state === 'PRIMARY' || peerReportingDown(view, all) !== null) return 'Partitioned';
+  if (state !== 'SECONDARY') return 'NotReplicating';
+  if (!knowsPrimary(set)) return missesRunningPeer(view, set) ? 'Partitioned' : null;
+  return lagOf(view, all) === null && missesRunningPeer(view, set) ? 'Partitioned' : 'Lagging';
+}
+
+const missesRunningPeer = ({ database }: MemberView, set: readonly MemberView[]): boolean =>
+  set.some(
+    (peer) =>
+      (stateOf(peer) === 'SECONDARY' || stateOf(peer) === 'PRIMARY') &&
+      database?.peers.some(({ host, state }) => state === 'DOWN' && host === memberHost(peer.member)),
+  );

@@ -1,0 +1,145 @@
+/** Decides whether one replica set serves reads and writes, from its members' reports and heartbeats. */
+import type { OutageCause, Reads, Writes } from '../../../../model/kinds/health.ts';
+import type { ConfigMember, MemberStateName, PeerFacts } from '../../../../protocol/facts.ts';
+import { checkAvailability, isVoter, majority, type SetMember } from '../availability/check.ts';
+import {
+  hasEnded,
+  isCutOff,
+  isStopping,
+  latestConfigOf,
+  type MemberView,
+  primaryOf,
+  stateOf,
+} from '../interpret.ts';
+import { memberHost } from '../topology.ts';
+import type { ServingSet } from './types.ts';
+
+export interface Service {
+  readonly reads: Reads;
+  readonly writes: Writes;
+  /** Why writes are not served. */
+  readonly outage?: OutageCause;
+  /** The members that the outage lacks. */
+  readonly missing?: readonly string[];
+  /** The missing members do not report, so they may still serve on the other side of a network partition. */
+  readonly inferred?: boolean;
+  /** Writes work, and would survive the failure of any one member. */
+  readonly tolerant?: boolean;
+}
+
+const REPLICATING: readonly (MemberStateName | null)[] = ['PRIMARY', 'SECONDARY', 'ARBITER'];
+const VOTING: readonly (MemberStateName | null)[] = [...REPLICATING, 'RECOVERING', 'ROLLBACK', 'STARTUP2'];
+
+/** A member that was dropped from the configuration knows only the past. */
+const isReporter = (view: MemberView): boolean => !view.member.excluded && VOTING.includes(stateOf(view));
+
+/** How the other members of `set` see the member at `host`. */
+export const heartbeatsOf = (host: string | null, set: readonly MemberView[]): readonly PeerFacts[] =>
+  set
+    .filter((view) => isReporter(view) && memberHost(view.member) !== host)
+    .flatMap(({ database }) => database?.peers.find((peer) => peer.host === host) ?? []);
+
+/** The primary, or else a member whose heartbeats reach a primary that does not report. Null if no primary is known. */
+function witnessOf(set: readonly MemberView[]): MemberView | null {
+  const primary = primaryOf(set);
+  if (primary !== null) return primary;
+  const speaksForItself = (host: string): boolean =>
+    set.some((view) => memberHost(view.member) === host && (view.database !== null || hasEnded(view)));
+  const follows = ({ database }: MemberView): boolean =>
+    database?.peers.some(
+      ({ host, state, healthy }) => healthy && state === 'PRIMARY' && !speaksForItself(host),
+    ) === true;
+  return set.find((view) => isReporter(view) && follows(view)) ?? null;
+}
+
+export const knowsPrimary = (set: readonly MemberView[]): boolean => witnessOf(set) !== null;
+
+/** A member of the replica set configuration. */
+interface Row extends SetMember {
+  readonly hidden: boolean;
+  /** Null if it is down or unknown. */
+  readonly state: MemberStateName | null;
+  /** Its own report is missing. */
+  readonly silent: boolean;
+  /** Also true if nothing but the lack of its report makes it unhealthy. */
+  readonly healthy: boolean;
+}
+
+function rowOf(
+  member: SetMember,
+  entry: ConfigMember,
+  { views }: ServingSet,
+  witness: MemberView | null,
+): Row {
+  const view = views.find((each) => memberHost(each.member) === entry.host);
+  const row = { ...member, hidden: entry.hidden === true, silent: (view?.facts ?? null) === null };
+  if (view !== undefined && (hasEnded(view) || isStopping(view) || isCutOff(view, views)))
+    return { ...row, state: null };
+  const heartbeats = heartbeatsOf(entry.host, witness === null ? views : [witness]);
+  const reached = heartbeats.find(({ healthy }) => healthy);
+  if (view?.database != null) {
+    const unreached = witness !== null && heartbeats.some(({ state }) => state === 'DOWN');
+    return { ...row, state: unreached ? null : stateOf(view) };
+  }
+  const lag = reached?.state === 'PRIMARY' ? 0 : (reached?.lagMillis ?? Number.POSITIVE_INFINITY);
+  const healthy = member.healthy || lag <= (witness?.lagLimit ?? 0);
+  return { ...row, state: reached?.state ?? null, healthy };
+}
+
+export function serviceOf(set: ServingSet): Service {
+  const { views, model } = set;
+  const config = views[0] && latestConfigOf(views[0], views);
+  if (!config || !views.some(isReporter)) return withoutReports(set);
+  const witness = witnessOf(views);
+  // The model lists the members in the order of the configuration.
+  const rows = config.members.flatMap((entry, i) => {
+    const member = model.members[i];
+    return member === undefined ? [] : rowOf(member, entry, set, witness);
+  });
+  return witness === null ? withoutPrimary(rows) : withPrimary(set, rows);
+}
+
+function withoutReports({ views, shared }: ServingSet): Service {
+  const mayRun = ({ member, facts, database }: MemberView): boolean =>
+    member.serviceId !== null &&
+    (facts === null || (database === null && facts.process.kind === 'running' && !isStuck(facts)));
+  return shared || views.some(mayRun)
+    ? { reads: 'Unknown', writes: 'Unknown', outage: 'NotObserved' }
+    : { reads: 'Unavailable', writes: 'Unavailable', outage: 'MajorityLost' };
+}
+
+const isStuck = ({ database }: NonNullable<MemberView['facts']>): boolean =>
+  database?.kind === 'unreachable' && database.stuck === true;
+
+function withoutPrimary(rows: readonly Row[]): Service {
+  const readable = rows.some(({ state, hidden }) => state === 'SECONDARY' && !hidden);
+  const stopped = { reads: readable ? 'Available' : 'Unavailable', writes: 'Unavailable' } as const;
+  const voters = rows.filter(isVoter);
+  const missing = voters.filter(({ state }) => !VOTING.includes(state));
+  const hasMajorityWithout = (absent: readonly Row[]): boolean =>
+    voters.length - absent.length >= majority(voters.length);
+  return {
+    ...stopped,
+    outage: hasMajorityWithout(missing) ? 'NoPrimary' : 'MajorityLost',
+    missing: missing.map(({ name }) => name),
+    inferred: missing.filter(({ silent }) => silent).length >= majority(voters.length),
+  };
+}
+
+function withPrimary({ model }: ServingSet, rows: readonly Row[]): Service {
+  const replicating = rows.map((row) => ({ ...row, healthy: REPLICATING.includes(row.state) }));
+  const present = { ...model, members: replicating };
+  const { writeProblem, availableVoters, majority: needed } = checkAvailability(present);
+  if (writeProblem !== null) {
+    const missing = replicating.filter(({ healthy, fsyncLocked }) => !healthy || fsyncLocked);
+    const names = missing.map(({ name }) => name);
+    return { reads: 'Available', writes: 'Stalled', outage: 'WriteConcernUnsatisfiable', missing: names };
+  }
+  const prompt = rows.map((row) => ({ ...row, healthy: row.healthy && REPLICATING.includes(row.state) }));
+  const delayed = checkAvailability({ ...model, members: prompt }).writeProblem !== null;
+  const isNeeded = ({ name }: Row): boolean =>
+    model.writeConcern !== 'majority' && checkAvailability(present, [name]).writeProblem !== null;
+  const acknowledging = replicating.filter((row) => row.healthy && isVoter(row) && !row.arbiter).length;
+  const tolerant = availableVoters > needed && acknowledging > needed && !replicating.some(isNeeded);
+  return { reads: 'Available', writes: delayed ? 'Delayed' : 'Available', tolerant };
+}

@@ -1,0 +1,102 @@
+/** The wording of health problems. Messages contain no commands, and no figures that change while a problem lasts. */
+import { formatList } from '../../../../base/units.ts';
+import {
+  type Health,
+  type HealthProblem,
+  isMemberProblem,
+  isOutage,
+  type LockStatus,
+  type MemberCause,
+  type OutageCause,
+} from '../../../../model/kinds/health.ts';
+import type { Service } from './service.ts';
+import type { ServingSet } from './types.ts';
+
+const MOST_CAUSES = 2;
+
+/** For one member, and for several if that differs. */
+const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
+  VolumeLost: ['has lost its volume', 'have lost their volumes'],
+  OutOfMemory: ['ran out of memory and was killed', 'ran out of memory and were killed'],
+  DataDamaged: ['has damaged data files', 'have damaged data files'],
+  DiskFull: ['has a full disk', 'have full disks'],
+  ProcessExited: ['stopped unexpectedly'],
+  HostUnreachable: ['is unreachable', 'are unreachable'],
+  Unresponsive: ['does not respond', 'do not respond'],
+  Partitioned: ['has lost contact with other members', 'have lost contact with other members'],
+  ConfigServersUnreachable: ['cannot reach the config servers'],
+  NotReplicating: ['is not replicating', 'are not replicating'],
+  Lagging: ['has not caught up with the primary', 'have not caught up with the primary'],
+  AgentNotConnected: [
+    'is running, but its agent is not connected',
+    'are running, but their agents are not connected',
+  ],
+  InitialSync: ['is in initial sync', 'are in initial sync'],
+  Starting: ['is starting', 'are starting'],
+  Restarting: ['is restarting', 'are restarting'],
+  Snapshot: ['is locked for a snapshot', 'are locked for a snapshot'],
+  Maintenance: ['is in maintenance', 'are in maintenance'],
+};
+
+export function faultText(cause: MemberCause, members: readonly string[], lock?: LockStatus): string {
+  const [one, several = one] = PREDICATES[cause];
+  const holder = lock === undefined ? '' : ` (task ${lock.task} of ${lock.owner})`;
+  return `${formatList(members)} ${members.length === 1 ? one : several}${holder}`;
+}
+
+export function outageText(cause: OutageCause, { name, model, electing }: ServingSet): string {
+  if (cause === 'MajorityLost') return `${name} has no majority`;
+  if (cause === 'NotObserved') return `no member of ${name} reports its state`;
+  if (cause === 'NoPrimary') return `${name} ${electing ? 'is electing a primary' : 'has no primary'}`;
+  const locked = model.members.filter(({ fsyncLocked }) => fsyncLocked).map((member) => member.name);
+  if (locked.length > 0) return `fsyncLock blocks writes on ${formatList(locked)}`;
+  return `too few members of ${name} can acknowledge w:${model.writeConcern}`;
+}
+
+type NamedService = Service & { readonly name?: string };
+
+function effectOf({ reads, writes }: Health, services: readonly NamedService[], sharded: boolean): string {
+  const worst = services.filter((service) => service.writes === writes);
+  const names = worst.flatMap(({ name }) => name ?? []);
+  const where = sharded && names.length === worst.length ? ` on ${formatList(names)}` : '';
+  switch (writes) {
+    case 'Available':
+      return services.every(({ tolerant }) => tolerant)
+        ? 'reads and writes work'
+        : 'writes work, but one more failure can stop them';
+    case 'Delayed':
+      return `writes may be slow${where}`;
+    case 'Unknown':
+      return `it is unknown whether reads and writes work${where}`;
+    case 'Stalled':
+      return `writes are not acknowledged${where}`;
+    case 'Unavailable': {
+      const what = reads === 'Available' ? 'writes and primary reads' : 'reads and writes';
+      return `${what} ${worst.every(({ inferred }) => inferred) ? 'appear to be' : 'are'} stopped${where}`;
+    }
+  }
+}
+
+/** The members' faults say more than the outage that follows from them. */
+function causesOf({ problems }: Health): readonly HealthProblem[] {
+  const faulty = problems.filter(isMemberProblem).flatMap(({ members }) => members);
+  const followsFromFaults = (problem: HealthProblem): boolean =>
+    isOutage(problem) && problem.members.length > 0 && problem.members.every((name) => faulty.includes(name));
+  return problems.filter((problem) => !followsFromFaults(problem));
+}
+
+export function summaryOf(
+  health: Health,
+  services: readonly NamedService[],
+  sharded: boolean,
+): string | null {
+  const causes = causesOf(health);
+  const [first] = causes;
+  if (first === undefined) return null;
+  if (first.cause === 'RestoreFailed') return first.message;
+  const restore = causes.find(({ cause }) => cause === 'Restoring');
+  if (restore !== undefined && health.state !== 'Down') return `service is interrupted: ${restore.message}`;
+  const shown = causes.slice(0, MOST_CAUSES).map(({ message }) => message);
+  const more = causes.length > MOST_CAUSES ? ` (and ${causes.length - MOST_CAUSES} more)` : '';
+  return `${effectOf(health, services, sharded)}: ${shown.join('; ')}${more}`;
+}

@@ -1,0 +1,232 @@
+/** The input of the health assessment for a managed database: which members serve, and which faults are planned. */
+import { splitHostPort } from '../../../base/address.ts';
+import type { Millis } from '../../../base/units.ts';
+import { isWritable, type MemberCause } from '../../../model/kinds/health.ts';
+import { isAdoptionAt } from '../core/activity/adoption.ts';
+import { snapshotMember } from '../core/activity/backup.ts';
+import { awaitsClone, leavesMongodToPbm } from '../core/activity/restore.ts';
+import type { Cluster } from '../core/cluster.ts';
+import { lacksVolume } from '../core/damage.ts';
+import { causeOf } from '../core/health/faults.ts';
+import { type Assessment, assessHealth, INACTIVE } from '../core/health/health.ts';
+import { heartbeatsOf } from '../core/health/service.ts';
+import type { Fault, ServingSet } from '../core/health/types.ts';
+import {
+  configRowOf,
+  lagOf,
+  latestConfigOf,
+  type MemberView,
+  peerReportingDown,
+  primaryOf,
+  remoteView,
+  replicaSetOf,
+  stateOf,
+  views,
+} from '../core/interpret.ts';
+import { ELECTION_GRACE, HEARTBEAT_GRACE } from '../core/limits.ts';
+import { holderOf, lockStatus } from '../core/maintenanceLocks.ts';
+import { failureOf } from '../core/memberFailure.ts';
+import type { ReplicaSetState } from '../core/replicaSetState.ts';
+import { isPlannedOutage } from '../core/resume.ts';
+import { plannedMember } from '../core/state.ts';
+import { isRouter, memberHost } from '../core/topology.ts';
+import type { MemberStage, State } from '../core/types.ts';
+import { backupState } from '../protection/backup/state.ts';
+import { holdOf } from '../protection/restore/planner.ts';
+
+interface Input extends Cluster {
+  readonly now: Millis;
+}
+
+interface Context extends Input {
+  readonly all: readonly MemberView[];
+  /** The member's replica set, or the config servers for a router. */
+  readonly set: readonly MemberView[];
+}
+
+export function clusterHealth(input: Input): Assessment {
+  const { state, desired, observed } = input;
+  const suspending = desired.suspend && (state.suspended || isPlannedOutage(state, desired));
+  if (desired.deleting !== null || suspending || awaitsClone(state)) return INACTIVE;
+  const all = views(state, observed);
+  const restoring = interruptingRestore(state);
+  const restoreFailure = holdOf(input)?.message;
+  const assessment = assessHealth({
+    sets: servingSets(state).map((set) => servingSet(input, all, set)),
+    ...(desired.sharded !== null && { routers: routersOf(input, all) }),
+    ...(restoring !== undefined && { restoring }),
+    ...(restoreFailure !== undefined && { restoreFailure }),
+  });
+  const resuming =
+    state.resumingSince !== undefined &&
+    restoreFailure === undefined &&
+    !isWritable(assessment.health) &&
+    !all.some((view) => failsPersistently(state, view));
+  return resuming ? INACTIVE : assessment;
+}
+
+/** A restore that keeps applications out and has not failed. */
+function interruptingRestore({ restore }: State): string | undefined {
+  const { exclusive, outcome, name } = restore?.active ?? {};
+  return exclusive && (outcome?.state ?? 'Succeeded') === 'Succeeded' ? name : undefined;
+}
+
+const isShared = (state: State): boolean =>
+  isAdoptionAt(state, 'Moving', 'AwaitingFinish', 'Finishing', 'Aborting');
+
+/** Config servers and shards serve once a shard is registered. A restore initiates the sets that have served again. */
+function servingSets(state: State): readonly ReplicaSetState[] {
+  if (isShared(state) || state.restore?.active?.exclusive) return state.replicaSets;
+  const ready = state.replicaSets.filter(({ stage }) => stage === 'ready');
+  const withData = ready.filter(({ role, registered }) => role === 'replicaSet' || registered);
+  return withData.length === 0
+    ? []
+    : ready.filter((set) => set.role === 'configServer' || withData.includes(set));
+}
+
+function servingSet(input: Input, all: readonly MemberView[], { name }: ReplicaSetState): ServingSet {
+  const shared = isShared(input.state);
+  const everyone = shared ? [...all, ...externalViews(input, all)] : all;
+  const set = everyone.filter(({ member }) => member.replicaSet === name);
+  const context = { ...input, all: everyone, set };
+  const model =
+    set[0] === undefined ? { members: [], writeConcern: 'majority' } : replicaSetOf(set[0], everyone);
+  const faults = [
+    ...set.flatMap((view) => faultOf(context, view) ?? []),
+    ...(shared ? absentVoters(context) : []),
+  ];
+  return { name, views: set, model, faults, shared, electing: isElecting(context, name) };
+}
+
+function routersOf(input: Input, all: readonly MemberView[]): { views: MemberView[]; faults: Fault[] } {
+  const routers = all.filter(({ member }) => isRouter(member));
+  const context = { ...input, all, set: all.filter(({ member }) => member.role === 'configServer') };
+  return { views: routers, faults: routers.flatMap((view) => faultOf(context, view) ?? []) };
+}
+
+/** The external voters of an adoption that respond, named by `host:port`. */
+function externalViews({ state, observed }: Input, managed: readonly MemberView[]): readonly MemberView[] {
+  const [set] = state.replicaSets;
+  if (set === undefined) return [];
+  const group = { name: set.name, memberPrefix: set.name, role: 'replicaSet', shardIndex: null } as const;
+  return (observed.adoption?.members ?? []).flatMap(({ host, database }, index) => {
+    if (database.kind !== 'reachable' || database.replicaSetId !== set.replicaSetId) return [];
+    const entry = database.config?.members.find((row) => row.host === host);
+    if (entry?.votes !== 1 || entry.arbiterOnly || managed.some(({ member }) => memberHost(member) === host))
+      return [];
+    const member = {
+      ...plannedMember(group, index),
+      name: host,
+      stage: 'active',
+      ...splitHostPort(host),
+    } as const;
+    return remoteView(member, { database, startedAt: 0 }, state.timing);
+  });
+}
+
+/** The external voters of an adoption that no member reaches. */
+function absentVoters({ set, all }: Context): readonly Fault[] {
+  const rows = (set[0] && latestConfigOf(set[0], all)?.members) ?? [];
+  return rows
+    .filter(({ host, votes }) => votes === 1 && !set.some(({ member }) => memberHost(member) === host))
+    .filter(({ host }) => heartbeatsOf(host, set).some(({ state }) => state === 'DOWN'))
+    .filter(({ host }) => !heartbeatsOf(host, set).some(({ healthy }) => healthy))
+    .map(({ host }) => ({ member: host, cause: 'HostUnreachable', planned: null }));
+}
+
+// ── planned faults ─────────────────────────────────────────────────────────────────────────────────────────────────
+
+const NOT_STARTED: readonly MemberStage[] = ['planned', 'imported', 'deployed'];
+const JOINING: readonly MemberStage[] = [...NOT_STARTED, 'healthy', 'syncing'];
+const RESTARTING: readonly MemberStage[] = ['reloading', 'upgrading'];
+
+/** Null for a member that is healthy, or that the replica set does not depend on yet or any more. */
+function faultOf(context: Context, view: MemberView): Fault | null {
+  const { state, observed, set, all, now } = context;
+  const { name: member } = view.member;
+  if (isSnapshotLocked(context, view)) return { member, cause: 'Snapshot', planned: 'stopped' };
+  const cause = lacksVolume(state, view.member) ? 'VolumeLost' : causeOf(view, set, all, now);
+  if (cause === null || isOutside(context, view)) return null;
+  const holder = holderOf(observed, member);
+  if (holder !== null) return { member, cause: 'Maintenance', planned: 'stopped', lock: lockStatus(holder) };
+  return {
+    member,
+    ...((!failsPersistently(state, view) && plannedAs(context, view, cause)) || { cause, planned: null }),
+  };
+}
+
+/** The member's report can still show the lock for a moment after the snapshot. */
+function isSnapshotLocked({ state, now, all }: Context, view: MemberView): boolean {
+  if (view.database === null) return false;
+  const locked = view.database.replication?.fsyncLocked === true;
+  if (snapshotMember(state) !== view.member.name)
+    return locked && state.backup !== undefined && isRecent(backupState(state).idleSince, now);
+  return locked || (lagOf(view, all) ?? 0) > view.lagLimit;
+}
+
+function isOutside(context: Context, view: MemberView): boolean {
+  const { stage, replacement } = view.member;
+  if (stage === 'removing') return !isConfigured(context, view) || stateOf(view) === 'REMOVED';
+  if (replacement === undefined && !NOT_STARTED.includes(stage)) return false;
+  return JOINING.includes(stage) && !votes(context, view) && !lacksVolume(context.state, view.member);
+}
+
+const entryOf = ({ all }: Context, view: MemberView): { readonly votes: 0 | 1 } | undefined =>
+  configRowOf(view, all) ??
+  latestConfigOf(view, all)?.members.find(({ host }) => host === memberHost(view.member));
+
+const isConfigured = (context: Context, view: MemberView): boolean =>
+  !isRouter(view.member) && entryOf(context, view) !== undefined;
+
+const votes = (context: Context, view: MemberView): boolean => entryOf(context, view)?.votes === 1;
+
+/** No planned work explains it. During a physical restore, PBM ends the processes. */
+const failsPersistently = (state: State, view: MemberView): boolean =>
+  lacksVolume(state, view.member) || (!leavesMongodToPbm(state) && failureOf(view)?.persistent === true);
+
+type Planned = Pick<Fault, 'cause' | 'planned'>;
+
+function plannedAs(context: Context, view: MemberView, cause: MemberCause): Planned | null {
+  const { state } = context;
+  const { member, facts } = view;
+  const settling: Planned = { cause: view.database === null ? 'Starting' : cause, planned: 'settling' };
+  if (state.resumingSince !== undefined) return settling;
+  if (interruptingRestore(state) !== undefined)
+    return facts === null && !NOT_STARTED.includes(member.stage) ? null : settling;
+  if (RESTARTING.includes(member.stage))
+    return member.awaitsStart && facts === null ? null : { cause: 'Restarting', planned: 'stopped' };
+  if (JOINING.includes(member.stage)) {
+    const down = facts === null || failureOf(view) !== null || member.unresponsiveSince !== undefined;
+    const missed = member.awaitsStart || member.excluded || member.lost || votes(context, view);
+    return (down && missed) || NOT_STARTED.includes(member.stage) ? null : settling;
+  }
+  return awaitsHeartbeat(context, view) ? settling : null;
+}
+
+const isRecent = (at: Millis | undefined, now: Millis, grace: Millis = HEARTBEAT_GRACE): boolean =>
+  at !== undefined && Math.abs(now - at) <= grace;
+
+const stepDownOf = ({ replicaSets }: State, name: string): Millis | undefined =>
+  replicaSets.find((set) => set.name === name)?.handedOverAt;
+
+const isElecting = ({ state, set, now }: Context, name: string): boolean =>
+  isRecent(stepDownOf(state, name), now, ELECTION_GRACE) && primaryOf(set) === null;
+
+/** The member is up, but some reports still describe the time before a planned restart or step-down. */
+function awaitsHeartbeat(context: Context, view: MemberView): boolean {
+  const { state, all, set, now } = context;
+  const role = stateOf(view);
+  if (role !== 'PRIMARY' && role !== 'SECONDARY') return false;
+  const hasRestarted = ({ member }: MemberView): boolean =>
+    RESTARTING.includes(member.stage) || isRecent(member.recoveredAt, now);
+  const reporter = peerReportingDown(view, all);
+  if (reporter !== null) return hasRestarted(view) || hasRestarted(reporter);
+  if (role === 'SECONDARY' && lagOf(view, all) !== null) return false;
+  const { replicaSet } = view.member;
+  return (
+    isElecting(context, replicaSet) ||
+    isRecent(stepDownOf(state, replicaSet), now) ||
+    hasRestarted(view) ||
+    (primaryOf(set) === null && set.some(hasRestarted))
+  );
+}
