@@ -11,9 +11,8 @@ import { openApiDocument } from '../src/server/rest/openapi.ts';
 import { chartFiles } from './chart.ts';
 import { cliReference } from './cliReference.ts';
 import { fieldReference } from './fieldReference.ts';
-import { MODULES } from './layers.ts';
+import { MODULES, PLANNER_LAYERS } from './layers.ts';
 
-const BEGIN = '<!-- generated: modules -->';
 const END = '<!-- /generated -->';
 
 /** The modules as a table and a diagram; arrows are imports. */
@@ -38,11 +37,24 @@ function modulesMarkdown(): string {
   ].join('\n');
 }
 
+const plannerMarkdown = (): string =>
+  [
+    '| path | holds |',
+    '|---|---|',
+    ...PLANNER_LAYERS.map(([name, purpose]) => `| \`${name}\` | ${purpose} |`),
+  ].join('\n');
+
+function withSection(text: string, name: string, content: string): string {
+  const marker = `<!-- generated: ${name} -->`;
+  const begin = text.indexOf(marker);
+  const end = text.indexOf(END, begin);
+  if (begin < 0 || end < 0) throw new Error(`ARCHITECTURE.md is missing the markers ${marker} and ${END}`);
+  return `${text.slice(0, begin + marker.length)}\n${content}\n${text.slice(end)}`;
+}
+
 function architecture(): string {
-  const text = readFileSync('ARCHITECTURE.md', 'utf8');
-  const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
-  if (begin < 0 || end < begin) throw new Error(`ARCHITECTURE.md is missing the markers ${BEGIN} and ${END}`);
-  return `${text.slice(0, begin + BEGIN.length)}\n${modulesMarkdown()}\n${text.slice(end)}`;
+  const text = withSection(readFileSync('ARCHITECTURE.md', 'utf8'), 'modules', modulesMarkdown());
+  return withSection(text, 'planner', plannerMarkdown());
 }
 
 const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string };

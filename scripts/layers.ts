@@ -125,6 +125,42 @@ export const MODULES: readonly Module[] = [
   },
 ];
 
+/** The folders and files of src/mongodb/plan, lowest first. Each may import only those before it. */
+export const PLANNER_LAYERS: readonly (readonly [path: string, purpose: string])[] = [
+  ['core/', 'inputs and decisions, member views, availability, health, step helpers, the operation queue'],
+  ['lifecycle/provisioning/', 'volumes, runtimes, binaries and first configs'],
+  ['lifecycle/bootstrap/', 'initiation and the first user'],
+  ['lifecycle/sharding/', 'adding shards'],
+  ['lifecycle/pods/', 'members that Kubernetes creates and deletes'],
+  ['lifecycle/removal/', 'suspension and deletion'],
+  ['lifecycle/membership/', 'scaling, member stages and replica set configurations'],
+  ['changes/tls/', 'rotation of certificates and CAs'],
+  ['changes/exposure/', 'public routes and horizons'],
+  ['changes/rollout/', 'restarts, upgrades, run-time settings, FCV, oplog size and switchovers'],
+  ['changes/balancer/', 'stopping the balancer for a rollout or on request'],
+  ['changes/keyfile/', 'keyfile rotation'],
+  ['changes/users/', 'system users, MongoDBUsers and password rotation'],
+  ['protection/backup/', 'PBM backups, snapshots, schedules and retention'],
+  ['protection/restore/', 'restores, clones and undo'],
+  ['protection/collectionRestore/', 'restoring one collection into a running database'],
+  ['protection/drill/', 'restore drills'],
+  ['repair/', 'lost hosts, damaged members, resyncs and replacements'],
+  ['external/discovery/', 'inspecting an external replica set'],
+  ['external/adoption/', 'taking one over'],
+  ['external/watch/', 'monitoring one'],
+  ['spec/', 'from a document to `Desired`; warnings about its fields'],
+  ['steps.ts', 'the table of steps'],
+  ['operations.ts', 'the table of operations'],
+  ['updateState.ts', 'the order of state updates'],
+  ['status/', 'conditions, events, limits of waits, warnings and remedies'],
+  ['plan.ts', 'the phases and the order of planners'],
+  ['preview/', '`belay plan`'],
+  ['index.ts', 'exports for other modules'],
+];
+
+/** The only exception: these assemble `State` and `Step`, so they may import types from each feature's `types.ts`. */
+export const PLANNER_UNIONS: readonly string[] = ['core/types.ts', 'core/decisions.ts'];
+
 /** Folders that must stay pure. Keep tsconfig.pure.json in step. */
 export const PURE_FOLDERS: readonly string[] = [
   ...MODULES.filter((module) => module.pure).map((module) => `src/${module.name}`),

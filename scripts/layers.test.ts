@@ -1,0 +1,63 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { PLANNER_LAYERS } from './layers.ts';
+
+const PLANNER = 'src/mongodb/plan/';
+
+interface Report {
+  readonly summary: {
+    readonly violations: readonly { readonly from: string; readonly rule: { readonly name: string } }[];
+  };
+}
+
+/** Runs the import check of `npm run check` on a planner that consists of these files. */
+function violations(files: Readonly<Record<string, string>>): readonly string[] {
+  const root = mkdtempSync(path.join(tmpdir(), 'belay-layers-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  writeFileSync(path.join(root, 'tsconfig.json'), '{}');
+  for (const [name, imports] of Object.entries(files)) {
+    const file = path.join(root, PLANNER, name);
+    mkdirSync(path.dirname(file), { recursive: true });
+    writeFileSync(file, `${imports}\nexport const value = 1;\nexport type Type = number;\n`);
+  }
+  const tool = path.resolve('node_modules/dependency-cruiser/bin/dependency-cruise.mjs');
+  const options = ['--config', path.resolve('.dependency-cruiser.mjs'), '--output-type', 'json'];
+  const { stdout } = spawnSync(process.execPath, [tool, ...options, 'src'], { cwd: root, encoding: 'utf8' });
+  const { summary } = JSON.parse(stdout) as Report;
+  return summary.violations.map(({ from, rule }) => `${from.slice(PLANNER.length)}: ${rule.name}`).sort();
+}
+
+const values = (from: string): string => `import { value as other } from '${from}';`;
+const types = (from: string): string => `import type { Type as Other } from '${from}';`;
+
+test('the import check reports imports against the order of the planner, and no others', () => {
+  expect(
+    violations({
+      'protection/restore/types.ts': '',
+      'protection/restore/state.ts': '',
+      'status/status.ts': '',
+      'repair/downward.ts': values('../protection/restore/state.ts'),
+      'core/any.test.ts': values('../status/status.ts'),
+      'core/types.ts': types('../protection/restore/types.ts'),
+      'core/guard.ts': types('../protection/restore/types.ts'),
+      'protection/backup/sameGroup.ts': values('../restore/state.ts'),
+      'repair/upward.ts': values('../status/status.ts'),
+      'core/decisions.ts': values('../protection/restore/types.ts') + types('../protection/restore/state.ts'),
+      'changes/unlisted/plan.ts': values('../../core/types.ts'),
+    }),
+  ).toEqual([
+    'changes/unlisted/plan.ts: planner:not-in-layers.ts',
+    'core/decisions.ts: planner:unions-import-only-types',
+    'core/decisions.ts: planner:unions-import-types-files',
+    'core/guard.ts: planner:core/',
+    'protection/backup/sameGroup.ts: planner:protection/backup/',
+    'repair/upward.ts: planner:repair/',
+  ]);
+}, 60_000);
+
+test('every layer of the planner exists', () => {
+  expect(PLANNER_LAYERS.filter(([name]) => !existsSync(PLANNER + name))).toEqual([]);
+});
