@@ -1,4 +1,4 @@
-/** Whether a database is addressed with `belay` or with `kubectl`. */
+/** Formats remedies and commands for `belay` or for `kubectl`, whichever addresses the database. */
 import { belay } from '../../../base/commandLine.ts';
 import { kubectl, kubectlCreate } from '../../../model/kubectl.ts';
 import { type RemedyScope, remedyCommand, remedyText } from '../../../model/remedy.ts';

@@ -1,4 +1,4 @@
-/** Platforms with dedicated runtimes: their CPU and memory, and services that exist or vanish without an agent's report. */
+/** Runtimes: the CPU and memory of dedicated ones, and services that exist or vanish without an agent's report. */
 
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
 import { cacheGb } from '../../core/configInputs.ts';
