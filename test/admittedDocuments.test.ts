@@ -6,7 +6,7 @@ import { renderConfig } from '../src/agent/config/render.ts';
 import { servicePaths } from '../src/agent/layout.ts';
 import { BelayError } from '../src/base/error.ts';
 import { makeRng, type Rng } from '../src/base/rng.ts';
-import { hideSnapshot, revealSnapshot } from '../src/channel/protocol.ts';
+import { decodeGoalConfig, encodeGoalConfig } from '../src/channel/protocol.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import { findKind, KINDS } from '../src/model/index.ts';
 import { nestConfig } from '../src/model/managedKeys.ts';
@@ -107,7 +107,7 @@ async function checkMember(desired: Desired, state: State, member: MemberState):
   );
   expect(dnsNames.filter((name) => !isDnsName(name.replace(/^\*\./, '').toLowerCase()))).toEqual([]);
 
-  const sent = revealSnapshot({
+  const sent = encodeGoalConfig({
     ...configInputs(state, desired, { ...member, port: member.port ?? 27_017 }, 1),
     certificatesOnline: false,
     caPem,
@@ -116,7 +116,7 @@ async function checkMember(desired: Desired, state: State, member: MemberState):
     monitor: await credentials.login(uid),
     nextMonitor: null,
   });
-  const received = hideSnapshot(JSON.parse(JSON.stringify(sent)));
+  const received = decodeGoalConfig(JSON.parse(JSON.stringify(sent)));
   const config = parse(renderConfig(received, servicePaths('/service'), '/data'));
   expect(config).toMatchObject(nestConfig(received.userConfig));
   expect(config.net.port).toBeLessThanOrEqual(65_535);

@@ -41,7 +41,7 @@ import { Operations } from './host/operations.ts';
 import { productionWarnings } from './host/productionNotes.ts';
 import { type Layout, openLayout } from './layout.ts';
 import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
-import { Member } from './member.ts';
+import { Member } from './member/member.ts';
 import { answerMonitor } from './monitor/answer.ts';
 import { quiesceMillis } from './process/quiesce.ts';
 import { Routes } from './routes/routes.ts';
@@ -68,7 +68,7 @@ export interface AgentOptions {
   readonly pbmInstaller?: Installer | null;
   /** Without it, snapshots are not supported. */
   readonly resticInstaller?: Installer | null;
-  /** Addresses members listen on when their snapshot says "all"; absent: really all. */
+  /** Addresses members listen on when their config says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   /** Absent: this host opens no public routes. */
   readonly public?: PublicSettings;
@@ -281,10 +281,10 @@ class Agent implements LocalAgent {
       inspectExternal: (request) => external.inspect(request),
       runExternal: (request, timeoutMillis, signal) => external.run(request, timeoutMillis, signal),
       preflight: (inputs) => preflights.ask(inputs),
-      publish: async (serviceId, snapshot, { unlessPrimary = false }) => {
+      publish: async (serviceId, config, { unlessPrimary = false }) => {
         const member = this.#member(serviceId);
         if (unlessPrimary) await member.refusePrimary();
-        member.publish(snapshot);
+        member.publish(config);
       },
       run: async (serviceId, command, options) => this.#member(serviceId).run(command, options),
       startOperation: async (operation) => this.#operations.start(operation),

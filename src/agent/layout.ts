@@ -6,7 +6,7 @@ export interface ServicePaths {
   readonly folder: string;
   readonly record: string;
   /** 0600: holds secrets. */
-  readonly snapshot: string;
+  readonly goalConfig: string;
   readonly config: string;
   readonly certificate: string;
   readonly ca: string;
@@ -71,7 +71,8 @@ export function servicePaths(folder: string): ServicePaths {
   return {
     folder,
     record: join(folder, 'service.json'),
-    snapshot: join(folder, 'snapshot.json'),
+    // The file name is that of the first release.
+    goalConfig: join(folder, 'snapshot.json'),
     config: join(folder, 'mongod.conf'),
     certificate: join(folder, 'tls', 'member.pem'),
     ca: join(folder, 'tls', 'ca.pem'),

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ownerOf } from '../../test/support/agent/bench.ts';
 import { type Scratch, scratch } from '../../test/support/agent/scratch.ts';
-import { snapshot } from '../../test/support/channel/facts.ts';
+import { goalConfig } from '../../test/support/channel/facts.ts';
 import { freePort } from '../../test/support/engine/freePort.ts';
-import { revealSnapshot } from '../channel/index.ts';
+import { encodeGoalConfig } from '../channel/index.ts';
 import type { MemberStateName } from '../protocol/facts.ts';
 import { layoutOf } from './layout.ts';
 import { checkMember, judgeLiveness, judgeReadiness, main } from './readiness.ts';
@@ -63,17 +63,20 @@ async function service(replicaSetId: string | null): Promise<string> {
   return paths.folder;
 }
 
-test('without a snapshot there is nothing to wait for; a member that does not answer counts only once its set exists', async () => {
+test('without a member config there is nothing to wait for; a member that does not answer counts only once its set exists', async () => {
   const folder = await service(null);
   expect(await checkMember(folder, false)).toEqual({ ok: true, reason: 'no configuration yet' });
-  const given = snapshot('x', { port: await freePort(), tlsMode: 'disabled' });
-  writeFileSync(join(folder, 'snapshot.json'), JSON.stringify(revealSnapshot(given)));
+  const given = goalConfig('x', { port: await freePort(), tlsMode: 'disabled' });
+  writeFileSync(join(folder, 'snapshot.json'), JSON.stringify(encodeGoalConfig(given)));
   expect(await checkMember(folder, false)).toEqual({ ok: true, reason: 'not initiated yet' });
   await service('0123456789abcdef01234567');
   expect((await checkMember(folder, false)).ok).toBe(false);
   expect((await checkMember(folder, true)).ok).toBe(false);
   expect(await main(['--member', 'orders-0', '--data', box.path])).toBe(1);
   expect(await main(['--member', 'nobody', '--data', box.path])).toBe(1);
-  writeFileSync(join(folder, 'snapshot.json'), JSON.stringify(revealSnapshot({ ...given, run: 'stopped' })));
+  writeFileSync(
+    join(folder, 'snapshot.json'),
+    JSON.stringify(encodeGoalConfig({ ...given, run: 'stopped' })),
+  );
   expect(await main([folder])).toBe(0);
 });

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Document } from 'mongodb';
 import { asBelayError, BelayError } from '../base/error.ts';
-import { hideSnapshot } from '../channel/index.ts';
+import { decodeGoalConfig } from '../channel/index.ts';
 import { codeOf } from '../driver/command.ts';
 import { readHello } from '../driver/replies.ts';
 import type { MemberStateName } from '../protocol/facts.ts';
@@ -66,14 +66,14 @@ export function judgeLiveness(seen: {
 
 /** The verdict about the member whose service folder this is. */
 export async function checkMember(folder: string, live: boolean): Promise<Verdict> {
-  const cached = readJson(servicePaths(folder).snapshot);
+  const cached = readJson(servicePaths(folder).goalConfig);
   if (cached === null) return yes('no configuration yet');
-  const snapshot = hideSnapshot(cached);
-  if (snapshot.run === 'stopped') return yes('stopped on request');
+  const config = decodeGoalConfig(cached);
+  if (config.run === 'stopped') return yes('stopped on request');
   const initiated = wasInitiated(folder);
-  if (!(await listens(snapshot.port))) return initiated ? no('not listening') : yes('not initiated yet');
+  if (!(await listens(config.port))) return initiated ? no('not listening') : yes('not initiated yet');
   try {
-    return await (live ? askLiveness(snapshot, initiated) : askReadiness(snapshot, initiated));
+    return await (live ? askLiveness(config, initiated) : askReadiness(config, initiated));
   } catch (failure) {
     return initiated ? no(asBelayError(failure).message) : yes('not initiated yet');
   }
@@ -88,8 +88,8 @@ function wasInitiated(folder: string): boolean {
   return (volume?.replicaSetId ?? null) !== null;
 }
 
-async function askReadiness(snapshot: MemberGoalConfig, initiated: boolean): Promise<Verdict> {
-  const client = openClient(endpointOf(snapshot), null);
+async function askReadiness(config: MemberGoalConfig, initiated: boolean): Promise<Verdict> {
+  const client = openClient(endpointOf(config), null);
   try {
     const reply = readHello(await client.db('admin').command({ hello: 1 }));
     return judgeReadiness(reply.state, initiated);
@@ -98,8 +98,8 @@ async function askReadiness(snapshot: MemberGoalConfig, initiated: boolean): Pro
   }
 }
 
-async function askLiveness(snapshot: MemberGoalConfig, initiated: boolean): Promise<Verdict> {
-  const client = openClient(endpointOf(snapshot), snapshot.monitor);
+async function askLiveness(config: MemberGoalConfig, initiated: boolean): Promise<Verdict> {
+  const client = openClient(endpointOf(config), config.monitor);
   try {
     const status = await client.db('admin').command({ replSetGetStatus: 1 });
     const self = ((status['members'] ?? []) as Document[]).find((member) => member['self'] === true);

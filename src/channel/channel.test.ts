@@ -3,7 +3,7 @@ import { connect } from 'node:tls';
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { manualClock } from '../../test/support/channel/clock.ts';
-import { hostFacts, memberFacts, snapshot } from '../../test/support/channel/facts.ts';
+import { goalConfig, hostFacts, memberFacts } from '../../test/support/channel/facts.ts';
 import { makeTestCa, type TestCa } from '../../test/support/channel/pki.ts';
 import {
   type ControlPlane,
@@ -88,14 +88,14 @@ test('an unchanged report wakes nobody, and changes made together travel togethe
   expect(changes[0]).toMatchObject({ kind: 'member', serviceId: 's3' });
 });
 
-test('S8 a published snapshot arrives whole; its secrets are readable only where they are revealed', async () => {
+test('S8 a published member config arrives whole; its secrets are readable only where they are revealed', async () => {
   const control = await plane();
   const got: MemberGoalConfig[] = [];
   await agent('host-a', [control.url], {
     handlers: { ...noHandlers, publish: async (_id, given) => void got.push(given) },
   });
   await connected(control, 'host-a');
-  const sent = snapshot('canary-1');
+  const sent = goalConfig('canary-1');
   await control.agents.publish({ host: 'host-a', serviceId: 's1' }, sent, FENCE);
   expect(got[0]?.keyFile.reveal()).toBe('key canary-1');
   expect(got[0]?.certificatePem.reveal()).toBe('certificate canary-1');
@@ -157,9 +157,9 @@ test('S9 an agent refuses an epoch older than one it has seen of that lease, fro
   await connected(old, 'host-a');
   await connected(next, 'host-a');
   const ref = { host: 'host-a', serviceId: 's1' };
-  await old.agents.publish(ref, snapshot('x'), { lease: 'p0', epoch: 4 });
-  await next.agents.publish(ref, snapshot('x'), { lease: 'p0', epoch: 5 });
-  await expect(old.agents.publish(ref, snapshot('x'), { lease: 'p0', epoch: 4 })).rejects.toMatchObject({
+  await old.agents.publish(ref, goalConfig('x'), { lease: 'p0', epoch: 4 });
+  await next.agents.publish(ref, goalConfig('x'), { lease: 'p0', epoch: 5 });
+  await expect(old.agents.publish(ref, goalConfig('x'), { lease: 'p0', epoch: 4 })).rejects.toMatchObject({
     code: 'StaleEpoch',
     retry: 'never',
   });
@@ -170,7 +170,7 @@ test('S9 an agent refuses an epoch older than one it has seen of that lease, fro
       { lease: 'p0', epoch: 1 },
     ),
   ).rejects.toMatchObject({ code: 'StaleEpoch' });
-  await old.agents.publish(ref, snapshot('x'), { lease: 'p1', epoch: 1 });
+  await old.agents.publish(ref, goalConfig('x'), { lease: 'p1', epoch: 1 });
 });
 
 test('a command whose agent goes away before the answer has an unknown outcome; one never sent has not happened', async () => {
@@ -199,7 +199,7 @@ test('a command whose agent goes away before the answer has an unknown outcome; 
   const late = control.agents.run(ref, { kind: 'verifyLogin', as: login() }, options);
   await expect(late).rejects.toMatchObject({ code: 'AgentNotConnected', retry: 'later' });
   await expect(
-    control.agents.publish({ host: 'nobody', serviceId: 's' }, snapshot('x'), FENCE),
+    control.agents.publish({ host: 'nobody', serviceId: 's' }, goalConfig('x'), FENCE),
   ).rejects.toMatchObject({ code: 'AgentNotConnected' });
 });
 
@@ -210,7 +210,7 @@ test('an effect without an answer in time is unknown, a look is only to be repea
     handlers: { ...noHandlers, publish: () => new Promise(() => {}), services: () => [] },
   });
   await connected(control, 'host-a');
-  const publish = control.agents.publish({ host: 'host-a', serviceId: 's' }, snapshot('x'), FENCE);
+  const publish = control.agents.publish({ host: 'host-a', serviceId: 's' }, goalConfig('x'), FENCE);
   clock.advance(60_000);
   await expect(publish).rejects.toMatchObject({ code: 'NoAnswer', retry: 'unknown-outcome' });
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { memberFacts } from '../../test/support/channel/facts.ts';
 import { BackupFixture } from '../../test/support/plan/backups.ts';
 import { readMemberFacts, readMemberItem } from './facts.ts';
 
@@ -20,4 +21,13 @@ test('the PBM errors that Belay repairs are classified in reports and in replies
       nodes: [{ storageEmptied: true }],
       pitr: { needsBase: true },
     });
+});
+
+test("a newer agent's fields, and its values of unchecked fields, are passed on unchanged", () => {
+  const process = { kind: 'running', pid: 1, since: 0, adopted: false, stopping: 'soon', added: 1 };
+  const facts = { ...memberFacts('s'), process, added: [] };
+  expect(JSON.stringify(readMemberFacts(facts))).toBe(JSON.stringify(facts));
+  expect(() => readMemberFacts({ ...facts, process: { ...process, pid: '1' } })).toThrow(
+    'member.process.pid',
+  );
 });

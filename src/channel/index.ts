@@ -17,7 +17,7 @@ export {
   joinHost,
 } from './join.ts';
 export { RENEW_BELOW, RENEW_CHECK } from './limits.ts';
-export { hideSnapshot, revealSnapshot } from './protocol.ts';
+export { decodeGoalConfig, encodeGoalConfig } from './protocol.ts';
 export {
   type AgentServer,
   type AgentServerOptions,

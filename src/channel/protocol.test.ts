@@ -1,8 +1,8 @@
 import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
-import { snapshot } from '../../test/support/channel/facts.ts';
+import { goalConfig } from '../../test/support/channel/facts.ts';
 import { list, text } from '../protocol/schema.ts';
-import { decodeAsk, decodeMessage, hideSnapshot, revealSnapshot } from './protocol.ts';
+import { decodeAsk, decodeGoalConfig, decodeMessage, encodeGoalConfig } from './protocol.ts';
 import { decode } from './wire.ts';
 
 const as = { user: 'u', db: 'admin', password: 'hunter2' };
@@ -19,8 +19,8 @@ test('unknown fields are kept and passwords become secrets', () => {
   const request = run({ kind: 'verifyLogin', as, added: 1 });
   expect(request).toMatchObject({ command: { added: 1 } });
   expect(inspect(request, { depth: null })).not.toContain('hunter2');
-  const cached = { ...revealSnapshot(snapshot('m')), added: 1 };
-  expect(revealSnapshot(hideSnapshot(cached))).toEqual(cached);
+  const cached = { ...encodeGoalConfig(goalConfig('m')), added: 1 };
+  expect(encodeGoalConfig(decodeGoalConfig(cached))).toEqual(cached);
 });
 
 test.each([

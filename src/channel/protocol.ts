@@ -3,7 +3,7 @@
  *
  * The agent sends `hello` (its full state), then `report` and `operation` on changes. The control plane sends `welcome`.
  * Either side sends `ask` and receives `reply` or `error` with the same id. Requests with an effect carry a fencing
- * token, and the agent rejects stale epochs. Secrets are revealed only by `encodeAsk` and `revealSnapshot`.
+ * token, and the agent rejects stale epochs. Secrets are revealed only by `encodeAsk` and `encodeGoalConfig`.
  */
 
 import { z } from 'zod';
@@ -94,10 +94,11 @@ const ask = union('method', {
 });
 export type AgentAsk = z.output<typeof ask>;
 
-export const revealSnapshot = (value: MemberGoalConfig): Readonly<Record<string, unknown>> => reveal(value);
+export const encodeGoalConfig = (value: MemberGoalConfig): Readonly<Record<string, unknown>> => reveal(value);
 
 /** Reads a member config from the agent's cache. */
-export const hideSnapshot = (value: unknown): MemberGoalConfig => decode(memberGoalConfig, value, 'config');
+export const decodeGoalConfig = (value: unknown): MemberGoalConfig =>
+  decode(memberGoalConfig, value, 'config');
 
 export function encodeAsk({ method, ...params }: AgentAsk): {
   readonly method: string;

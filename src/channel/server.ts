@@ -157,12 +157,12 @@ class ChannelServer implements AgentServer {
 
   async publish(
     ref: MemberRef,
-    snapshot: MemberGoalConfig,
+    config: MemberGoalConfig,
     fence: Fence,
     proviso: Precondition = {},
   ): Promise<void> {
     const { host, serviceId } = ref;
-    await this.#effect(host, { method: 'publish', serviceId, snapshot, fence, proviso });
+    await this.#effect(host, { method: 'publish', serviceId, snapshot: config, fence, proviso });
   }
 
   async run(

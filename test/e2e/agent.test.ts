@@ -209,7 +209,7 @@ test('S8 no secret is in the files that are not private, in arguments or in the 
 
 test('S8 files that hold secrets are readable by their owner only', () => {
   const paths = servicePaths(join(bench.dataDir, 'services', member.serviceId));
-  for (const path of [paths.snapshot, paths.keyFile, paths.certificate])
+  for (const path of [paths.goalConfig, paths.keyFile, paths.certificate])
     expect(statSync(path).mode & 0o077, path).toBe(0);
 });
 

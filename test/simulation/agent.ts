@@ -1,11 +1,11 @@
 /**
  * One agent process on a simulated host. Supervision, host operations, fencing and the command queue are the product's
- * code. This file wires them as src/agent/member.ts does, and models observation and reporting.
+ * code. This file wires them as src/agent/member/member.ts does, and models observation and reporting.
  */
 
 import { CommandQueue } from '../../src/agent/commands/queue.ts';
 import { isRepairCommand, runRepair } from '../../src/agent/commands/repair.ts';
-import { checkSnapshot, runOf } from '../../src/agent/config/snapshotRules.ts';
+import { checkGoalConfig, runOf } from '../../src/agent/config/rules.ts';
 import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
 import { Operations } from '../../src/agent/host/operations.ts';
 import { STATUS_CAP, STATUS_FIRST } from '../../src/agent/limits.ts';
@@ -451,7 +451,7 @@ export class Agent {
       const member = this.#member(serviceId);
       const current = goalConfigs.get(serviceId) ?? null;
       const { leaving } = member.supervisor;
-      checkSnapshot(goalConfig, { serviceId, owner: services.get(serviceId)?.owner, current, leaving });
+      checkGoalConfig(goalConfig, { serviceId, owner: services.get(serviceId)?.owner, current, leaving });
       if (unlessPrimary) this.#refusePrimary(serviceId);
       this.#machine.write(goalConfigs, serviceId, goalConfig);
       this.#hooks.onEffect(this.#machine, { kind: 'publish', serviceId, goalConfig, fence });

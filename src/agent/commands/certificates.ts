@@ -12,7 +12,7 @@ export async function rotateCertificates(
 ): Promise<CommandOutcome> {
   context.signal.throwIfAborted();
   // The current certificate may have expired. The port belongs to the member's process, and SCRAM proves both sides.
-  const client = context.clients.get({ ...endpointOf(context.snapshot), unverified: true }, as);
+  const client = context.clients.get({ ...endpointOf(context.config), unverified: true }, as);
   await client.db('admin').command({ rotateCertificates: 1 });
   return done();
 }

@@ -29,7 +29,7 @@ export async function checkData(context: CommandContext, command: Command): Prom
   return job.interruption ?? done({ ...job.result });
 }
 
-function start({ snapshot }: CommandContext, { as, requestId, query }: Command): Job {
+function start({ config }: CommandContext, { as, requestId, query }: Command): Job {
   const result: DataCheck = {
     state: 'running',
     message: 'validating the collections',
@@ -38,7 +38,7 @@ function start({ snapshot }: CommandContext, { as, requestId, query }: Command):
   };
   const job: Job = { requestId, result };
   // A pooled client would be closed as idle during a long command.
-  const client = openClient(endpointOf(snapshot), as);
+  const client = openClient(endpointOf(config), as);
   void (query === undefined ? validateAll(client, result) : count(client, query, result))
     .then(
       () => {

@@ -14,8 +14,8 @@ import {
 import { type Refusal, refused } from './refusals.ts';
 
 export interface CommandContext {
-  /** The snapshot the process runs with. */
-  readonly snapshot: MemberGoalConfig;
+  /** The config the process runs with. */
+  readonly config: MemberGoalConfig;
   readonly clients: ClientPool;
   /** False when the port is somebody else's: nothing may be said to a stranger. */
   readonly ownsPort: () => boolean;
@@ -28,10 +28,10 @@ export const done = (result: Readonly<Record<string, unknown>> = {}): Done => ({
 
 /** To the agent's own member, or to a member of a replica set under adoption. */
 export type Connection = Pick<CommandContext, 'clients' | 'signal'> &
-  (Pick<CommandContext, 'snapshot'> | { readonly peer: PeerEndpoint });
+  (Pick<CommandContext, 'config'> | { readonly peer: PeerEndpoint });
 
 const targetOf = (connection: Connection): Endpoint | PeerEndpoint =>
-  'peer' in connection ? connection.peer : endpointOf(connection.snapshot);
+  'peer' in connection ? connection.peer : endpointOf(connection.config);
 
 /** The admin database under a login; null: the localhost exception. */
 export function admin(context: Connection, login: Login | null): Db {

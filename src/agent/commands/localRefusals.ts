@@ -11,17 +11,17 @@ const NEVER_ABORTED = new AbortController().signal;
 
 /** `answered`: the member was reachable when it was last observed. */
 export async function refuseIfPrimary(
-  snapshot: MemberGoalConfig,
+  config: MemberGoalConfig,
   clients: ClientPool,
   clock: Clock,
   answered: boolean,
 ): Promise<void> {
-  const context = { snapshot, clients, signal: NEVER_ABORTED };
+  const context = { config, clients, signal: NEVER_ABORTED };
   const leading = await bounded(clock, leads(context)).catch(() => null);
   if (leading === true)
-    throw new BelayError('MemberIsPrimary', `${snapshot.member} has become primary and must step down first`);
+    throw new BelayError('MemberIsPrimary', `${config.member} has become primary and must step down first`);
   if (leading === null && answered)
-    throw new BelayError('MemberIsPrimary', `cannot determine whether ${snapshot.member} is primary`);
+    throw new BelayError('MemberIsPrimary', `cannot determine whether ${config.member} is primary`);
 }
 
 export function refusedHere(

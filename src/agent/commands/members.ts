@@ -110,7 +110,7 @@ export async function setFcv(context: CommandContext, command: Of<'setFcv'>): Pr
   const { version, as } = command;
   const db = admin(context, as);
   // mongos reports the version of its own binary, whatever the cluster has. The command is safe to repeat.
-  const readable = context.snapshot.product === 'mongod';
+  const readable = context.config.product === 'mongod';
   if (readable && (await hasFcv(db, version))) return done({ already: true });
   const { versionArray } = await db.command({ buildInfo: 1 });
   const confirm = Number((versionArray as readonly number[] | undefined)?.[0]) >= 7 ? { confirm: true } : {};

@@ -21,7 +21,7 @@ export async function reopenReplicaSet(
   context: CommandContext,
   { remove, epoch }: Extract<MemberCommand, { kind: 'reopenReplicaSet' }>,
 ): Promise<CommandOutcome> {
-  const db = (): Db => admin(context, internalLogin(context.snapshot));
+  const db = (): Db => admin(context, internalLogin(context.config));
   await removeMembers(db, remove);
   const refusal = await notPrimary(context);
   if (refusal !== null) return refusal;

@@ -20,7 +20,7 @@ export async function checkSelection(
 ): Promise<CommandOutcome> {
   for (const db of new Set(Object.keys(collections).map((name) => name.slice(0, name.indexOf('.'))))) {
     const moved =
-      context.snapshot.role === 'router' && (await mayHaveMoved(database(context, as, 'config'), db, since));
+      context.config.role === 'router' && (await mayHaveMoved(database(context, as, 'config'), db, since));
     const conflict = moved
       ? `database ${db} may have another primary shard than in the backup`
       : await findRenamed(database(context, as, db), collections);
@@ -103,7 +103,7 @@ async function applicationDatabases(context: CommandContext, as: Login): Promise
   const { databases } = await admin(context, as).admin().listDatabases({ nameOnly: true });
   // A router does not list a database without collections, but shards still cache its version.
   const registered =
-    context.snapshot.role === 'router'
+    context.config.role === 'router'
       ? await database(context, as, 'config').collection<{ _id: string }>('databases').distinct('_id')
       : [];
   return [...new Set([...databases.map(({ name }) => name), ...registered])]
@@ -114,12 +114,12 @@ async function applicationDatabases(context: CommandContext, as: Login): Promise
 export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): Promise<CommandOutcome> {
   // The server logs out the connections of users that were replaced.
   context.clients.clear();
-  return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.snapshot) });
+  return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.config) });
 }
 
 /** PBM cannot unset its storage, and stores the keys in clear text in its config and its list of backups. */
 export async function clearPbmConfig(context: CommandContext): Promise<CommandOutcome> {
   for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmLock', 'pbmLockOp'])
-    await admin(context, internalLogin(context.snapshot)).collection(name).deleteMany({}, MAJORITY);
+    await admin(context, internalLogin(context.config)).collection(name).deleteMany({}, MAJORITY);
   return done();
 }

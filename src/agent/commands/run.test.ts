@@ -22,8 +22,8 @@ function at(answer: (command: Document) => Promise<Document>) {
   const abort = new AbortController();
   let cleared = 0;
   const clients = { get: () => ({ db: () => ({ command: answer }) }), clear: () => cleared++ };
-  const snapshot = { port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
-  const context = { snapshot, clients: clients as unknown as ClientPool, ownsPort: () => true };
+  const config = { port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
+  const context = { config, clients: clients as unknown as ClientPool, ownsPort: () => true };
   const run = (command: DatabaseCommand): Promise<CommandOutcome> =>
     runCommand(context, command, { timeoutMillis: 15_000, signal: abort.signal, clock });
   return { run, clock, abort, cleared: () => cleared };

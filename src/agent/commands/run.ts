@@ -61,7 +61,7 @@ async function attempt(context: CommandContext, command: DatabaseCommand): Promi
   try {
     // Nothing is said to a stranger on the port, who could take it for anything.
     if (!context.ownsPort()) {
-      const message = `this member's process is not listening on port ${context.snapshot.port}`;
+      const message = `this member's process is not listening on port ${context.config.port}`;
       return { kind: 'refused', code: null, codeName: 'PortTaken', message, class: 'transient' };
     }
     return await dispatch(context, command);

@@ -31,8 +31,8 @@ function at(replies: Replies, ownsPort = true, product = 'mongod') {
     db: (name: string) => ({ client, command: (command: Document) => answer(name, command) }),
   };
   const clients = { get: () => client, clear: () => {} } as unknown as ClientPool;
-  const snapshot = { product, port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
-  const context = { snapshot, clients, ownsPort: () => ownsPort };
+  const config = { product, port: 1, tlsMode: 'disabled' } as MemberGoalConfig;
+  const context = { config, clients, ownsPort: () => ownsPort };
   const options = { timeoutMillis: 15_000, signal: new AbortController().signal, clock: manualClock() };
   return {
     run: (command: DatabaseCommand): Promise<CommandOutcome> => runCommand(context, command, options),

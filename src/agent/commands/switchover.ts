@@ -23,15 +23,15 @@ export async function switchover(
   context: CommandContext,
   { primary, freeze }: Extract<DatabaseCommand, { kind: 'switchover' }>,
 ): Promise<CommandOutcome> {
-  const { snapshot, signal } = context;
-  const login = internalLogin(snapshot);
+  const { config, signal } = context;
+  const login = internalLogin(config);
   const self = admin(context, login);
   const isPrimary = async (): Promise<boolean> => (await self.command({ hello: 1 }))['isWritablePrimary'];
   if (await isPrimary()) return done({ already: true });
   // Connects as the members do, which works in every phase of a TLS transition.
-  const caPem = snapshot.tlsMode === 'preferTLS' || snapshot.tlsMode === 'requireTLS' ? snapshot.caPem : null;
+  const caPem = config.tlsMode === 'preferTLS' || config.tlsMode === 'requireTLS' ? config.caPem : null;
   const clients = [primary, ...freeze].map((peer) =>
-    openClient({ peer, caPem, ...clientCertificate(snapshot) }, login),
+    openClient({ peer, caPem, ...clientCertificate(config) }, login),
   );
   const [former, ...others] = clients.map((client) => client.db('admin')) as [Db, ...Db[]];
   const tell = (peers: readonly Db[], command: Document): Promise<unknown> =>
@@ -52,7 +52,7 @@ export async function switchover(
     // Without this, writes would pause for the election timeout.
     await tell([former], { replSetFreeze: 0 });
     await tell([former], { replSetStepUp: 1 });
-    return refusedHere('NotElected', `${snapshot.member} did not win the election`, 'transient');
+    return refusedHere('NotElected', `${config.member} did not win the election`, 'transient');
   } finally {
     await tell([former, ...others], { replSetFreeze: 0 });
     for (const client of clients) dropClient(client);

@@ -27,7 +27,7 @@ const loginOf = (user: ManagedUser): Login | null =>
 
 /** A router writes users and roles with a majority in any case, and refuses to if the default write concern is a custom one. */
 function manage(context: Connection, db: Db, command: Document): Promise<Document> {
-  const onRouter = 'snapshot' in context && context.snapshot.product === 'mongos';
+  const onRouter = 'config' in context && context.config.product === 'mongos';
   return db.command(onRouter ? { ...command, writeConcern: { w: 'majority' } } : command);
 }
 

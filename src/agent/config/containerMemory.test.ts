@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { snapshot } from '../../../test/support/channel/facts.ts';
+import { goalConfig } from '../../../test/support/channel/facts.ts';
 import { GIB } from '../../base/units.ts';
 import { containerMemory, withContainerCache } from './containerMemory.ts';
 
@@ -10,7 +10,7 @@ test.each([
   [String(8 * GIB), null, 3.75],
   [String(8 * GIB), GIB, 0.25],
 ])('a container with %s bytes and declared memory %s has a cache of %s GB', (text, memoryBytes, size) => {
-  const inputs = snapshot('canary', { cacheGb: 0.25, limits: { memoryBytes, cpus: null } });
+  const inputs = goalConfig('canary', { cacheGb: 0.25, limits: { memoryBytes, cpus: null } });
   expect(withContainerCache(inputs, containerMemory({ BELAY_MEMORY_BYTES: text })).cacheGb).toBe(size);
 });
 

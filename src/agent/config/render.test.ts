@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { snapshot } from '../../../test/support/channel/facts.ts';
+import { goalConfig } from '../../../test/support/channel/facts.ts';
 import { servicePaths } from '../layout.ts';
 import { renderConfig } from './render.ts';
 
 const paths = servicePaths('/var/lib/belay/services/s1');
-const render = (change: Parameters<typeof snapshot>[1]) =>
-  renderConfig(snapshot('canary', change), paths, '/var/lib/belay/volumes/v1/data');
+const render = (change: Parameters<typeof goalConfig>[1]) =>
+  renderConfig(goalConfig('canary', change), paths, '/var/lib/belay/volumes/v1/data');
 
 test('the whole file for a member of a TLS replica set', () => {
   expect(render({})).toMatchInlineSnapshot(`

@@ -1,4 +1,4 @@
-/** The server's configuration file, from a snapshot and the paths of its service. Pure. */
+/** The server's configuration file, from a member config and the paths of its service. Pure. */
 
 import { stringify } from 'yaml';
 import { requiresClientCertificates } from '../../model/clientCertificates.ts';
@@ -15,21 +15,19 @@ type Tree = Record<string, unknown>;
  * at admission); everything else of the user's is kept, and wins over our defaults for it (the cache size, RES-02).
  */
 export function renderConfig(
-  snapshot: ConfigInputs,
+  inputs: ConfigInputs,
   paths: ServicePaths,
   dataPath: string,
   quiesceMillis: number | null = null,
 ): string {
   const user = merge(
-    merge(quiesce(snapshot, quiesceMillis), startupFcv(snapshot)),
-    nestConfig(snapshot.userConfig),
+    merge(quiesce(inputs, quiesceMillis), startupFcv(inputs)),
+    nestConfig(inputs.userConfig),
   );
   const config =
-    snapshot.product === 'mongos'
-      ? merge(user, managedRouter(snapshot, paths))
-      : [defaults(snapshot, user), user, pausedExpiry(snapshot), managed(snapshot, paths, dataPath)].reduce(
-          merge,
-        );
+    inputs.product === 'mongos'
+      ? merge(user, managedRouter(inputs, paths))
+      : [defaults(inputs, user), user, pausedExpiry(inputs), managed(inputs, paths, dataPath)].reduce(merge);
   return stringify(config, { lineWidth: 0 });
 }
 
@@ -48,43 +46,43 @@ function startupFcv({ data, version, product }: ConfigInputs): Tree {
 const pausedExpiry = ({ expiry }: ConfigInputs): Tree =>
   expiry?.paused ? { setParameter: { ttlMonitorEnabled: false } } : {};
 
-function defaults(snapshot: ConfigInputs, user: Tree): Tree {
+function defaults(inputs: ConfigInputs, user: Tree): Tree {
   // mongod aborts when it is given both cache sizes.
   if ('cacheSizePct' in mapAt(user, 'storage', 'wiredTiger', 'engineConfig')) return {};
-  return { storage: { wiredTiger: { engineConfig: { cacheSizeGB: snapshot.cacheGb } } } };
+  return { storage: { wiredTiger: { engineConfig: { cacheSizeGB: inputs.cacheGb } } } };
 }
 
-function managed(snapshot: ConfigInputs, paths: ServicePaths, dataPath: string): Tree {
+function managed(inputs: ConfigInputs, paths: ServicePaths, dataPath: string): Tree {
   return {
-    ...common(snapshot, paths),
+    ...common(inputs, paths),
     security: { authorization: 'enabled', keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
-    ...(snapshot.replicaSet === '' ? {} : { replication: { replSetName: snapshot.replicaSet } }),
-    ...clusterRole(snapshot.role),
+    ...(inputs.replicaSet === '' ? {} : { replication: { replSetName: inputs.replicaSet } }),
+    ...clusterRole(inputs.role),
     storage: { dbPath: dataPath },
   };
 }
 
-/** A router keeps no data, and whom it lets in is what its config servers say. */
-function managedRouter(snapshot: ConfigInputs, paths: ServicePaths): Tree {
+/** A router keeps no data, and whom it lets in is what its inputs servers say. */
+function managedRouter(inputs: ConfigInputs, paths: ServicePaths): Tree {
   return {
-    ...common(snapshot, paths),
+    ...common(inputs, paths),
     security: { keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
-    sharding: { configDB: snapshot.configServers ?? '' },
+    sharding: { configDB: inputs.configServers ?? '' },
   };
 }
 
-function common(snapshot: ConfigInputs, paths: ServicePaths): Tree {
-  const authenticationMechanisms = enforcedMechanisms(snapshot.userConfig);
+function common(inputs: ConfigInputs, paths: ServicePaths): Tree {
+  const authenticationMechanisms = enforcedMechanisms(inputs.userConfig);
   return {
     ...(authenticationMechanisms === null ? {} : { setParameter: { authenticationMechanisms } }),
     systemLog: { destination: 'file', path: paths.log, logAppend: true, logRotate: 'reopen' },
     processManagement: { fork: false },
     net: {
-      port: snapshot.port,
-      bindIp: bindAddresses(snapshot.bindIp),
-      ...(snapshot.bindIp.some((address) => address.includes(':')) ? { ipv6: true } : {}),
+      port: inputs.port,
+      bindIp: bindAddresses(inputs.bindIp),
+      ...(inputs.bindIp.some((address) => address.includes(':')) ? { ipv6: true } : {}),
       unixDomainSocket: { enabled: false },
-      tls: tls(snapshot, paths),
+      tls: tls(inputs, paths),
     },
   };
 }
@@ -98,14 +96,14 @@ function bindAddresses(addresses: readonly string[]): string {
 }
 
 /** Without TLS the server refuses TLS files, so only the mode is given. */
-function tls(snapshot: ConfigInputs, paths: ServicePaths): Tree {
-  if (snapshot.tlsMode === 'disabled')
+function tls(inputs: ConfigInputs, paths: ServicePaths): Tree {
+  if (inputs.tlsMode === 'disabled')
     return { mode: 'disabled', allowConnectionsWithoutCertificates: undefined };
   return {
-    mode: snapshot.tlsMode,
+    mode: inputs.tlsMode,
     certificateKeyFile: paths.certificate,
     CAFile: paths.ca,
-    allowConnectionsWithoutCertificates: !requiresClientCertificates(snapshot.userConfig),
+    allowConnectionsWithoutCertificates: !requiresClientCertificates(inputs.userConfig),
   };
 }
 

@@ -33,7 +33,7 @@ export class FirstElection {
   }
 
   /** Call with every change of the member's facts. */
-  observe(snapshot: MemberGoalConfig, facts: DatabaseFacts | null): void {
+  observe(config: MemberGoalConfig, facts: DatabaseFacts | null): void {
     if (facts?.kind !== 'reachable') this.#attempt?.abort();
     else if (facts.initiated === false) this.#expected = true;
     else if (facts.primary !== null) {
@@ -42,17 +42,17 @@ export class FirstElection {
     } else if (this.#expected && facts.state === 'SECONDARY') {
       this.#expected = false;
       this.#attempt = new AbortController();
-      void this.#run(snapshot, this.#attempt.signal);
+      void this.#run(config, this.#attempt.signal);
     }
   }
 
-  async #run(snapshot: MemberGoalConfig, signal: AbortSignal): Promise<void> {
+  async #run(config: MemberGoalConfig, signal: AbortSignal): Promise<void> {
     // A new set has no users, and the localhost exception does not cover replSetStepUp.
-    const client = openClient(endpointOf(snapshot), internalLogin(snapshot));
+    const client = openClient(endpointOf(config), internalLogin(config));
     try {
       await this.#stepUpWhenReady(client.db('admin'), signal);
     } catch (failure) {
-      this.#log.info('early election failed', { member: snapshot.member, message: refusal(failure).message });
+      this.#log.info('early election failed', { member: config.member, message: refusal(failure).message });
     } finally {
       dropClient(client);
     }

@@ -10,7 +10,7 @@ import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Refusal, refused } from '../commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from '../limits.ts';
 
-/** Where a member listens; TLS exactly when the snapshot it runs with says so. */
+/** Where a member listens; TLS exactly when the config it runs with says so. */
 export interface Endpoint extends Tls {
   readonly port: number;
 }
@@ -26,10 +26,10 @@ interface Tls {
 export const clientCertificate = ({ mutualTls, certificatePem }: MemberGoalConfig): Pick<Tls, 'clientPem'> =>
   mutualTls ? { clientPem: certificatePem.reveal() } : {};
 
-export const endpointOf = (snapshot: MemberGoalConfig): Endpoint => ({
-  port: snapshot.port,
-  caPem: snapshot.tlsMode === 'disabled' ? null : snapshot.caPem,
-  ...clientCertificate(snapshot),
+export const endpointOf = (config: MemberGoalConfig): Endpoint => ({
+  port: config.port,
+  caPem: config.tlsMode === 'disabled' ? null : config.caPem,
+  ...clientCertificate(config),
 });
 
 /** Another member of the replica set, as `host:port`. */

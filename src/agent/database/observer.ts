@@ -5,34 +5,14 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Document, MongoClient } from 'mongodb';
-import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
-import { LAG_CONFIRM, type LagMemory, settleLag } from '../../driver/lag.ts';
-import { ReplicationMonitor } from '../../driver/replication.ts';
-import {
-  type HelloReading,
-  knownPrimary,
-  readHello,
-  readStatus,
-  replicaSetIdOf,
-  type StatusReading,
-} from '../../driver/replies.ts';
-import { seriesOf } from '../../model/index.ts';
-import {
-  type DatabaseFacts,
-  type IndexBuild,
-  type PeerFacts,
-  type ReplicationFacts,
-  type ReplSetConfig,
-  ROUTER_UNREACHED,
-  type RouterFacts,
-} from '../../protocol/facts.ts';
+import { LAG_CONFIRM } from '../../driver/lag.ts';
+import { readHello } from '../../driver/replies.ts';
+import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';
-import { plain } from '../commands/members.ts';
 import {
-  FCV_EVERY,
   LOGIN_RETRY_CAP,
   LOGIN_RETRY_FIRST,
   PROBE_CAP,
@@ -42,14 +22,11 @@ import {
   STATUS_CAP,
   STATUS_FIRST,
 } from '../limits.ts';
-import { readIndexBuilds } from './indexBuilds.ts';
 import { dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
-import { readRouter } from './router.ts';
+import { factsOf, firstObservation, isQuiet, type Observation, PeerLags } from './observation.ts';
+import { AUTHENTICATION_FAILED, type ReaderOptions, StatusReader } from './statusReader.ts';
 
-export interface ObserverOptions {
-  readonly clock: Clock;
-  /** The version of the executable that the process runs. */
-  readonly executableVersion: () => string | null;
+export interface ObserverOptions extends ReaderOptions {
   /** The facts have changed. */
   readonly changed: () => void;
   /** The server responded. */
@@ -60,22 +37,6 @@ export interface ObserverOptions {
   readonly suspended?: () => boolean;
   /** Describes another process that listens on the port; null if there is none. */
   readonly stranger: (port: number) => string | null;
-  /** Called with the replica set id once it is known. */
-  readonly identified: (replicaSetId: string) => void;
-}
-
-/** The observations of the current connection. */
-interface Seen {
-  binaryVersion: string;
-  hello: HelloReading;
-  status: StatusReading | null;
-  config: ReplSetConfig | null;
-  replication?: ReplicationFacts;
-  fcv: string | null;
-  authenticated: boolean | null;
-  usersExist: boolean | null;
-  router: RouterFacts | null;
-  indexBuilds?: readonly IndexBuild[];
 }
 
 /** A client and its latest hello reply. */
@@ -93,15 +54,16 @@ const notListening = (port: number): DatabaseFacts => ({
 
 export class Observer {
   readonly #options: ObserverOptions;
-  readonly #lags = new Map<number, LagMemory>();
-  #replication = new ReplicationMonitor();
+  readonly #lags = new PeerLags();
+  readonly #reader: StatusReader;
   #facts: DatabaseFacts | null = null;
-  #snapshot: MemberGoalConfig | null = null;
+  #config: MemberGoalConfig | null = null;
   #watched: Watched | null = null;
   #loggedIn = false;
   /** The current credentials were rejected, so the next ones are in use. */
   #triedNext = false;
-  #seen: Seen | null = null;
+  /** Of the current connection. */
+  #seen: Observation | null = null;
   /**
    * Partial observations may be reported. False during the first observation of an adopted process, which would
    * otherwise appear to have lost its votes or config servers.
@@ -121,12 +83,12 @@ export class Observer {
   /** Pause before the next reconnect; 0 after a complete observation. */
   #reconnectWait: Millis = 0;
   #loginAt: Millis = 0;
-  #fcvAt: Millis = 0;
   #cancelPoll: () => void = () => {};
   #cancelProbe: () => void = () => {};
 
   constructor(options: ObserverOptions) {
     this.#options = options;
+    this.#reader = new StatusReader(options);
     this.looked = new Promise((resolve) => {
       this.#looked = resolve;
     });
@@ -142,23 +104,23 @@ export class Observer {
   }
 
   /** Starts monitoring. `adopted`: the process was running before this agent started. */
-  start(snapshot: MemberGoalConfig, adopted = false): void {
+  start(config: MemberGoalConfig, adopted = false): void {
     this.#reset();
     this.#reconnectWait = 0;
     this.#whole = !adopted;
-    this.#replication = new ReplicationMonitor();
-    this.#snapshot = snapshot;
-    this.#show(notListening(snapshot.port));
+    this.#reader.processChanged();
+    this.#config = config;
+    this.#show(notListening(config.port));
     void this.#probe(this.#round, PROBE_FIRST);
   }
 
   /** Applies a config that needed no restart; only the credentials may differ. */
-  update(snapshot: MemberGoalConfig): void {
-    const before = this.#snapshot;
+  update(config: MemberGoalConfig): void {
+    const before = this.#config;
     if (!before) return;
-    this.#snapshot = snapshot;
+    this.#config = config;
     // A change to `nextMonitor` alone does not affect the connection.
-    const same = sameLogin(before.monitor, snapshot.monitor);
+    const same = sameLogin(before.monitor, config.monitor);
     if (same || !this.#seen) return;
     this.#triedNext = false;
     this.#logOut();
@@ -167,7 +129,7 @@ export class Observer {
 
   stop(): void {
     this.#reset();
-    this.#snapshot = null;
+    this.#config = null;
     this.#show(null);
     this.#looked();
   }
@@ -176,10 +138,10 @@ export class Observer {
   poke(): void {
     if (!this.#seen) return;
     this.#pace = STATUS_FIRST;
-    this.#fcvAt = 0;
+    this.#reader.invalidateFcv();
     this.#loginAt = 0;
     this.#loginWait = LOGIN_RETRY_FIRST;
-    this.#replication.invalidate();
+    this.#reader.invalidateReplication();
     void this.#refresh(this.#round);
   }
 
@@ -188,7 +150,7 @@ export class Observer {
     if (!this.#seen) return Promise.resolve();
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
-      this.#replication.invalidate();
+      this.#reader.invalidateReplication();
       void this.#refresh(this.#round);
     });
   }
@@ -224,7 +186,7 @@ export class Observer {
     this.#looked();
     this.#options.lost();
     // `lost` may have found that the process is gone and stopped us.
-    if (this.#snapshot) this.#reconnect(this.#round);
+    if (this.#config) this.#reconnect(this.#round);
   }
 
   /** Backs off, because a quiescing server accepts connections and fails every hello with ShutdownInProgress. */
@@ -240,11 +202,11 @@ export class Observer {
 
   /** Waits for the port with plain TCP connections, which are much cheaper than the driver's. */
   async #probe(round: number, wait: Millis): Promise<void> {
-    const port = this.#snapshot?.port ?? 0;
+    const port = this.#config?.port ?? 0;
     const listening = await listens(port);
     if (round !== this.#round) return;
     const { clock } = this.#options;
-    const message = listening ? this.#strange() : null;
+    const message = listening ? this.#portConflict() : null;
     if (message !== null) this.#show({ kind: 'unreachable', message });
     if (listening && message === null) return this.#open(round);
     if (this.#options.suspended?.()) this.#show(SUSPENDED);
@@ -257,24 +219,15 @@ export class Observer {
   }
 
   async #open(round: number): Promise<void> {
-    const snapshot = this.#snapshot;
-    if (!snapshot) return;
-    const watched = this.#connect(snapshot, null);
+    const config = this.#config;
+    if (!config) return;
+    const watched = this.#connect(config, null);
     this.#watched = watched;
     try {
       // The driver sends no command before its first hello, so a hello is available after this reply.
-      const binaryVersion = await this.#readVersion(watched.client);
+      const binaryVersion = await this.#reader.readVersion(watched.client);
       if (round !== this.#round) return;
-      this.#seen = {
-        binaryVersion,
-        hello: readHello(watched.hello ?? {}),
-        status: null,
-        config: null,
-        fcv: null,
-        authenticated: null,
-        usersExist: null,
-        router: snapshot.product === 'mongos' ? ROUTER_UNREACHED : null,
-      };
+      this.#seen = firstObservation(config, binaryVersion, readHello(watched.hello ?? {}));
       this.#options.answered();
       this.#combine();
       void this.#refresh(round);
@@ -283,26 +236,15 @@ export class Observer {
     }
   }
 
-  /** After 8.0, buildInfo needs authentication. */
-  async #readVersion(client: MongoClient): Promise<string> {
-    try {
-      const build = await this.#bounded(client.db('admin').command({ buildInfo: 1 }));
-      return String(build['psmdbVersion'] ?? build['version'] ?? '');
-    } catch (failure) {
-      if (codeOf(failure) !== 13) throw failure;
-      return this.#options.executableVersion() ?? '';
-    }
-  }
-
   /** Hello replies are applied only while this client is the current one; the latest is kept until then. */
-  #connect(snapshot: MemberGoalConfig, login: Login | null): Watched {
+  #connect(config: MemberGoalConfig, login: Login | null): Watched {
     const round = this.#round;
-    const client = openClient(endpointOf(snapshot), login, {
+    const client = openClient(endpointOf(config), login, {
       hello: (reply) => {
         // Checked for every connection, because another process may have taken the port.
-        const strange = watched.hello === null ? this.#strange() : null;
-        if (strange !== null) {
-          if (watched === this.#watched) this.#lose(round, new Error(strange));
+        const conflict = watched.hello === null ? this.#portConflict() : null;
+        if (conflict !== null) {
+          if (watched === this.#watched) this.#lose(round, new Error(conflict));
           return;
         }
         watched.hello = reply;
@@ -318,8 +260,8 @@ export class Observer {
   }
 
   /** An error message if another process listens on the member's port. */
-  #strange(): string | null {
-    const { port } = this.#snapshot ?? { port: 0 };
+  #portConflict(): string | null {
+    const { port } = this.#config ?? { port: 0 };
     const by = this.#options.stranger(port);
     return by === null ? null : `port ${port} is in use by ${by}`;
   }
@@ -375,15 +317,15 @@ export class Observer {
 
   #schedule(round: number): void {
     const { clock } = this.#options;
-    const wait = Math.min(this.#nextLook(), this.#loginDue(clock.now()));
+    const wait = Math.min(this.#pollInterval(), this.#loginDue(clock.now()));
     this.#cancelPoll();
     this.#cancelPoll = clock.at(clock.now() + wait, () => void this.#refresh(round));
     this.#pace = Math.min(STATUS_CAP, this.#pace * 1.5);
   }
 
-  #nextLook(): Millis {
-    if ([...this.#lags.values()].some((lag) => lag.doubtSince !== null)) return LAG_CONFIRM;
-    return this.#quiet() ? STATUS_CAP : this.#pace;
+  #pollInterval(): Millis {
+    if (this.#lags.unconfirmed) return LAG_CONFIRM;
+    return !this.#seen || isQuiet(this.#seen) ? STATUS_CAP : this.#pace;
   }
 
   #loginDue(now: Millis): Millis {
@@ -391,61 +333,36 @@ export class Observer {
     return due ? Math.max(0, this.#loginAt - now) : Number.POSITIVE_INFINITY;
   }
 
-  /** The replica set is uninitiated or fully healthy, so slow polling is enough. */
-  #quiet(): boolean {
-    const seen = this.#seen;
-    if (!seen || seen.hello.initiated === false) return true;
-    if (seen.router !== null) return seen.router.configReachable && !seen.router.balancing;
-    if (!seen.authenticated || knownPrimary(seen.hello, seen.status) === null) return false;
-    return (seen.status?.peers ?? []).every(
-      (peer) => peer.healthy && /^(PRIMARY|SECONDARY|ARBITER)$/.test(peer.state),
-    );
-  }
-
   async #read(): Promise<void> {
-    const seen = this.#seen;
-    if (!seen || !this.#watched) return;
-    if (this.#snapshot?.product === 'mongos') {
-      if (!this.#loggedIn) await this.#logIn(seen);
-      if (this.#loggedIn) await this.#readAsRouterMonitor(seen, this.#watched.client);
-      return;
-    }
-    if (!this.#loggedIn) await this.#readAsStranger(seen, this.#watched.client);
-    if (!this.#loggedIn && seen.usersExist === true) await this.#logIn(seen);
-    if (this.#loggedIn) await this.#readAsMonitor(seen, this.#watched.client);
+    const [seen, config] = [this.#seen, this.#config];
+    if (!seen || !config || !this.#watched) return;
+    const isRouter = config.product === 'mongos';
+    if (!this.#loggedIn && !isRouter) await this.#reader.readUnauthenticated(seen, this.#watched.client);
+    if (!this.#loggedIn && (isRouter || seen.usersExist === true)) await this.#logIn(seen);
+    if (!this.#loggedIn) return;
+    const { client } = this.#watched;
+    const login = await (isRouter
+      ? this.#reader.readRouter(seen, client)
+      : this.#reader.readMember(seen, client, config.role));
+    if (login === 'valid') return;
+    seen.authenticated = false;
+    this.#logOut();
   }
 
-  /**
-   * Detects users without authenticating. Under the localhost exception replSetGetStatus succeeds, or fails with code
-   * 94 before initiation. Once a user or role exists it fails with code 13.
-   */
-  async #readAsStranger(seen: Seen, client: MongoClient): Promise<void> {
-    try {
-      const reply = await this.#bounded(client.db('admin').command({ replSetGetStatus: 1 }));
-      seen.usersExist = false;
-      seen.status = readStatus(reply);
-    } catch (failure) {
-      const code = codeOf(failure);
-      if (code === null) throw failure;
-      if (code === 94 || code === 93 || code === 76) seen.usersExist = false;
-      else if (code === 13) seen.usersExist = true;
-    }
-  }
-
-  async #logIn(seen: Seen): Promise<void> {
+  async #logIn(seen: Observation): Promise<void> {
     const { clock } = this.#options;
-    const snapshot = this.#snapshot;
-    if (!snapshot || clock.now() < this.#loginAt) return;
+    const config = this.#config;
+    if (!config || clock.now() < this.#loginAt) return;
     const round = this.#round;
-    const watched = this.#connect(snapshot, this.#usable(snapshot));
+    const watched = this.#connect(config, this.#usable(config));
     const { client } = watched;
     try {
-      await this.#bounded(client.db('admin').command({ connectionStatus: 1 }));
-      seen.binaryVersion ||= await this.#readVersion(client);
+      await bounded(clock, client.db('admin').command({ connectionStatus: 1 }));
+      seen.binaryVersion ||= await this.#reader.readVersion(client);
     } catch (failure) {
       dropClient(client);
       const code = codeOf(failure);
-      if (code === AUTHENTICATION_FAILED && snapshot.nextMonitor !== null && !this.#triedNext) {
+      if (code === AUTHENTICATION_FAILED && config.nextMonitor !== null && !this.#triedNext) {
         // During a rotation either password may be the valid one.
         this.#triedNext = true;
         await this.#logIn(seen);
@@ -454,20 +371,20 @@ export class Observer {
       this.#triedNext = false;
       if (code === null) throw failure;
       // A router without its config servers cannot check any password.
-      seen.authenticated = snapshot.product === 'mongos' && code !== 18 ? null : false;
+      seen.authenticated = config.product === 'mongos' && code !== AUTHENTICATION_FAILED ? null : false;
       this.#loginAt = clock.now() + this.#loginWait;
       this.#loginWait = Math.min(LOGIN_RETRY_CAP, this.#loginWait * 2);
       return;
     }
     // The credentials may have changed in the meantime.
-    if (round !== this.#round || snapshot !== this.#snapshot) {
+    if (round !== this.#round || config !== this.#config) {
       dropClient(client);
       return;
     }
     // Members share their passwords, so authentication does not prove that this is the right process.
     if (watched.hello === null) {
       dropClient(client);
-      throw new Error(this.#strange() ?? 'another process responded');
+      throw new Error(this.#portConflict() ?? 'another process responded');
     }
     this.#use(watched);
     this.#loggedIn = true;
@@ -480,9 +397,9 @@ export class Observer {
 
   /** Falls back to an unauthenticated connection. */
   #logOut(): void {
-    const snapshot = this.#snapshot;
-    if (!this.#loggedIn || !snapshot) return;
-    this.#use(this.#connect(snapshot, null));
+    const config = this.#config;
+    if (!this.#loggedIn || !config) return;
+    this.#use(this.#connect(config, null));
     this.#loggedIn = false;
   }
 
@@ -493,108 +410,11 @@ export class Observer {
     if (watched.hello) this.#take(this.#round, watched.hello);
   }
 
-  async #readAsMonitor(seen: Seen, client: MongoClient): Promise<void> {
-    const db = client.db('admin');
-    try {
-      const statusReply = await this.#bounded(db.command({ replSetGetStatus: 1 }));
-      const status = readStatus(statusReply);
-      const moved = seen.config === null || status.configVersion !== seen.config.version;
-      if (moved || status.term !== seen.status?.term) {
-        const reply = await this.#bounded(db.command({ replSetGetConfig: 1 }));
-        seen.config = plain<ReplSetConfig>(reply['config'] as Document);
-        const parameters = await this.#bounded(
-          db.command({ getParameter: 1, featureCompatibilityVersion: 1 }),
-        );
-        seen.fcv = fcvOf(parameters);
-        const id = replicaSetIdOf(seen.config);
-        if (id !== null) this.#options.identified(id);
-      }
-      seen.status = status;
-      seen.replication = await this.#replication.read(
-        (name, command) => this.#bounded(client.db(name).command(command)),
-        {
-          status: statusReply,
-          config: seen.config,
-          isShard: this.#snapshot?.role === 'shardServer',
-          now: this.#options.clock.now(),
-        },
-      );
-      await this.#readFcv(seen, client);
-      seen.indexBuilds = await this.#bounded(readIndexBuilds(client)).catch(() => seen.indexBuilds ?? []);
-    } catch (failure) {
-      const code = codeOf(failure);
-      if (code === null) throw failure;
-      // The user was dropped or its password changed. Other codes mean that there is no status to report.
-      if (code === 13 || code === 18) {
-        seen.authenticated = false;
-        this.#logOut();
-      }
-      if (code === 94 || code === 93) seen.status = null;
-    }
-  }
-
-  async #readAsRouterMonitor(seen: Seen, client: MongoClient): Promise<void> {
-    try {
-      seen.router = await readRouter((name, command) => this.#bounded(client.db(name).command(command)));
-    } catch (failure) {
-      if (codeOf(failure) === null) throw failure;
-      seen.authenticated = false;
-      seen.router = ROUTER_UNREACHED;
-      this.#logOut();
-    }
-  }
-
-  /** Polled rarely once the FCV equals the binary's release series. */
-  async #readFcv(seen: Seen, client: MongoClient): Promise<void> {
-    const now = this.#options.clock.now();
-    const every = seen.fcv === seriesOf(seen.binaryVersion) ? FCV_EVERY : STATUS_CAP;
-    if (seen.fcv !== null && now - this.#fcvAt < every) return;
-    const parameters = await this.#bounded(
-      client.db('admin').command({ getParameter: 1, featureCompatibilityVersion: 1 }),
-    );
-    seen.fcv = fcvOf(parameters);
-    this.#fcvAt = now;
-  }
-
   // ── facts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #combine(): void {
-    const seen = this.#seen;
-    if (!seen || !this.#whole) return;
-    const { hello, status } = seen;
-    this.#show({
-      kind: 'reachable',
-      binaryVersion: seen.binaryVersion,
-      featureCompatibilityVersion: seen.fcv,
-      initiated: hello.initiated,
-      setName: hello.setName,
-      replicaSetId: seen.config ? replicaSetIdOf(seen.config) : null,
-      state: hello.state ?? status?.state ?? null,
-      term: status?.term ?? null,
-      // A router reports isWritablePrimary too.
-      writablePrimary: seen.router === null && hello.writablePrimary,
-      primary: knownPrimary(hello, status),
-      peers: hello.initiated ? this.#settlePeers(status?.peers ?? []) : [],
-      config: seen.config,
-      ...(status?.tooStale && { tooStale: true }),
-      ...(seen.replication === undefined ? {} : { replication: seen.replication }),
-      initialSyncPercent: status?.initialSyncPercent ?? null,
-      ...(status?.lastAppliedAt == null ? {} : { lastAppliedAt: status.lastAppliedAt }),
-      authenticated: seen.authenticated,
-      usersExist: seen.usersExist,
-      ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
-      ...(seen.router === null ? {} : { router: seen.router }),
-    });
-  }
-
-  #settlePeers(peers: readonly PeerFacts[]): readonly PeerFacts[] {
-    const now = this.#options.clock.now();
-    return peers.map((peer) => {
-      const memory = this.#lags.get(peer.id) ?? { shown: null, doubtSince: null };
-      const settled = settleLag(memory, peer.lagMillis, now);
-      this.#lags.set(peer.id, settled);
-      return { ...peer, lagMillis: settled.shown };
-    });
+    if (this.#seen && this.#whole)
+      this.#show(this.#lags.settle(factsOf(this.#seen), this.#options.clock.now()));
   }
 
   #show(facts: DatabaseFacts | null): void {
@@ -603,21 +423,7 @@ export class Observer {
     this.#pace = STATUS_FIRST;
     this.#options.changed();
   }
-
-  // ── time ───────────────────────────────────────────────────────────────────────────────────────────────────────
-
-  #bounded<T>(answer: Promise<T>, limit?: Millis): Promise<T> {
-    return bounded(this.#options.clock, answer, limit);
-  }
 }
-
-/** The FCV in effect, ignoring the `targetVersion` of a change in progress. */
-function fcvOf(parameters: Document): string | null {
-  const version = (parameters['featureCompatibilityVersion'] as { version?: unknown } | undefined)?.version;
-  return typeof version === 'string' ? version : null;
-}
-
-const AUTHENTICATION_FAILED = 18;
 
 const sameLogin = (a: Login, b: Login): boolean =>
   a.user === b.user && a.password.reveal() === b.password.reveal();

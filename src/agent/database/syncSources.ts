@@ -19,7 +19,7 @@ const TIMEOUT: Millis = 3 * SECOND;
 
 /** Best effort; never rejects. `self` is the `host:port` of the member that restarts, `facts` its latest observation. */
 export async function redirectSecondaries(
-  snapshot: MemberGoalConfig,
+  config: MemberGoalConfig,
   self: string,
   facts: DatabaseFacts | null,
   clock: Clock,
@@ -27,7 +27,7 @@ export async function redirectSecondaries(
   if (facts?.kind !== 'reachable' || facts.state !== 'SECONDARY') return;
   const peers = facts.config?.members.filter(({ host, votes }) => votes > 0 && host !== self) ?? [];
   // Connects as the members do, which works in every phase of a TLS transition.
-  const caPem = snapshot.tlsMode === 'preferTLS' || snapshot.tlsMode === 'requireTLS' ? snapshot.caPem : null;
+  const caPem = config.tlsMode === 'preferTLS' || config.tlsMode === 'requireTLS' ? config.caPem : null;
   let over = false;
   // Taken from the peers' own answers: after a stepdown, a secondary may not know the new primary yet.
   let primary: string | null = null;
@@ -48,10 +48,7 @@ export async function redirectSecondaries(
 
   await Promise.allSettled(
     peers.map(async ({ host }) => {
-      const client = openClient(
-        { peer: host, caPem, ...clientCertificate(snapshot) },
-        internalLogin(snapshot),
-      );
+      const client = openClient({ peer: host, caPem, ...clientCertificate(config) }, internalLogin(config));
       await bounded(clock, redirect(host, client.db('admin')), TIMEOUT).finally(() => dropClient(client));
     }),
   );

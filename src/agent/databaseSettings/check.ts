@@ -105,7 +105,7 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
 const running = new Map<string, { readonly requestId: string; readonly result: Promise<RestoreCheck> }>();
 
 export async function checkRestore(
-  { snapshot: member }: CommandContext,
+  { config: member }: CommandContext,
   command: Command,
 ): Promise<CommandOutcome> {
   const key = `${member.clusterUid}/${member.member}`;

@@ -42,7 +42,7 @@ export async function restoreConfigSettings(
   context: CommandContext,
   { config: wanted, absent }: Of<'restoreConfigSettings'>,
 ): Promise<CommandOutcome> {
-  const db = admin(context, internalLogin(context.snapshot));
+  const db = admin(context, internalLogin(context.config));
   const config: ReplSetConfig = (await db.command({ replSetGetConfig: 1 }))['config'];
   if (configDifferences(wanted, config).length === 0) return done();
   const complete = Object.values(modesOf(wanted.settings)).every((mode) =>
@@ -66,7 +66,7 @@ export async function restoreClusterSettings(
   context: CommandContext,
   { as, cluster, capacity }: Of<'restoreClusterSettings'>,
 ): Promise<CommandOutcome> {
-  const { client } = admin(context, as ?? internalLogin(context.snapshot));
+  const { client } = admin(context, as ?? internalLogin(context.config));
   const actual = clusterSettingsOf(await readClusterDocuments(client));
   const wanted = {
     ...Object.fromEntries(Object.entries(actual).filter(([key]) => !isRemovable(key))),

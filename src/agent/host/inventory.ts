@@ -9,7 +9,7 @@ import type { OwnerMarker, ServiceFacts } from '../../protocol/facts.ts';
 import { makeFolder, readJson, syncFolder, writeJson } from '../../system/files.ts';
 import { type Layout, OWNER_FILE } from '../layout.ts';
 
-/** What is known of a service apart from its snapshot. Nothing in here is secret. */
+/** A service without its member config. Contains no secrets. */
 export interface ServiceRecord {
   readonly id: string;
   readonly owner: OwnerMarker;
@@ -78,7 +78,7 @@ export class Inventory {
     this.#services.set(record.id, record);
   }
 
-  /** Removes a service with its snapshot and log; never a volume. */
+  /** Removes a service with its config and log; never a volume. */
   async removeService(id: string): Promise<void> {
     this.#services.delete(id);
     await this.#discard(this.#layout.service(id).folder, id);

@@ -1,6 +1,6 @@
 import type { MonitorQuery, MonitorResult } from '../../protocol/monitor.ts';
 import type { Layout } from '../layout.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member/member.ts';
 import { safeLogLine } from './logLine.ts';
 import { readLog, readLogRange } from './logReader.ts';
 

@@ -20,14 +20,14 @@ export const namesFullDisk = (message: string): boolean =>
 
 export interface ExitVerdict {
   readonly message: string;
-  /** The configuration is at fault: this snapshot will never run. */
+  /** The member config is at fault and will never run. */
   readonly rejectsConfig: boolean;
   /** Starting it again by ourselves may help. */
   readonly retry: boolean;
 }
 
 /**
- * Judges an exit by its code (mongod's `exit_code.h`) and the last words of log and output. `started`: this snapshot had
+ * Judges an exit by its code (mongod's `exit_code.h`) and the last words of log and output. `started`: this config had
  * already answered once, so its configuration is not at fault. `portHolder`: who has its port, in a sentence.
  */
 export function judgeExit(

@@ -242,7 +242,7 @@ exit 2`,
   expect(supervisor.configVersion).toBe(2);
 });
 
-test('only a snapshot that changes the run restarts the process; a newer one with the same run is just taken over', async () => {
+test('only a config that changes the run restarts the process; a newer one with the same run is just taken over', async () => {
   const server = box.script('mongod', LIVES);
   const supervisor = supervise();
   supervisor.setGoal(run(server), true);
@@ -306,7 +306,7 @@ test('S10 a process that is found running when it is to be started is taken over
   expect(told).toBe(1);
 });
 
-test('STO-04 a process that answers is running with its snapshot, also when no note of it can be taken', async () => {
+test('STO-04 a process that answers is running with its config, also when no note of it can be taken', async () => {
   const { run: note } = servicePaths(box.path);
   const server = box.script('mongod', `rm -f ${note}; mkdir ${note}; : > ${box.path}/ready; ${LIVES}`);
   const supervisor = supervise();

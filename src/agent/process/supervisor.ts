@@ -1,6 +1,6 @@
 /**
  * Keeps one database process as it should be: started, adopted after this agent's own restart, restarted when it ends
- * or its snapshot changes, stopped. The process never depends on the agent's life (fail-static).
+ * or its config changes, stopped. The process never depends on the agent's life (fail-static).
  */
 import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -51,7 +51,7 @@ export interface RunRecord extends ProcessIdentity {
   readonly inputs: string;
   /** Absent in the notes of earlier agents. */
   readonly certificates?: string;
-  /** It answered once with this snapshot. */
+  /** It answered once with this config. */
   readonly confirmed: boolean;
   /** Set when the shutdown of a working mongod begins, so that a restarted agent does not take it for frozen. */
   readonly shutdownTimeout?: Millis;
@@ -172,7 +172,7 @@ export class Supervisor {
     return this.#run?.version ?? null;
   }
 
-  /** Version of the snapshot the process runs with (or was stopped for); 0: none yet. */
+  /** Version of the config the process runs with (or was stopped for); 0: none yet. */
   get configVersion(): number {
     return this.#takenOver;
   }
@@ -233,7 +233,7 @@ export class Supervisor {
     this.#pollAdopted();
   }
 
-  /** A new goal; `fresh` (a new snapshot, a person) tries at once whatever happened before. */
+  /** A new goal; `fresh` (a new config, a person) tries at once whatever happened before. */
   setGoal(goal: Goal, fresh: boolean): void {
     if (this.#leaving) return;
     this.#goal = goal;
@@ -245,7 +245,7 @@ export class Supervisor {
     void this.converge();
   }
 
-  /** The database answered: the process is up with its snapshot. */
+  /** The database answered: the process is up with its config. */
   confirm(): void {
     const run = this.#run;
     if (!run || this.#answering) return;
@@ -308,13 +308,13 @@ export class Supervisor {
     else this.#rest(goal);
   }
 
-  /** An agent of another release may render differently: the version of the snapshot decides, not the rendering. */
+  /** An agent of another release may render differently: the version of the config decides, not the rendering. */
   #sameRun(run: RunRecord, plan: RunPlan): boolean {
     if (run.inputs === plan.inputs) return plan.certificatesOnline || hasCertificates(run, plan);
     return run.configVersion === plan.configVersion && run.version === plan.version && run.confirmed;
   }
 
-  /** The running process already is what the newer snapshot wants: it is taken over without a restart. */
+  /** The running process already is what the newer config wants: it is taken over without a restart. */
   #keep(run: RunRecord, plan: RunPlan): void {
     const { configVersion, inputs, certificates } = plan;
     // Not what it should be until it took its certificates.

@@ -25,7 +25,7 @@ import { refusedHere } from '../commands/localRefusals.ts';
 import { discardDirectory, setAsideDirectory } from '../host/dataDirectories.ts';
 import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
 import { readMemory } from '../host/memory.ts';
-import type { MemberData } from '../memberData.ts';
+import type { MemberData } from '../member/data.ts';
 import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
 import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
 import { prepareDirectory } from './dataDirectory.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { servicePaths } from '../../../src/agent/layout.ts';
 import { secret } from '../../../src/base/secret.ts';
-import { revealSnapshot } from '../../../src/channel/index.ts';
+import { encodeGoalConfig } from '../../../src/channel/index.ts';
 import { type Bench, makeMember, openBench, type TestMember, until } from '../../support/agent/bench.ts';
 
 let bench: Bench;
@@ -46,7 +46,7 @@ test('TLS-04 A2.6 a snapshot that was kept before its files were written: the me
   const certificatePem = await certificate();
   const before = member.facts()?.certificate?.fingerprint;
   const next = { ...member.snapshot, configVersion: 2, certificatePem };
-  await afterCrash(() => writeFileSync(paths().snapshot, JSON.stringify(revealSnapshot(next))));
+  await afterCrash(() => writeFileSync(paths().goalConfig, JSON.stringify(encodeGoalConfig(next))));
   expect(readFileSync(paths().certificate, 'utf8')).toBe(certificatePem.reveal());
   await until(() => expect(member.facts()?.configVersion).toBe(2));
   expect(member.facts()?.certificate?.fingerprint).not.toBe(before);

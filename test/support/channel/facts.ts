@@ -33,8 +33,8 @@ export const memberFacts = (serviceId: string, change: Partial<MemberFacts> = {}
   ...change,
 });
 
-/** A snapshot whose secrets are the given text, so that a test can look for it. */
-export const snapshot = (canary: string, change: Partial<MemberGoalConfig> = {}): MemberGoalConfig => ({
+/** A member config whose secrets are the given text, so that a test can look for it. */
+export const goalConfig = (canary: string, change: Partial<MemberGoalConfig> = {}): MemberGoalConfig => ({
   configVersion: 1,
   restartToken: null,
   certificatesOnline: false,

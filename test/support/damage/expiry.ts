@@ -65,7 +65,7 @@ export async function expireCertificates(
     state = withMember(state, name, { activated: { ...activated, certificate } });
     await secrets.put(memberCertificateSecret(uid, name), combinedPem);
     const files = layoutOf(stack.agentDir(host)).service(serviceId);
-    patchJson(files.snapshot, { certificatePem: pem, certificatesOnline: true });
+    patchJson(files.goalConfig, { certificatePem: pem, certificatesOnline: true });
     writeFileSync(files.certificate, pem);
     const row = rows.find((member) => member.name === name);
     const rotation = !reboot && row && db.commandOn(row, { rotateCertificates: 1 }, login).catch(() => null);

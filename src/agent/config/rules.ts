@@ -13,14 +13,14 @@ interface Recipient {
 }
 
 /** Throws if the configuration is another member's or outdated, or if the service is being removed. */
-export function checkSnapshot(
-  snapshot: MemberGoalConfig,
+export function checkGoalConfig(
+  config: MemberGoalConfig,
   { serviceId, owner, current, leaving }: Recipient,
 ): void {
-  if (owner?.clusterUid !== snapshot.clusterUid || owner.member !== snapshot.member) {
+  if (owner?.clusterUid !== config.clusterUid || owner.member !== config.member) {
     throw new BelayError(
       'OwnershipConflict',
-      `service ${serviceId} is not ${snapshot.member} of ${snapshot.cluster}`,
+      `service ${serviceId} is not ${config.member} of ${config.cluster}`,
       {
         retry: 'never',
       },
@@ -28,14 +28,14 @@ export function checkSnapshot(
   }
   if (leaving)
     throw new BelayError('ServiceNotFound', `service ${serviceId} is being removed`, { retry: 'later' });
-  if ((snapshot.data?.epoch ?? 0) < (current?.data?.epoch ?? 0))
-    throw new BelayError('StaleSnapshot', `${snapshot.member} has switched to a newer data directory`, {
+  if ((config.data?.epoch ?? 0) < (current?.data?.epoch ?? 0))
+    throw new BelayError('StaleSnapshot', `${config.member} has switched to a newer data directory`, {
       retry: 'later',
     });
-  if (current && snapshot.configVersion < current.configVersion) {
+  if (current && config.configVersion < current.configVersion) {
     throw new BelayError(
       'StaleSnapshot',
-      `configuration ${snapshot.configVersion} of ${snapshot.member} is older than ${current.configVersion}`,
+      `configuration ${config.configVersion} of ${config.member} is older than ${current.configVersion}`,
       { retry: 'never' },
     );
   }
@@ -43,15 +43,15 @@ export function checkSnapshot(
 
 /** The part of a run plan that follows from the configuration and the binary version. */
 export const runOf = (
-  snapshot: MemberGoalConfig,
+  config: MemberGoalConfig,
   version: string,
 ): Omit<RunPlan, 'environment' | 'prepare'> => ({
   version,
-  configVersion: snapshot.configVersion,
-  inputs: inputsOf(snapshot, version),
-  certificates: certificatesOf(snapshot),
-  certificatesOnline: snapshot.certificatesOnline,
-  limits: snapshot.limits,
+  configVersion: config.configVersion,
+  inputs: inputsOf(config, version),
+  certificates: certificatesOf(config),
+  certificatesOnline: config.certificatesOnline,
+  limits: config.limits,
 });
 
 /** What a process can be given while it runs. */
@@ -61,10 +61,10 @@ function certificatesOf({ tlsMode, caPem, certificatePem }: MemberGoalConfig): s
 }
 
 /** What decides whether a process must be restarted: everything else that goes into its files, and nothing else. */
-function inputsOf(snapshot: MemberGoalConfig, version: string): string {
-  const { port, bindIp, tlsMode, cacheGb, userConfig, replicaSet, role, limits, restartToken } = snapshot;
-  const { configServers } = snapshot;
-  const secrets = [snapshot.keyFile.reveal()];
+function inputsOf(config: MemberGoalConfig, version: string): string {
+  const { port, bindIp, tlsMode, cacheGb, userConfig, replicaSet, role, limits, restartToken } = config;
+  const { configServers } = config;
+  const secrets = [config.keyFile.reveal()];
   const inputs = [
     version,
     port,
@@ -78,7 +78,7 @@ function inputsOf(snapshot: MemberGoalConfig, version: string): string {
     secrets,
     ...(restartToken === null ? [] : [restartToken]),
     ...(configServers === undefined ? [] : [configServers]),
-    ...(snapshot.data === undefined ? [] : [snapshot.data.epoch]),
+    ...(config.data === undefined ? [] : [config.data.epoch]),
   ];
   return createHash('sha256').update(JSON.stringify(inputs)).digest('hex');
 }

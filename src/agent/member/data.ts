@@ -1,27 +1,27 @@
 /** Keeps a member on the data directory that its config names. */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Clock } from '../base/clock.ts';
-import { BelayError } from '../base/error.ts';
-import type { DataFacts, DiscardDataCommand } from '../protocol/dataDirectory.ts';
-import type { DatabaseFacts } from '../protocol/facts.ts';
-import type { CommandOutcome, MemberGoalConfig } from '../protocol/goalConfig.ts';
-import { bounded } from '../system/clock.ts';
-import { readText } from '../system/files.ts';
-import { commandLine, identify, isAlive } from '../system/procfs.ts';
-import { done } from './commands/context.ts';
-import { dropClient, endpointOf, internalLogin, openClient } from './database/mongo.ts';
-import { findNewerGeneration } from './database/superseded.ts';
+import type { Clock } from '../../base/clock.ts';
+import { BelayError } from '../../base/error.ts';
+import type { DataFacts, DiscardDataCommand } from '../../protocol/dataDirectory.ts';
+import type { DatabaseFacts } from '../../protocol/facts.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { bounded } from '../../system/clock.ts';
+import { readText } from '../../system/files.ts';
+import { commandLine, identify, isAlive } from '../../system/procfs.ts';
+import { done } from '../commands/context.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
+import { findNewerGeneration } from '../database/superseded.ts';
 import {
   discardDirectory,
   finishSwitch,
   readDataFacts,
   replacementMarker,
   switchDirectory,
-} from './host/dataDirectories.ts';
-import { type Inventory, type ServiceRecord, sameOwner } from './host/inventory.ts';
-import { STOP_POLL, STOP_TIMEOUT } from './limits.ts';
-import { signal } from './process/launch.ts';
+} from '../host/dataDirectories.ts';
+import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
+import { STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
+import { signal } from '../process/launch.ts';
 
 interface Options {
   readonly serviceId: string;

@@ -1,17 +1,17 @@
 /** The volume, files and credentials that a member's process starts with. */
 
 import { X509Certificate } from 'node:crypto';
-import { BelayError } from '../base/error.ts';
-import type { MemberFacts } from '../protocol/facts.ts';
-import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
-import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from '../system/files.ts';
-import { containerMemory, withContainerCache } from './config/containerMemory.ts';
-import { renderConfig } from './config/render.ts';
-import { keysOf } from './database/mongo.ts';
-import { printOf } from './database/served.ts';
-import type { Inventory, ServiceRecord } from './host/inventory.ts';
-import type { ServicePaths } from './layout.ts';
-import { quiesceMillis } from './process/quiesce.ts';
+import { BelayError } from '../../base/error.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from '../../system/files.ts';
+import { containerMemory, withContainerCache } from '../config/containerMemory.ts';
+import { renderConfig } from '../config/render.ts';
+import { keysOf } from '../database/mongo.ts';
+import { printOf } from '../database/served.ts';
+import type { Inventory, ServiceRecord } from '../host/inventory.ts';
+import type { ServicePaths } from '../layout.ts';
+import { quiesceMillis } from '../process/quiesce.ts';
 
 /**
  * S6: the marker in the volume decides whose data it is, not the path. And a voter whose data is gone would come back empty
@@ -33,19 +33,19 @@ export function volumeProblem(inventory: Inventory, { volumeId, owner }: Service
     : null;
 }
 
-/** All of it comes from the snapshot, which is safe on disk: after a power cut it is written again before a start. */
+/** All of it comes from the config, which is safe on disk: after a power cut it is written again before a start. */
 export function writeFiles(
   paths: ServicePaths,
   inventory: Inventory,
-  snapshot: MemberGoalConfig,
+  config: MemberGoalConfig,
   record: ServiceRecord,
 ): void {
   const dataPath = inventory.dataPath(record.volumeId);
   makeFolder(dataPath);
   makeFolder(`${paths.folder}/tls`, 0o700, 'nothing');
-  writeCertificates(paths, snapshot);
-  derivedWriteIfChanged(paths.keyFile, snapshot.keyFile.reveal(), PRIVATE);
-  const inputs = withContainerCache(snapshot, containerMemory());
+  writeCertificates(paths, config);
+  derivedWriteIfChanged(paths.keyFile, config.keyFile.reveal(), PRIVATE);
+  const inputs = withContainerCache(config, containerMemory());
   derivedWriteIfChanged(paths.config, renderConfig(inputs, paths, dataPath, quiesceMillis()));
 }
 
@@ -54,19 +54,19 @@ export function writeCertificates(paths: ServicePaths, { caPem, certificatePem }
   derivedWriteIfChanged(paths.certificate, certificatePem.reveal(), PRIVATE);
 }
 
-export function certificateOf(snapshot: MemberGoalConfig): MemberFacts['certificate'] {
+export function certificateOf(config: MemberGoalConfig): MemberFacts['certificate'] {
   try {
-    const { validTo, fingerprint256 } = new X509Certificate(snapshot.certificatePem.reveal());
+    const { validTo, fingerprint256 } = new X509Certificate(config.certificatePem.reveal());
     return { notAfter: Date.parse(validTo), fingerprint: printOf(fingerprint256) };
   } catch {
     return null;
   }
 }
 
-export function redactSecrets(snapshot: MemberGoalConfig | null, message: string): string {
-  if (!snapshot) return message;
-  const logins = [snapshot.monitor, snapshot.nextMonitor].flatMap((login) => login?.password.reveal() ?? []);
-  const secrets = [snapshot.keyFile.reveal().trim(), ...keysOf(snapshot), ...logins];
+export function redactSecrets(config: MemberGoalConfig | null, message: string): string {
+  if (!config) return message;
+  const logins = [config.monitor, config.nextMonitor].flatMap((login) => login?.password.reveal() ?? []);
+  const secrets = [config.keyFile.reveal().trim(), ...keysOf(config), ...logins];
   return secrets
     .filter((text) => text !== '')
     .reduce((text, hidden) => text.replaceAll(hidden, '***'), message);

@@ -1,11 +1,11 @@
 /** The disk space that a member reports. Small changes are left out, so that an idle member sends nothing. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../base/clock.ts';
-import type { Bytes, Millis } from '../base/units.ts';
-import type { VolumeFacts } from '../protocol/facts.ts';
-import type { Inventory } from './host/inventory.ts';
-import { readSpace, steadySpace, usedBytes } from './host/space.ts';
-import { COUNT_EVERY, USED_STEP } from './limits.ts';
+import type { Clock } from '../../base/clock.ts';
+import type { Bytes, Millis } from '../../base/units.ts';
+import type { VolumeFacts } from '../../protocol/facts.ts';
+import type { Inventory } from '../host/inventory.ts';
+import { readSpace, steadySpace, usedBytes } from '../host/space.ts';
+import { COUNT_EVERY, USED_STEP } from '../limits.ts';
 
 interface Options {
   readonly serviceId: string;

@@ -1,11 +1,11 @@
 /** Reports the certificate that a member's process presents, and rotates it without a restart. */
-import type { MemberFacts } from '../protocol/facts.ts';
-import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../protocol/goalConfig.ts';
-import { refusedHere } from './commands/localRefusals.ts';
-import { clientCertificate } from './database/mongo.ts';
-import { servedCertificate } from './database/served.ts';
-import type { ServicePaths } from './layout.ts';
-import { certificateOf, writeCertificates } from './memberFiles.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { refusedHere } from '../commands/localRefusals.ts';
+import { clientCertificate } from '../database/mongo.ts';
+import { servedCertificate } from '../database/served.ts';
+import type { ServicePaths } from '../layout.ts';
+import { certificateOf, writeCertificates } from './files.ts';
 
 interface Options {
   readonly paths: ServicePaths;

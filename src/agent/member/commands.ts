@@ -1,0 +1,118 @@
+/** Passes each command for a member to the part that runs it. */
+import type { Clock } from '../../base/clock.ts';
+import type { Millis } from '../../base/units.ts';
+import type { SetExpiryCommand } from '../../protocol/expiry.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
+import type {
+  CommandOutcome,
+  DatabaseCommand,
+  MemberCommand,
+  MemberGoalConfig,
+  RepairCommand,
+} from '../../protocol/goalConfig.ts';
+import { isPbmCommand } from '../../protocol/pbm.ts';
+import { isRecoveryCommand } from '../../protocol/recovery.ts';
+import { done } from '../commands/context.ts';
+import { refusedHere } from '../commands/localRefusals.ts';
+import { CommandQueue } from '../commands/queue.ts';
+import { isRepairCommand, runRepair } from '../commands/repair.ts';
+import { runCommand } from '../commands/run.ts';
+import type { ClientPool } from '../database/mongo.ts';
+import type { Observer } from '../database/observer.ts';
+import type { MemberPbm } from '../pbm/memberPbm.ts';
+import { signal } from '../process/launch.ts';
+import type { MemberExpiry } from '../settings/memberExpiry.ts';
+import type { MemberSettings } from '../settings/memberSettings.ts';
+import type { Recoveries } from '../snapshotRestore/jobs.ts';
+import type { MemberCertificate } from './certificate.ts';
+import type { MemberData } from './data.ts';
+
+interface Parts {
+  readonly clock: Clock;
+  readonly clients: ClientPool;
+  readonly observer: Observer;
+  readonly pbm: MemberPbm;
+  readonly recoveries: Recoveries;
+  readonly data: MemberData;
+  readonly settings: MemberSettings;
+  readonly expiry: MemberExpiry;
+  readonly certificate: MemberCertificate;
+  readonly config: () => MemberGoalConfig | null;
+  readonly facts: () => MemberFacts;
+  readonly pid: () => number | null;
+  readonly ownsPort: (config: MemberGoalConfig) => boolean;
+  readonly publish: (config: MemberGoalConfig) => void;
+  readonly changed: () => void;
+}
+
+export interface RunOptions {
+  readonly timeoutMillis: Millis;
+  readonly stepId: string;
+  readonly signal: AbortSignal;
+}
+
+export class MemberCommands {
+  readonly #parts: Parts;
+  readonly #queue = new CommandQueue();
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Database commands run one after the other. A repeated step runs again only if it did not succeed. */
+  run(command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
+    const { pbm, recoveries, data, settings, observer, config, changed } = this.#parts;
+    if (isPbmCommand(command)) return Promise.resolve(pbm.run(command));
+    if (isRecoveryCommand(command)) return recoveries.run(command);
+    if (isRepairCommand(command)) return this.#repair(command, options);
+    if (command.kind === 'discardData') return data.discard(command, config()).finally(changed);
+    if (command.kind === 'setExpiry') return this.#setExpiry(command);
+    return this.#queue.run(options.stepId, command.kind, () =>
+      command.kind === 'applySettings'
+        ? settings.apply(command, options.signal)
+        : this.#runOnDatabase(command, options).finally(() => observer.poke()),
+    );
+  }
+
+  /** A repeated step of this kind runs again. */
+  forget(kind: MemberCommand['kind']): void {
+    this.#queue.forget(kind);
+  }
+
+  #repair(command: RepairCommand, options: RunOptions): Promise<CommandOutcome> {
+    const { config, facts, publish, observer } = this.#parts;
+    return runRepair(
+      {
+        config: config(),
+        facts: facts(),
+        publish: (next) => {
+          publish(next);
+          observer.update(next);
+        },
+        kill: (pid) => signal(pid, 'SIGKILL'),
+        run: (inner) => this.run(inner, options),
+      },
+      command,
+    );
+  }
+
+  async #setExpiry({ expiry }: SetExpiryCommand): Promise<CommandOutcome> {
+    const config = this.#parts.config();
+    if (config === null)
+      return refusedHere('MemberNotRunning', 'the member has no configuration', 'transient');
+    this.#parts.publish({ ...config, expiry });
+    await this.#parts.expiry.apply();
+    this.#parts.changed();
+    return done();
+  }
+
+  async #runOnDatabase(command: DatabaseCommand, options: RunOptions): Promise<CommandOutcome> {
+    const { clock, clients, data, certificate, pid, ownsPort } = this.#parts;
+    const config = this.#parts.config();
+    if (!config || pid() === null || data.mustSwitch(config))
+      return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
+    const context = { config, clients, ownsPort: () => ownsPort(config) };
+    const run = (): Promise<CommandOutcome> => runCommand(context, command, { ...options, clock });
+    return command.kind === 'rotateCertificates' ? certificate.rotate(command, config, run) : run();
+  }
+}

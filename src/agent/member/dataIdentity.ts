@@ -1,0 +1,89 @@
+/** Records whose data a member's volume holds, and stops a member that runs on other data. */
+import type { Log } from '../../base/log.ts';
+import { seriesOf } from '../../model/index.ts';
+import type { DatabaseFacts } from '../../protocol/facts.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type { Inventory, ServiceRecord } from '../host/inventory.ts';
+import type { MemberData } from './data.ts';
+
+interface Options {
+  readonly serviceId: string;
+  readonly inventory: Inventory;
+  readonly log: Log;
+  readonly data: MemberData;
+  readonly config: () => MemberGoalConfig | null;
+  readonly ownsPort: (config: MemberGoalConfig) => boolean;
+  /** `refusal` has been set. */
+  readonly refused: () => void;
+}
+
+export class DataIdentity {
+  /** Why the member must not run on its data. A new config clears it. */
+  refusal: string | null = null;
+  newestRun: string | null = null;
+  readonly #options: Options;
+  #replicaSetId: string | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  get #service(): ServiceRecord | null {
+    return this.#options.inventory.service(this.#options.serviceId);
+  }
+
+  open(): void {
+    this.newestRun = this.#options.inventory.volume(this.#service?.volumeId ?? '')?.newestRun ?? null;
+  }
+
+  /** The member is now on another data directory. */
+  switched(): void {
+    this.#replicaSetId = null;
+    this.newestRun = null;
+  }
+
+  /** Records the release series in the volume before the member is reported as up, so that it is known after a crash. */
+  noteRun(version: string | null): void {
+    const series = seriesOf(version ?? '');
+    if (series === undefined || Number(series) <= Number(this.newestRun ?? 0)) return;
+    const service = this.#service;
+    if (service && this.#options.config()?.product !== 'mongos')
+      this.newestRun = this.#options.inventory.noteRun(service.volumeId, series);
+  }
+
+  checkSetName(setName: string | null): void {
+    if (setName !== null && setName !== this.#options.config()?.replicaSet)
+      this.#refuse(`the data directory belongs to another replica set (${setName})`);
+  }
+
+  /** The first id is recorded in the volume's marker, and any other is refused. */
+  checkSetId(replicaSetId: string): void {
+    if (this.#replicaSetId === replicaSetId) return;
+    const { inventory } = this.#options;
+    const service = this.#service;
+    const known = service ? inventory.volume(service.volumeId)?.replicaSetId : undefined;
+    if (!service || known === undefined) return;
+    if (known !== null && known !== replicaSetId) {
+      this.#refuse(`the data directory belongs to another replica set (id ${replicaSetId}, not ${known})`);
+      return;
+    }
+    inventory.noteReplicaSet(service.volumeId, replicaSetId);
+    this.#replicaSetId = replicaSetId;
+  }
+
+  /** Refuses data that a restore has replaced on the other members. */
+  async checkGeneration(database: DatabaseFacts | null): Promise<void> {
+    const config = this.#options.config();
+    const reason = config && (await this.#options.data.supersededBy(config, database));
+    if (reason !== null && config === this.#options.config()) this.#refuse(reason);
+  }
+
+  #refuse(message: string): void {
+    const { serviceId, log, ownsPort, refused } = this.#options;
+    const config = this.#options.config();
+    if (this.refusal !== null || !config || !ownsPort(config)) return;
+    this.refusal = message;
+    log.error('data directory belongs to another deployment', { service: serviceId, message });
+    refused();
+  }
+}

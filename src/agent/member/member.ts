@@ -1,0 +1,511 @@
+/** One member on this host. Stores its config, keeps its process on it, and collects the facts of its parts. */
+
+import { hostPort } from '../../base/address.ts';
+import type { Clock } from '../../base/clock.ts';
+import { BelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
+import type { Millis } from '../../base/units.ts';
+import { decodeGoalConfig, encodeGoalConfig, type MemberItem } from '../../channel/index.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import { DEFAULT_TIMING } from '../../model/kinds/timing.ts';
+import type { MemberFacts } from '../../protocol/facts.ts';
+import type { Feature } from '../../protocol/features.ts';
+import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { atomicWrite, PRIVATE, readJson, readText } from '../../system/files.ts';
+import { isSuspended, listenerFor, portHolder } from '../../system/procfs.ts';
+import { refuseIfPrimary } from '../commands/localRefusals.ts';
+import { checkGoalConfig, runOf } from '../config/rules.ts';
+import { FirstElection } from '../database/firstElection.ts';
+import { ClientPool } from '../database/mongo.ts';
+import { Observer } from '../database/observer.ts';
+import { withProbedPeers } from '../database/peers.ts';
+import type { StartupWarning } from '../database/startupWarnings.ts';
+import { redirectSecondaries } from '../database/syncSources.ts';
+import type { Executables } from '../host/executables.ts';
+import type { Inventory, ServiceRecord } from '../host/inventory.ts';
+import { readSpace } from '../host/space.ts';
+import type { ServicePaths } from '../layout.ts';
+import { Diagnostics } from '../monitor/diagnostics.ts';
+import { Sampler } from '../monitor/sampler.ts';
+import { MemberPbm } from '../pbm/memberPbm.ts';
+import type { PbmProcessOptions } from '../pbm/process.ts';
+import { signal } from '../process/launch.ts';
+import { localProcess } from '../process/localProcess.ts';
+import { rotateLog } from '../process/logRotation.ts';
+import { type Goal, type RunPlan, Supervisor } from '../process/supervisor.ts';
+import { MemberExpiry } from '../settings/memberExpiry.ts';
+import { MemberSettings } from '../settings/memberSettings.ts';
+import { Recoveries } from '../snapshotRestore/jobs.ts';
+import { MemberCertificate } from './certificate.ts';
+import { MemberCommands, type RunOptions } from './commands.ts';
+import { MemberData } from './data.ts';
+import { DataIdentity } from './dataIdentity.ts';
+import { redactSecrets, volumeProblem, writeFiles } from './files.ts';
+import { ProcessResources } from './resources.ts';
+import { MemberVolume } from './volume.ts';
+
+export interface MemberOptions {
+  readonly serviceId: string;
+  readonly paths: ServicePaths;
+  readonly inventory: Inventory;
+  readonly executables: Executables;
+  readonly installPbm: PbmProcessOptions['install'];
+  readonly restic: () => Promise<ResticBuild>;
+  readonly features: readonly Feature[];
+  /** What "all addresses" means on this host; null: all. */
+  readonly bindIp: readonly string[] | null;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly changed: (serviceId: string) => void;
+  readonly beforeStart?: () => Promise<void>;
+  readonly warningsChanged?: () => void;
+}
+
+export class Member {
+  readonly sampler: Sampler;
+  readonly diagnostics: Diagnostics;
+  /** From the latest config or deployment; undefined for the default. */
+  shutdownTimeoutMillis: Millis | undefined;
+  readonly #options: MemberOptions;
+  readonly #supervisor: Supervisor;
+  readonly #observer: Observer;
+  readonly #clients: ClientPool;
+  readonly #firstElection: FirstElection;
+  readonly #pbm: MemberPbm;
+  readonly #data: MemberData;
+  readonly #settings: MemberSettings;
+  readonly #expiry: MemberExpiry;
+  readonly #recoveries: Recoveries;
+  readonly #certificate: MemberCertificate;
+  readonly #volume: MemberVolume;
+  readonly #identity: DataIdentity;
+  readonly #resources: ProcessResources;
+  readonly #commands: MemberCommands;
+  #config: MemberGoalConfig | null = null;
+  /** The last config before a switch of data directories, whose keyfile the process accepts. */
+  #outgoing: MemberGoalConfig | null = null;
+  #observedPid: number | null = null;
+  #observedVersion = 0;
+
+  constructor(options: MemberOptions) {
+    this.#options = options;
+    const { serviceId, paths, clock, log } = options;
+    this.#data = new MemberData(options);
+    this.#volume = new MemberVolume({ ...options, changed: () => this.#report() });
+    this.#identity = new DataIdentity({
+      ...options,
+      data: this.#data,
+      config: () => this.#config,
+      ownsPort: (config) => this.#ownsPort(config),
+      refused: () => this.reload(false),
+    });
+    this.#resources = new ProcessResources({ ...options, pid: () => this.pid });
+    this.#certificate = new MemberCertificate({
+      paths,
+      config: () => this.#config,
+      ownsPort: (config) => this.#ownsPort(config),
+      // pbm-agent must be seen restarting before the step ends, or a job could be sent to the old process.
+      beforeRotation: () => this.#pbm.wake(),
+      rotated: () => this.#supervisor.tookCertificates(),
+      changed: () => this.#report(),
+    });
+    this.#clients = new ClientPool(clock);
+    this.#firstElection = new FirstElection(clock, log);
+    this.#supervisor = new Supervisor({
+      serviceId,
+      control: localProcess(serviceId, paths),
+      clock,
+      log,
+      changed: () => this.#processChanged(),
+      redact: (message) => redactSecrets(this.#config, message),
+      portHolder: () => this.#portHolder(),
+      shutdownTimeout: () =>
+        this.#config?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
+          ? (this.shutdownTimeoutMillis ?? DEFAULT_TIMING.shutdownTimeout)
+          : null,
+      beforeRestart: () =>
+        this.#outgoing !== null && this.#ownsPort(this.#outgoing)
+          ? this.#data.shutDown(this.#outgoing)
+          : this.redirectSecondaries(),
+    });
+    this.#settings = new MemberSettings({
+      paths,
+      clock,
+      clients: this.#clients,
+      supervisor: this.#supervisor,
+      config: () => {
+        const config = this.configIfRunning;
+        return config && !this.#data.mustSwitch(config) && this.#ownsPort(config) ? config : null;
+      },
+      publish: (config) => this.publish(config),
+    });
+    this.#expiry = new MemberExpiry({
+      clock,
+      clients: this.#clients,
+      pid: () => this.pid,
+      config: () => this.#config,
+      ownsPort: (config) => this.#ownsPort(config),
+      changed: () => this.#report(),
+    });
+    this.#pbm = new MemberPbm({
+      directory: `${paths.folder}/pbm`,
+      install: options.installPbm,
+      mongod: () => options.executables.find('mongod', this.#record?.version ?? ''),
+      mongodVersion: () => this.#supervisor.version,
+      config: () => this.#config,
+      database: () => this.#observer.facts,
+      changed: () => this.#report(),
+      released: () => this.reload(true),
+      dataPath: () => options.inventory.dataPath(this.#record?.volumeId ?? ''),
+      restic: options.restic,
+      redirectSecondaries: () => this.redirectSecondaries(),
+      unlocked: () => this.#observer.poke(),
+      log,
+    });
+    this.#recoveries = new Recoveries({
+      ...options,
+      directory: `${paths.folder}/recovery`,
+      data: this.#data,
+      config: () => this.#config,
+      mongod: (version) => options.executables.find('mongod', version),
+      changed: () => {
+        this.#resources.refreshMemory();
+        this.#report();
+      },
+    });
+    this.sampler = new Sampler({
+      serviceId,
+      clock,
+      client: () => this.#observer.client,
+      database: () => this.#observer.facts,
+      space: () => this.#record && readSpace(options.inventory.dataPath(this.#record.volumeId)),
+    });
+    this.diagnostics = new Diagnostics({
+      logPath: paths.log,
+      config: () => this.#config,
+      pid: () => this.pid,
+      clock,
+      log,
+    });
+    this.#observer = new Observer({
+      clock,
+      executableVersion: () => this.#supervisor.version,
+      changed: () => this.#databaseChanged(),
+      answered: () => {
+        this.#identity.noteRun(this.#supervisor.version);
+        this.#supervisor.confirm();
+        // A renewal changes the certificate without changing the config version.
+        if (this.#config && this.#certificate.facts) void this.#certificate.refresh(this.#config);
+      },
+      lost: () => this.#supervisor.look(),
+      suspended: () => this.pid !== null && isSuspended(this.pid),
+      stranger: (port) => {
+        const listener = listenerFor(port, this.#supervisor.pid);
+        return listener.kind === 'other' ? listener.by : null;
+      },
+      identified: (replicaSetId) => this.#identity.checkSetId(replicaSetId),
+    });
+    this.#commands = new MemberCommands({
+      clock,
+      clients: this.#clients,
+      observer: this.#observer,
+      pbm: this.#pbm,
+      recoveries: this.#recoveries,
+      data: this.#data,
+      settings: this.#settings,
+      expiry: this.#expiry,
+      certificate: this.#certificate,
+      config: () => this.#config,
+      facts: () => this.facts,
+      pid: () => this.pid,
+      ownsPort: (config) => this.#ownsPort(config),
+      publish: (config) => this.publish(config),
+      changed: () => this.#report(),
+    });
+  }
+
+  /** Loads the cached configuration and adopts a running process. No control plane is needed. */
+  open(): void {
+    const cached = readJson(this.#options.paths.goalConfig);
+    if (cached !== null) this.#keep(decodeGoalConfig(cached));
+    this.look();
+    this.#identity.open();
+    this.#data.refresh();
+    this.#pbm.open();
+    this.#recoveries.open();
+    this.#supervisor.adopt();
+    this.#processChanged();
+    this.reload(false);
+  }
+
+  // ── facts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  get item(): MemberItem {
+    return { clusterUid: this.#record?.owner.clusterUid ?? null, facts: this.facts };
+  }
+
+  get facts(): MemberFacts {
+    const { serviceId } = this.#options;
+    const { configVersion, configError, facts: process } = this.#supervisor;
+    return {
+      serviceId,
+      configVersion,
+      configError,
+      process,
+      database: this.#observer.facts,
+      certificate: this.#certificate.facts,
+      volume: this.#volume.facts,
+      ...this.#resources.facts,
+      newestRun: this.#identity.newestRun,
+      features: this.#options.features,
+      commands: ['applySettings', 'switchover'],
+      ...this.#assigned,
+      ...this.#pbm.facts,
+      ...this.#expiry.facts,
+      ...this.#supervisor.killed,
+      data: this.#data.facts,
+      recoveries: this.#recoveries.reports,
+    };
+  }
+
+  get #assigned(): Pick<MemberFacts, 'assigned'> {
+    const version = this.#record?.version;
+    if (!this.#config || !version) return {};
+    const { configVersion, hash: configHash, tlsMode, cacheGb, restartToken } = this.#config;
+    return { assigned: { version, configVersion, configHash, tlsMode, cacheGb, restartToken } };
+  }
+
+  get configIfRunning(): MemberGoalConfig | null {
+    return this.pid === null ? null : this.#config;
+  }
+
+  get startupWarnings(): readonly StartupWarning[] {
+    return this.#resources.startupWarnings;
+  }
+
+  get pid(): number | null {
+    return this.#supervisor.pid;
+  }
+
+  /** Resolves after the first observation of the database, or at once if no process runs. */
+  async looked(): Promise<void> {
+    if (this.pid !== null) await this.#observer.looked;
+  }
+
+  /** Reads the database's status now and checks the connection to each peer. */
+  async observe(): Promise<MemberFacts> {
+    await this.#observer.observe();
+    return withProbedPeers(this.item.facts);
+  }
+
+  get #record(): ServiceRecord | null {
+    return this.#options.inventory.service(this.#options.serviceId);
+  }
+
+  // ── config ───────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Stores a configuration, which is applied afterwards. The same version may be sent again, because the control plane may have
+   * crashed before recording it. Errors: `OwnershipConflict` (never) for another member's, `StaleSnapshot` (never) for an older
+   * version, `ServiceNotFound` (later) while the member is being removed.
+   */
+  publish(config: MemberGoalConfig): void {
+    const { serviceId, paths } = this.#options;
+    const owner = this.#record?.owner;
+    checkGoalConfig(config, { serviceId, owner, current: this.#config, leaving: this.#supervisor.leaving });
+    const text = JSON.stringify(encodeGoalConfig(config));
+    const fresh = readText(paths.goalConfig) !== text;
+    try {
+      if (fresh) atomicWrite(paths.goalConfig, text, PRIVATE);
+    } catch (failure) {
+      // On a full disk, discarding the data makes room for the next attempt.
+      if (config.data?.discard && this.#data.mustSwitch(config)) this.#follow(config, true);
+      throw failure;
+    }
+    this.#follow(config, fresh);
+  }
+
+  #follow(config: MemberGoalConfig, fresh: boolean): void {
+    // A resumed member is a new service on its old volume, so this is its first config.
+    if (this.#config?.run !== 'running') this.#firstElection.expect();
+    if (this.#data.mustSwitch(config)) this.#outgoing ??= this.#config;
+    this.#keep(config);
+    if (fresh) this.#identity.refusal = null;
+    // The certificates may have changed, so a repeated step must load them again.
+    if (fresh) this.#commands.forget('rotateCertificates');
+    this.reload(fresh);
+    if (fresh) void this.#expiry.apply();
+  }
+
+  /**
+   * The member may have been elected since the restart was planned. Throws `MemberIsPrimary` (later) if it is primary, or
+   * was reachable and now does not answer.
+   */
+  async refusePrimary(): Promise<void> {
+    const config = this.#config;
+    if (config === null || config.product !== 'mongod' || this.#supervisor.pid === null) return;
+    const answered = this.#observer.facts?.kind === 'reachable';
+    await refuseIfPrimary(config, this.#clients, this.#options.clock, answered);
+  }
+
+  #keep(config: MemberGoalConfig): void {
+    this.#config = config;
+    this.shutdownTimeoutMillis = config.shutdownTimeoutMillis;
+  }
+
+  /** The service record or config changed: the process follows. */
+  reload(fresh: boolean): void {
+    this.#supervisor.setGoal(this.#goal(), fresh);
+  }
+
+  #goal(): Goal {
+    const config = this.#config;
+    const record = this.#record;
+    if (!config || !record || record.version === null) return { kind: 'nothing' };
+    const { configVersion } = config;
+    if (config.run === 'stopped') return { kind: 'stopped', configVersion };
+    const volume = volumeProblem(this.#options.inventory, record);
+    const foreign = this.#identity.refusal ?? (volume?.code === 'ForeignData' ? volume.message : null);
+    // A missing volume is checked again before each start.
+    if (foreign !== null) return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
+    return { kind: 'run', plan: this.#plan(config, record, record.version) };
+  }
+
+  /** Applied at the next start, so that reconfiguring the agents cannot restart a majority at once. */
+  #bound(config: MemberGoalConfig): MemberGoalConfig {
+    const { bindIp } = this.#options;
+    return bindIp && config.bindIp.includes('*') ? { ...config, bindIp } : config;
+  }
+
+  #plan(config: MemberGoalConfig, record: ServiceRecord, version: string): RunPlan {
+    return {
+      ...runOf(config, version),
+      environment: record.environment,
+      prepare: async () => {
+        await this.#options.beforeStart?.();
+        const executable = await this.#options.executables.find(config.product, version);
+        await this.#prepareData(config);
+        if (this.#pbm.ownsMongod)
+          throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
+        const problem = volumeProblem(this.#options.inventory, record);
+        if (problem !== null) throw problem;
+        writeFiles(this.#options.paths, this.#options.inventory, this.#bound(config), record);
+        return executable;
+      },
+    };
+  }
+
+  async #prepareData(config: MemberGoalConfig): Promise<void> {
+    if (!this.#data.mustSwitch(config)) return this.#data.prepare(config);
+    this.#outgoing = null;
+    this.#recoveries.switching(config.data?.directory);
+    await this.#pbm.reset();
+    await this.#data.prepare(config);
+    this.#identity.switched();
+    this.#volume.expireUsage();
+    this.#firstElection.expect();
+    this.look();
+  }
+
+  /** Masks the credentials of the member and of its PBM agent. */
+  redact(text: string): string {
+    return this.#pbm.redact(redactSecrets(this.#config, text));
+  }
+
+  // ── process and database ───────────────────────────────────────────────────────────────────────────────────────
+
+  #processChanged(): void {
+    const { pid, configVersion } = this.#supervisor;
+    const config = this.#config;
+    if (pid !== this.#observedPid) {
+      this.#observedPid = pid;
+      this.#resources.processChanged();
+      this.#clients.clear();
+      if (pid === null || !config) this.#observer.stop();
+      else this.#observer.start(config, this.#isAdopted);
+    } else if (configVersion !== this.#observedVersion && config) this.#observer.update(config);
+    if (configVersion !== this.#observedVersion) {
+      this.#observedVersion = configVersion;
+      if (config?.configVersion === configVersion) void this.#certificate.refresh(config);
+    }
+    this.#report();
+  }
+
+  async redirectSecondaries(): Promise<void> {
+    const [config, record] = [this.#config, this.#record];
+    if (!config || !record) return;
+    const self = hostPort(record.address, record.port);
+    await redirectSecondaries(config, self, this.#observer.facts, this.#options.clock);
+  }
+
+  get #isAdopted(): boolean {
+    const { facts } = this.#supervisor;
+    return facts.kind === 'running' && facts.adopted;
+  }
+
+  #databaseChanged(): void {
+    const database = this.#observer.facts;
+    const config = this.#config;
+    if (database?.kind === 'reachable') {
+      this.#identity.noteRun(database.binaryVersion);
+      this.#resources.inspect(this.#observer.client, config);
+      void this.#expiry.apply();
+      this.#identity.checkSetName(database.setName);
+    }
+    if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
+    void this.#identity.checkGeneration(database);
+    this.#report();
+  }
+
+  /** False while another process listens on the member's port. */
+  #ownsPort({ port }: MemberGoalConfig): boolean {
+    return listenerFor(port, this.#supervisor.pid).kind !== 'other';
+  }
+
+  #portHolder(): string | null {
+    const { port } = this.#config ?? {};
+    const holder = port === undefined ? null : portHolder(port);
+    return holder === null ? null : `port ${port} is in use by ${holder}`;
+  }
+
+  #report(): void {
+    this.#options.changed(this.#options.serviceId);
+  }
+
+  run(command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
+    return this.#commands.run(command, options);
+  }
+
+  // ── housekeeping ───────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Called periodically: checks the disk and the memory, and rotates the log. */
+  look(): void {
+    void this.#identity.checkGeneration(this.#observer.facts);
+    this.#volume.refresh();
+    if (this.#resources.refreshMemory()) this.#report();
+    if (this.#observer.facts?.kind === 'reachable') {
+      void this.#settings.profileNewDatabases();
+      void this.#expiry.apply();
+    }
+    const { pid } = this.#supervisor;
+    if (pid !== null) rotateLog(this.#options.paths.log, () => signal(pid, 'SIGUSR1'));
+  }
+
+  /** Stops the process permanently. */
+  async stop(): Promise<void> {
+    await Promise.all([this.#pbm.stop(), this.#recoveries.close(), this.#supervisor.stop()]);
+    await this.close();
+  }
+
+  /** Leaves the process running. Resolves when a snapshot no longer has it locked. */
+  close(): Promise<void> {
+    this.sampler.close();
+    this.diagnostics.close();
+    const unlocked = this.#pbm.close();
+    void this.#recoveries.close();
+    this.#supervisor.close();
+    this.#observer.stop();
+    this.#clients.clear();
+    return unlocked;
+  }
+}

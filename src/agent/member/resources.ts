@@ -1,0 +1,64 @@
+/** The memory, the enforced limits and the startup warnings of a member's process. */
+import type { MongoClient } from 'mongodb';
+import type { Log } from '../../base/log.ts';
+import type { MemberFacts, MemoryFacts } from '../../protocol/facts.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { readStartupWarnings, type StartupWarning } from '../database/startupWarnings.ts';
+import { readMemory, steadyMemory } from '../host/memory.ts';
+import type { ServicePaths } from '../layout.ts';
+import { hasLimits, readEnforced } from '../process/enforced.ts';
+import { serviceManager } from '../process/launch.ts';
+
+interface Options {
+  readonly paths: ServicePaths;
+  readonly log: Log;
+  readonly pid: () => number | null;
+  readonly warningsChanged?: () => void;
+}
+
+export class ProcessResources {
+  startupWarnings: readonly StartupWarning[] = [];
+  readonly #options: Options;
+  #enforced: MemberFacts['enforced'];
+  #memory: MemoryFacts | null = null;
+  #inspectedPid: number | null = null;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  get facts(): Pick<MemberFacts, 'memory' | 'enforced'> {
+    return {
+      ...(this.#memory && { memory: this.#memory }),
+      ...(this.#enforced && { enforced: this.#enforced }),
+    };
+  }
+
+  /** A process has started or ended. */
+  processChanged(): void {
+    const { paths, pid } = this.#options;
+    this.#enforced = pid() === null ? undefined : readEnforced(paths.config, serviceManager() !== null);
+  }
+
+  /** Once for each process, when it answers: by then systemd has moved it into its scope. */
+  inspect(client: MongoClient | null, config: MemberGoalConfig | null): void {
+    const pid = this.#options.pid();
+    if (pid === null || pid === this.#inspectedPid || !client || !config) return;
+    this.#inspectedPid = pid;
+    this.#enforced &&= { ...this.#enforced, resourceLimits: hasLimits(pid, config.limits) };
+    readStartupWarnings(client).then(
+      (warnings) => {
+        this.startupWarnings = warnings;
+        this.#options.warningsChanged?.();
+      },
+      (error: unknown) => this.#options.log.debug('cannot read startup warnings', { error: String(error) }),
+    );
+  }
+
+  /** Returns whether the facts have changed. */
+  refreshMemory(): boolean {
+    const before = this.#memory;
+    this.#memory = steadyMemory(before, readMemory(this.#options.pid()));
+    return this.#memory !== before;
+  }
+}
