@@ -15,6 +15,7 @@ export interface MemberCondition {
   readonly lost?: 'host' | 'agent';
   readonly state?: MemberStateName;
   readonly lagMillis?: number;
+  readonly votes?: 0;
   readonly locked?: boolean;
   readonly replication?: ReplicationFacts;
   readonly persisted?: Partial<MemberState>;
@@ -45,7 +46,11 @@ export interface Situation {
 export function situation(conditions: MemberConditions = {}, count = 3): Situation {
   const want = desired({ namespace: 'shop' }, count);
   const ready = running(want);
-  const config = initialConfig(ready, want);
+  const initial = initialConfig(ready, want);
+  const config = {
+    ...initial,
+    members: initial.members.map((row, i) => ({ ...row, votes: conditions[i]?.votes ?? row.votes })),
+  };
   const members = ready.members.map((member, i) => ({ ...member, ...conditions[i]?.persisted }));
   const isUp = (i: number): boolean => conditions[i]?.process === undefined && conditions[i]?.lost !== 'host';
   const up = members.map((_, i) => i).filter(isUp);

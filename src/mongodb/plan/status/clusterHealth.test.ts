@@ -44,8 +44,8 @@ const CASES: readonly [MemberConditions, number, string, string][] = [
   [{ 0: HOST_DOWN }, 1, 'Degraded Unknown Unknown', 'it is unknown whether reads and writes work: orders-0 is unreachable'],
   [{ 0: RESTARTING }, 1, 'Reconciling Interrupted Unavailable', 'reads and writes are stopped: orders-0 is restarting'],
   [{ 1: RESTARTING, 2: EXITED }, 3, 'Degraded Down Unavailable', `${STOPPED}: orders-2 stopped unexpectedly; orders-1 is restarting`],
-  [{ 2: LOCKED }, 3, 'Reconciling Healthy Available', `${TIGHT}: orders-2 is in maintenance (task kernel of ops)`],
-  [{ 1: LOCKED, 2: EXITED }, 3, 'Degraded Down Unavailable', `${STOPPED}: orders-2 stopped unexpectedly; orders-1 is in maintenance (task kernel of ops)`],
+  [{ 2: LOCKED }, 3, 'Reconciling Healthy Available', `${TIGHT}: orders-2 is in maintenance (locked by ops)`],
+  [{ 1: LOCKED, 2: EXITED }, 3, 'Degraded Down Unavailable', `${STOPPED}: orders-2 stopped unexpectedly; orders-1 is in maintenance (locked by ops)`],
 ];
 
 test.each(CASES)('L6 %j of %i members: %s', (conditions, count, expected, message) => {
@@ -120,6 +120,16 @@ describe('L6 no work in progress hides a fault', () => {
     } as const;
     expect(stateOf(situation({ 1: recreated }))).toBe('Degraded');
     expect(stateOf(situation({ 1: recreated, 2: recreated }))).toBe('Down');
+  });
+
+  test('a member that has left the replica set for a resync is not missed', () => {
+    const resync = { id: 'r', phase: 'leaving', discardData: false, newVolume: true } as const;
+    const leaving = {
+      ...HOST_DOWN,
+      votes: 0,
+      persisted: { stage: 'healthy', excluded: true, resync },
+    } as const;
+    expect(stateOf(situation({ 2: leaving }))).toBe('Healthy');
   });
 
   test('a restore explains the members that it has stopped', () => {

@@ -197,7 +197,8 @@ function plannedAs(context: Context, view: MemberView, cause: MemberCause): Plan
     return member.awaitsStart && facts === null ? null : { cause: 'Restarting', planned: 'stopped' };
   if (JOINING.includes(member.stage)) {
     const down = facts === null || failureOf(view) !== null || member.unresponsiveSince !== undefined;
-    const missed = member.awaitsStart || member.excluded || member.lost || votes(context, view);
+    const dropped = member.excluded && member.resync === undefined;
+    const missed = member.awaitsStart || dropped || member.lost || votes(context, view);
     return (down && missed) || NOT_STARTED.includes(member.stage) ? null : settling;
   }
   return awaitsHeartbeat(context, view) ? settling : null;

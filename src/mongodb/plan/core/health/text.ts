@@ -40,7 +40,7 @@ const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
 
 export function faultText(cause: MemberCause, members: readonly string[], lock?: LockStatus): string {
   const [one, several = one] = PREDICATES[cause];
-  const holder = lock === undefined ? '' : ` (task ${lock.task} of ${lock.owner})`;
+  const holder = lock === undefined ? '' : ` (locked by ${lock.owner})`;
   return `${formatList(members)} ${members.length === 1 ? one : several}${holder}`;
 }
 

@@ -76,7 +76,7 @@ test('QRM-01 QRM-03 a lost majority is said with who is missing, who is left and
     'orders has lost its majority: orders-2, orders-3, orders-4 not reporting and unreachable, 3 of 5 voters';
   expect(message).toContain(lost);
   // The other condition says no more of them than this one.
-  expect(is.conditions.find((c) => c.type === 'Ready')?.message).toContain('3 in an unknown state');
+  expect(is.conditions.find((c) => c.type === 'Ready')?.message).toContain('appear to be stopped');
   expect(message).toContain('up: orders-1, orders-0; the latest write is on orders-1');
   expect(is.blocks).toEqual([
     { reason: 'QuorumLost', replicaSet: 'orders', members: ['orders-2', 'orders-3', 'orders-4'], message },
