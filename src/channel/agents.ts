@@ -40,7 +40,7 @@ export interface Agents {
   /** Has the agent read the member's status and check its peers now. Rejects when no answer comes in time. */
   observe(ref: MemberRef): Promise<MemberFacts>;
   /** Resolves when the member config is durable, which may be before it takes effect. */
-  publish(ref: MemberRef, config: MemberGoalConfig, fence: Fence, proviso?: Precondition): Promise<void>;
+  publish(ref: MemberRef, config: MemberGoalConfig, fence: Fence, precondition?: Precondition): Promise<void>;
   run(
     ref: MemberRef,
     command: MemberCommand,

@@ -21,7 +21,7 @@ import type { FenceGate } from './fence.ts';
 /** Request handlers. A BelayError is returned to the caller with its code. */
 export interface AgentHandlers {
   /** Resolves when the member config is durable. */
-  publish(serviceId: string, config: MemberGoalConfig, proviso: Precondition): Promise<void>;
+  publish(serviceId: string, config: MemberGoalConfig, precondition: Precondition): Promise<void>;
   run(
     serviceId: string,
     command: MemberCommand,

@@ -159,10 +159,16 @@ class ChannelServer implements AgentServer {
     ref: MemberRef,
     config: MemberGoalConfig,
     fence: Fence,
-    proviso: Precondition = {},
+    precondition: Precondition = {},
   ): Promise<void> {
     const { host, serviceId } = ref;
-    await this.#effect(host, { method: 'publish', serviceId, snapshot: config, fence, proviso });
+    await this.#effect(host, {
+      method: 'publish',
+      serviceId,
+      snapshot: config,
+      fence,
+      proviso: precondition,
+    });
   }
 
   async run(

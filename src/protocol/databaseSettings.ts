@@ -4,7 +4,7 @@ import type { ClusterSettings, DatabaseSettings } from '../model/kinds/databaseS
 import type { ConfigMember } from './facts.ts';
 import { login } from './login.ts';
 import { clusterSettings } from './recordedSettings.ts';
-import { flag, list, number, object, opaque, text, type UnionOf } from './schema.ts';
+import { flag, list, number, object, opaque, text } from './schema.ts';
 
 export type { ClusterSettings, DatabaseSettings };
 
@@ -38,7 +38,6 @@ export const databaseSettingsCommands = {
     incomplete: flag,
   },
 };
-export type DatabaseSettingsCommand = UnionOf<typeof databaseSettingsCommands>;
 
 export type RestoredSettings = {
   /** What the database must have now. */

@@ -21,7 +21,6 @@ const snapshotName = text.regex(/^snapshot-[\w-]+$/);
 
 /** The position of an oplog entry: the two parts of its `ts`, and its `t`. */
 const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int() });
-export type OpTime = z.output<typeof opTime>;
 
 /** What only the control plane knows about the database. */
 const snapshotSource = object({

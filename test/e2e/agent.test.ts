@@ -40,7 +40,7 @@ const user = () => systemUsers().users[0]!;
 
 // One member's life from nothing, in order; each test goes on where the one before ended.
 
-test('A4.2 a published snapshot starts the member, which is seen running, reachable and not initiated', async () => {
+test('A4.2 a published config starts the member, which is seen running, reachable and not initiated', async () => {
   expect(bench.agents.host('host-a')?.facts.executables).toMatchObject({ mongod: [MONGODB_8] });
   const nothing = { configVersion: 0, process: { kind: 'absent' }, database: null };
   await until(() => expect(member.facts()).toMatchObject(nothing));
@@ -161,7 +161,7 @@ test('kill -9 of an adopted member: it is started again with its data and users'
 });
 
 test('A9.2 a configuration the server refuses is reported, and a newer one heals the member', async () => {
-  const bad = { ...member.snapshot.userConfig, nonsense: { on: true } };
+  const bad = { ...member.goalConfig.userConfig, nonsense: { on: true } };
   await member.publish({ configVersion: 2, userConfig: bad });
   await until(() => expect(member.facts()?.configError).toContain('nonsense'));
   expect(member.facts()).toMatchObject({ configVersion: 1, process: { kind: 'exited', exitCode: 2 } });
@@ -201,7 +201,7 @@ test('S8 no secret is in the files that are not private, in arguments or in the 
     readFileSync(`/proc/${pid()}/cmdline`, 'utf8'),
     environment,
   ].join('\n');
-  for (const hidden of [...Object.values(PASSWORDS), member.snapshot.keyFile.reveal(), 'PRIVATE KEY']) {
+  for (const hidden of [...Object.values(PASSWORDS), member.goalConfig.keyFile.reveal(), 'PRIVATE KEY']) {
     expect(seen).not.toContain(hidden);
   }
   expect(environment).toContain('PERCONA_TELEMETRY_DISABLE=1');
@@ -213,7 +213,7 @@ test('S8 files that hold secrets are readable by their owner only', () => {
     expect(statSync(path).mode & 0o077, path).toBe(0);
 });
 
-test('S4 A9.1 a snapshot of another member, of another cluster or of an older version is not taken', async () => {
+test('S4 A9.1 a config of another member, of another cluster or of an older version is not taken', async () => {
   const { configVersion } = member.facts()!;
   for (const [change, code] of [
     [{ member: 'orders-1', configVersion: 9 }, 'OwnershipConflict'],

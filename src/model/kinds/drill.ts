@@ -51,7 +51,6 @@ const querySchema = z.strictObject({
     .describe('Query filter as a string of Extended JSON. Operators that run JavaScript are refused.'),
   minCount: wholeNumber(1, 1e12).default(1).describe('The drill fails if fewer documents match.'),
 });
-export type DrillQuery = DeepReadonly<z.output<typeof querySchema>>;
 
 const settings = {
   query: querySchema.optional().describe('A query that the restored data must satisfy.'),

@@ -19,8 +19,8 @@ describe('what is asked of a database', () => {
   test('S3 who was not seen to lead is restarted, or given another binary, only unless it leads by now', async () => {
     const deployed: (Precondition | undefined)[] = [];
     const s = await scene(undefined, {
-      deploy: async (...[, , , proviso]) => {
-        deployed.push(proviso);
+      deploy: async (...[, , , precondition]) => {
+        deployed.push(precondition);
         return { operationId: 'o' };
       },
     });
@@ -30,7 +30,7 @@ describe('what is asked of a database', () => {
       await s.run({ kind: 'upgrade', member: 'orders-1', version: '8.0.32-14' }, {}, { members });
     }
     const spared = { unlessPrimary: true };
-    expect(s.provisos).toEqual([{}, spared, spared]);
+    expect(s.preconditions).toEqual([{}, spared, spared]);
     expect(deployed).toEqual([{}, spared, spared]);
   });
 

@@ -64,7 +64,7 @@ test("a host marked unschedulable gets no member, and a host's own address is th
   const control = await rig.start('one');
   await create(rig.store, 'MongoDB', 'orders', replicaSet());
   await rig.clock.advance(5 * SECOND);
-  const hosts = rig.fleet.runtimes.map((runtime) => runtime.snapshot?.hostname);
+  const hosts = rig.fleet.runtimes.map((runtime) => runtime.goalConfig?.hostname);
   expect(hosts).toHaveLength(3);
   const status = await statusOf(rig.store, 'orders');
   expect(new Set(status?.members.map((member) => member.hostName))).toEqual(new Set(['db2']));

@@ -75,7 +75,7 @@ test('S1 S2 from a reconfiguration’s intent on those who join and get votes in
   expect(marked(cancelStep(both, step(1), 's'))).toEqual(['events-s1-0', 'events-s1-1']);
 });
 
-test('A9.1 S10 a snapshot that is sent again is one open answer, and each is closed for itself', () => {
+test('A9.1 S10 a config that is sent again is one open answer, and each is closed for itself', () => {
   const sent = (of: State, configVersion: number): State =>
     startStep(of, { kind: 'publish', member: 'orders-2', configVersion }, `s${configVersion}`, 0);
   const open = (of: State) => of.members.map((m) => m.unanswered ?? []);
@@ -91,19 +91,19 @@ test('A9.1 S10 a snapshot that is sent again is one open answer, and each is clo
 });
 
 test('A9.1 S2 what was taken is known with its version and leaves no answer open; what was refused is as if it had not been sent', () => {
-  const snapshot = { ...(running(desired()).members[2]?.activated as AssignedConfig), configVersion: 7 };
+  const activated = { ...(running(desired()).members[2]?.activated as AssignedConfig), configVersion: 7 };
   for (const kind of ['publish', 'reload', 'rotateCertificate'] as const) {
     const step = { kind, member: 'orders-2', configVersion: 7 } as const;
     const before = withMember(running(desired()), 'orders-2', { unanswered: [5] });
     const sent = startStep(before, step, 's', 0);
-    const done = applyOutcome(sent, step, 's', { kind: 'done', result: { snapshot } }, 0);
+    const done = applyOutcome(sent, step, 's', { kind: 'done', result: { activated } }, 0);
     expect(done.configVersion, kind).toBe(7);
-    expect(done.members[2], kind).toMatchObject({ activated: snapshot, unanswered: [] });
+    expect(done.members[2], kind).toMatchObject({ activated, unanswered: [] });
     const later = applyOutcome(
       { ...sent, configVersion: 9 },
       step,
       's',
-      { kind: 'done', result: { snapshot } },
+      { kind: 'done', result: { activated } },
       0,
     );
     expect(later.configVersion, kind).toBe(9);

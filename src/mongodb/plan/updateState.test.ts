@@ -192,7 +192,7 @@ const thirdShows = (
   ),
 });
 
-test('S2 A8.1 A9.4 a member is back only with its snapshot, with its binary and caught up', () => {
+test('S2 A8.1 A9.4 a member is back only with its config, with its binary and caught up', () => {
   for (const stage of ['reloading', 'upgrading'] as const) {
     expect(
       stageAfter(stage, (o) => thirdShows(o, 2)),
@@ -200,7 +200,7 @@ test('S2 A8.1 A9.4 a member is back only with its snapshot, with its binary and 
     ).toBe('active');
     expect(
       stageAfter(stage, (o) => thirdShows(o, 1)),
-      'old snapshot',
+      'old config',
     ).toBe(stage);
     expect(
       stageAfter(stage, (o) => thirdShows(o, 2, { binaryVersion: '7.0.43-23' })),

@@ -47,7 +47,7 @@ function processes(): readonly number[] {
 
 /** Moments of a restart, each seen from outside; the agent is killed as soon as it has come. */
 const moments: Readonly<Record<string, (before: readonly number[]) => boolean>> = {
-  'the snapshot is on disk': () => true,
+  'the config is on disk': () => true,
   'the old process is gone': (before) => !processes().some((pid) => before.includes(pid)),
   'a new process is there': (before) => processes().some((pid) => !before.includes(pid)),
   'the new process is reported': () => member.facts()?.process.kind === 'starting',

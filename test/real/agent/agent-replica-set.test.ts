@@ -223,13 +223,13 @@ test('S3 who was seen as a secondary and leads by now is neither restarted nor g
   };
   const [before, others] = [pid(first), pid(other)];
   const restart = { configVersion: 2, restartToken: 'again' };
-  const proviso = { unlessPrimary: true };
-  await expect(first.publish(restart, proviso)).rejects.toMatchObject({
+  const precondition = { unlessPrimary: true };
+  await expect(first.publish(restart, precondition)).rejects.toMatchObject({
     code: 'MemberIsPrimary',
     retry: 'later',
   });
-  const spec = { ...specOf(first.snapshot.member, first.port), resources: { cpus: 2, memoryBytes: null } };
-  const deploy = { kind: 'deploy', serviceId: first.serviceId, spec, ...proviso } as const;
+  const spec = { ...specOf(first.goalConfig.member, first.port), resources: { cpus: 2, memoryBytes: null } };
+  const deploy = { kind: 'deploy', serviceId: first.serviceId, spec, ...precondition } as const;
   await bench.agents.startOperation('host-a', { ...deploy, id: 'spares' }, FENCE);
   await until(async () =>
     expect(await bench.agents.operation('host-a', 'spares')).toMatchObject({
@@ -239,7 +239,7 @@ test('S3 who was seen as a secondary and leads by now is neither restarted nor g
   );
   expect(pid(first)).toBe(before);
   expect(first.facts()?.configVersion).toBe(1);
-  await other.publish(restart, proviso);
+  await other.publish(restart, precondition);
   await until(() => {
     expect(other.facts()?.configVersion).toBe(2);
     expect(pid(other)).not.toBe(others);
@@ -315,7 +315,7 @@ test('S6 STO-02 a voter whose volume or data is taken away never comes back on a
   const { newestRun, ...record } = JSON.parse(text);
   for (const [nth, held] of [record, { ...record, replicaSetId: null, newestRun }].entries()) {
     writeFileSync(marker, JSON.stringify(held));
-    // Another snapshot is tried at once.
+    // Another config is tried at once.
     await victim.publish({ configVersion, restartToken: `${nth}` });
     await until(() => expect(victim.facts()?.process).toMatchObject({ kind: 'exited', failures: 1 }));
     expect(victim.facts()?.process).toMatchObject({ code: 'VolumeNotFound' });
@@ -341,7 +341,7 @@ test('S6 a volume whose owner marker names another cluster is not started, with 
     expect(victim.facts()?.process).toMatchObject({
       kind: 'exited',
       nextStartAt: null,
-      message: `the data directory belongs to ${victim.snapshot.member} of another cluster (uid-2)`,
+      message: `the data directory belongs to ${victim.goalConfig.member} of another cluster (uid-2)`,
     }),
   );
   writeFileSync(marker, JSON.stringify(record));

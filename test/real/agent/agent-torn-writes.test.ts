@@ -42,17 +42,17 @@ async function afterCrash(left: () => void): Promise<void> {
   });
 }
 
-test('TLS-04 A2.6 a snapshot that was kept before its files were written: the member starts with the new certificate', async () => {
+test('TLS-04 A2.6 a config that was kept before its files were written: the member starts with the new certificate', async () => {
   const certificatePem = await certificate();
   const before = member.facts()?.certificate?.fingerprint;
-  const next = { ...member.snapshot, configVersion: 2, certificatePem };
+  const next = { ...member.goalConfig, configVersion: 2, certificatePem };
   await afterCrash(() => writeFileSync(paths().goalConfig, JSON.stringify(encodeGoalConfig(next))));
   expect(readFileSync(paths().certificate, 'utf8')).toBe(certificatePem.reveal());
   await until(() => expect(member.facts()?.configVersion).toBe(2));
   expect(member.facts()?.certificate?.fingerprint).not.toBe(before);
 });
 
-test('TLS-04 files of a newer certificate without its snapshot, or half of one: the member starts with the one it was given', async () => {
+test('TLS-04 files of a newer certificate without its config, or half of one: the member starts with the one it was given', async () => {
   const given = readFileSync(paths().certificate, 'utf8');
   const newer = (await certificate()).reveal();
   await afterCrash(() => writeFileSync(paths().certificate, newer));

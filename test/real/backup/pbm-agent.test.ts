@@ -83,7 +83,7 @@ beforeAll(async () => {
   await member.run({ kind: 'createFirstUser', user: system.users[0]! });
   const users = [...system.users, systemUser('backup', MONGODB_8, secret(PASSWORD))];
   await member.run({ ...system, roles: managedRoles({ roles: [] }), users });
-  client = openClient(endpointOf(member.snapshot), internalLogin(member.snapshot));
+  client = openClient(endpointOf(member.goalConfig), internalLogin(member.goalConfig));
   s3 = await starting;
 }, 1_200_000);
 

@@ -163,9 +163,9 @@ export interface TestMember {
   readonly serviceId: string;
   readonly volumeId: string;
   readonly port: number;
-  readonly snapshot: MemberGoalConfig;
+  readonly goalConfig: MemberGoalConfig;
   facts(): MemberFacts | null;
-  publish(change: Partial<MemberGoalConfig>, proviso?: Precondition): Promise<void>;
+  publish(change: Partial<MemberGoalConfig>, precondition?: Precondition): Promise<void>;
   run(command: MemberCommand): Promise<CommandOutcome>;
 }
 
@@ -190,7 +190,7 @@ export const specOf = (member: string, port: number): ServiceSpec => ({
   version: MONGODB_8,
 });
 
-/** Imports and deploys a member; it has no snapshot yet. */
+/** Imports and deploys a member; it has no config yet. */
 export async function makeMember(
   bench: Bench,
   member: string,
@@ -201,7 +201,7 @@ export async function makeMember(
   const [serviceId, volumeId] = [String(made['serviceId']), String(made['volumeId'])];
   await bench.operate({ kind: 'deploy', id: `deploy ${member}`, serviceId, spec });
   const leaf = await bench.ca.issue(member, ['localhost', member, '127.0.0.1']);
-  const snapshot: MemberGoalConfig = {
+  const goalConfig: MemberGoalConfig = {
     configVersion: 1,
     restartToken: null,
     certificatesOnline: false,
@@ -234,9 +234,10 @@ export async function makeMember(
     serviceId,
     volumeId,
     port: spec.port,
-    snapshot,
+    goalConfig,
     facts: () => bench.agents.member(ref)?.facts ?? null,
-    publish: (more, proviso) => bench.agents.publish(ref, { ...snapshot, ...more }, FENCE, proviso),
+    publish: (more, precondition) =>
+      bench.agents.publish(ref, { ...goalConfig, ...more }, FENCE, precondition),
     run: (command) =>
       bench.agents.run(ref, command, { timeoutMillis: 60_000, stepId: `${member} ${step++}`, fence: FENCE }),
   };

@@ -55,7 +55,7 @@ export async function scene(
   const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
   const said: MemberCommand[] = [];
   const given: MemberGoalConfig[] = [];
-  const provisos: Precondition[] = [];
+  const preconditions: Precondition[] = [];
   /** In the order in which they came. */
   const order: string[] = [];
   const hooks = { publish: (): void => {} };
@@ -65,10 +65,10 @@ export async function scene(
       order.push(command.kind);
       return answer(command);
     },
-    publish: async (_: unknown, snapshot: MemberGoalConfig, __: unknown, proviso: Precondition) => {
+    publish: async (_: unknown, goalConfig: MemberGoalConfig, __: unknown, precondition: Precondition) => {
       hooks.publish();
-      provisos.push(proviso);
-      given.push(snapshot);
+      preconditions.push(precondition);
+      given.push(goalConfig);
       order.push('publish');
     },
   };
@@ -119,7 +119,7 @@ export async function scene(
     desired,
     said,
     given,
-    provisos,
+    preconditions,
     order,
     hooks,
     run,

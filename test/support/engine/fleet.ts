@@ -41,7 +41,7 @@ const SETTLE: Millis = 40 * SECOND;
 interface Runtime extends ServiceRecord {
   readonly machine: Machine;
   readonly volume: Volume;
-  readonly snapshot: MemberGoalConfig | null;
+  readonly goalConfig: MemberGoalConfig | null;
 }
 
 interface FleetHooks {
@@ -58,7 +58,7 @@ export class FakeFleet implements Agents {
   /** Successful requests, such as `initiate orders-0`. */
   readonly done: string[] = [];
   readonly operationIds: string[] = [];
-  readonly snapshots: MemberGoalConfig[] = [];
+  readonly goalConfigs: MemberGoalConfig[] = [];
   /** Number of calls of `services`. */
   listings = 0;
   readonly #clock: ManualClock;
@@ -130,9 +130,9 @@ export class FakeFleet implements Agents {
   /** Starts a member's process, or stops it and keeps it down. */
   power(hostname: string, up: boolean): void {
     void this.#settled(() => {
-      const { machine, id, snapshot } = this.#runtime(hostname);
-      if (snapshot !== null)
-        machine.disk.goalConfigs.set(id, { ...snapshot, run: up ? 'running' : 'stopped' });
+      const { machine, id, goalConfig } = this.#runtime(hostname);
+      if (goalConfig !== null)
+        machine.disk.goalConfigs.set(id, { ...goalConfig, run: up ? 'running' : 'stopped' });
       machine.agent?.serviceChanged(id);
     });
   }
@@ -155,7 +155,7 @@ export class FakeFleet implements Agents {
         ...record,
         machine,
         volume: machine.disk.volumes.get(record.volumeId) as Volume,
-        snapshot: machine.disk.goalConfigs.get(record.id) ?? null,
+        goalConfig: machine.disk.goalConfigs.get(record.id) ?? null,
       })),
     );
   }
@@ -201,14 +201,14 @@ export class FakeFleet implements Agents {
 
   publish(
     { host, serviceId }: MemberRef,
-    snapshot: MemberGoalConfig,
+    goalConfig: MemberGoalConfig,
     fence: Fence,
     precondition: Precondition = {},
   ): Promise<void> {
-    const what = `publish ${snapshot.member}`;
+    const what = `publish ${goalConfig.member}`;
     return this.#request(what, async () => {
-      await this.#agent(host).publish(serviceId, snapshot, fence, precondition);
-      this.snapshots.push(snapshot);
+      await this.#agent(host).publish(serviceId, goalConfig, fence, precondition);
+      this.goalConfigs.push(goalConfig);
       this.done.push(what);
     });
   }
@@ -277,5 +277,5 @@ export class FakeFleet implements Agents {
 }
 
 /** The passwords with which a member's agent tries to log in. */
-export const agentPasswords = ({ snapshot }: Runtime): readonly string[] =>
-  [snapshot?.monitor, snapshot?.nextMonitor].flatMap((login) => login?.password.reveal() ?? []);
+export const agentPasswords = ({ goalConfig }: Runtime): readonly string[] =>
+  [goalConfig?.monitor, goalConfig?.nextMonitor].flatMap((login) => login?.password.reveal() ?? []);

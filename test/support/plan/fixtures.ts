@@ -83,7 +83,7 @@ export const observed = (change: Partial<Observed> = {}): Observed => ({
   ...change,
 });
 
-/** A state in which every member is placed, deployed and has its snapshot. */
+/** A state in which every member is placed, deployed and has its config. */
 export function placed(want: Desired, change: Partial<MemberState> = {}): State {
   const state = initialState(want);
   return {

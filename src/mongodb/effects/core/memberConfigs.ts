@@ -28,14 +28,14 @@ interface PublishOptions {
   readonly settings?: MemberSettings | undefined;
   readonly certificatesOnline?: boolean;
   readonly run?: MemberGoalConfig['run'];
-  readonly proviso?: Precondition;
+  readonly precondition?: Precondition;
 }
 
 export async function publish(
   work: Work,
   name: string,
   configVersion: number,
-  { certificatesOnline = false, run = 'running', proviso = {}, settings: own }: PublishOptions = {},
+  { certificatesOnline = false, run = 'running', precondition = {}, settings: own }: PublishOptions = {},
 ): Promise<Effect> {
   const { desired, state, agents, credentials } = work;
   const target = member(work, name);
@@ -50,7 +50,7 @@ export async function publish(
     credentials.keyFile(state.uid, state.restore?.generation, keys),
     agentLogins(work),
   ]);
-  const snapshot: MemberGoalConfig = {
+  const config: MemberGoalConfig = {
     ...configInputs(state, desired, target, configVersion),
     ...own,
     certificatesOnline,
@@ -59,10 +59,12 @@ export async function publish(
     keyFile,
     ...logins,
   };
-  await agents.publish(ref(target), snapshot, work.fence, proviso);
+  await agents.publish(ref(target), config, work.fence, precondition);
   await credentials.promote(state.uid, name, certificate);
   const summary = own && { tlsMode: own.tlsMode, cacheGb: own.cacheGb, configHash: own.hash };
-  return done({ snapshot: { ...assignedConfig(state, desired, name, configVersion, assigned), ...summary } });
+  return done({
+    activated: { ...assignedConfig(state, desired, name, configVersion, assigned), ...summary },
+  });
 }
 
 /** The certificate for the member's next config: a new one if it needs one. */
@@ -127,7 +129,7 @@ export async function giveLogins(work: Work, name: string, configVersion: number
     credentials.keyFile(state.uid, state.restore?.generation, keysOf(state)),
     agentLogins(work),
   ]);
-  const snapshot: MemberGoalConfig = {
+  const config: MemberGoalConfig = {
     ...configInputs(state, desired, target, configVersion),
     certificatesOnline: true,
     ...tlsSettings(work, target, certificate),
@@ -138,7 +140,7 @@ export async function giveLogins(work: Work, name: string, configVersion: number
   const proof =
     logins.nextMonitor === null ? await run(work, name, { kind: 'verifyLogin', as: logins.monitor }) : null;
   if (proof !== null && proof.kind !== 'done') return { outcome: notConfirmed(outcomeOf(proof, {})) };
-  await agents.publish(ref(target), snapshot, work.fence);
+  await agents.publish(ref(target), config, work.fence);
   await credentials.promote(state.uid, name, certificate);
   const { certificate: known, tlsMode } = target.activated;
   const { given } = certificate;
@@ -149,10 +151,10 @@ export async function giveLogins(work: Work, name: string, configVersion: number
       given.trust !== known.trust ||
       given.suppliedChain !== known.suppliedChain);
   if (!certificateChanged)
-    return done({ snapshot: assignedConfig(state, desired, name, configVersion, known) });
+    return done({ activated: assignedConfig(state, desired, name, configVersion, known) });
   const taken = await takeCertificate(work, name, configVersion);
   return taken.kind === 'done'
-    ? done({ snapshot: assignedConfig(state, desired, name, configVersion, given) })
+    ? done({ activated: assignedConfig(state, desired, name, configVersion, given) })
     : { outcome: outcomeOf(taken, {}) };
 }
 

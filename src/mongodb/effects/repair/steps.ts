@@ -23,7 +23,7 @@ export const REPAIR_EFFECTS: EffectTable<RepairStep> = {
         outcome: { kind: 'failed', code: 'CertificateNotTaken', message: reply.message, retry: 'later' },
       };
     await work.credentials.promote(work.state.uid, name, certificate);
-    return done({ snapshot: { ...target.activated, certificate: assigned } });
+    return done({ activated: { ...target.activated, certificate: assigned } });
   },
   resetData: (work, { member: name, configVersion, data }) =>
     publish({ ...work, state: withMember(work.state, name, { data }) }, name, configVersion),

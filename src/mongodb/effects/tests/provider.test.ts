@@ -80,7 +80,7 @@ test("A9.7 S8 members get their own certificate, the cluster's keyfile and no se
   const { store, fleet, control } = await running();
   await create(store, 'MongoDB', 'other', replicaSet());
   await control.engine.idle();
-  const [first, second] = fleet.snapshots;
+  const [first, second] = fleet.goalConfigs;
   expect(first?.certificatePem.reveal()).toContain('PRIVATE KEY');
   expect(first?.certificatePem.reveal()).not.toBe(second?.certificatePem.reveal());
   expect(first?.keyFile.reveal()).toBe(second?.keyFile.reveal());

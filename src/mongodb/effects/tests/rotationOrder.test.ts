@@ -121,7 +121,7 @@ describe('rotation of system users', () => {
     const other = { ...given, fingerprint: 'another' };
     const done = await s.run(step, about({ certificate: other }));
     expect(s.order.slice(1)).toEqual(['publish', 'rotateCertificates']);
-    expect(done.outcome).toMatchObject({ kind: 'done', result: { snapshot: { certificate: given } } });
+    expect(done.outcome).toMatchObject({ kind: 'done', result: { activated: { certificate: given } } });
     await s.run(step, about({ certificate: { ...given, trust: 'older' } }));
     expect(s.order.at(-1)).toBe('rotateCertificates');
     answer = refused('permanent');

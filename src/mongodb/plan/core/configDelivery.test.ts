@@ -1,4 +1,4 @@
-/** A snapshot that was sent and whose answer is not known. */
+/** A config that was sent and whose answer is not known. */
 import { expect, test } from 'vitest';
 import { desired, placed, seen } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
@@ -21,7 +21,7 @@ function begun(change: Partial<Desired> = {}) {
   return { play, wanted, step, sent: startStep(state, step, 's1', 1000) };
 }
 
-test('S2 A3.1 whose snapshot was sent without an answer is given one again before another member is touched', () => {
+test('S2 A3.1 whose config was sent without an answer is given one again before another member is touched', () => {
   const { play, wanted, step, sent } = begun();
   const state = applyOutcome(sent, step, 's1', UNKNOWN, 16_000);
   // It looks as before: healthy, with what it had. It may be on its way down all the same.
@@ -61,7 +61,7 @@ test('S2 A9.1 who says that it has what it was sent is given the same again, so 
   expect(stageOf(later, step.member)).toBe('reloading');
   expect(plan(took, wanted, later, 20_000).act?.steps).toEqual([step]);
   const activated = { ...activatedOf(later, step.member), configVersion: step.configVersion };
-  const done = { kind: 'done', result: { snapshot: activated } } as const;
+  const done = { kind: 'done', result: { activated } } as const;
   const known = advance(applyOutcome(later, step, 's2', done, 21_000), wanted, took, 21_000);
   expect(known.members.find((m) => m.name === step.member)).toMatchObject({
     stage: 'active',

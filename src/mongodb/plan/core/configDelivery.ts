@@ -30,8 +30,8 @@ export const withVersionUsed = (state: State, { configVersion }: Delivery): Stat
   configVersion: Math.max(state.configVersion, configVersion),
 });
 
-export const withConfigAccepted = (state: State, step: Delivery, { snapshot }: StepResult): State =>
-  withVersionUsed(withMember(state, step.member, { activated: snapshot ?? null, unanswered: [] }), step);
+export const withConfigAccepted = (state: State, step: Delivery, { activated }: StepResult): State =>
+  withVersionUsed(withMember(state, step.member, { activated: activated ?? null, unanswered: [] }), step);
 
 export function withConfigRejected(state: State, step: Delivery, code: string): State {
   const next = withoutConfigSent(state, step);
@@ -53,7 +53,7 @@ export function predictConfigResult(
   { stepId, now }: Attempt,
 ): StepResult {
   const certificate = modelCertificate(state, observed, step.member, stepId, now);
-  return { snapshot: assignedConfig(state, desired, step.member, step.configVersion, certificate) };
+  return { activated: assignedConfig(state, desired, step.member, step.configVersion, certificate) };
 }
 
 export function predictConfigApplied(model: Model, { member, configVersion }: Delivery): Model {

@@ -70,7 +70,7 @@ test('a member on localhost listens on loopback only, any other on all addresses
   expect([bound('localhost'), bound('db1.example.org')]).toEqual([[], ['*']]);
 });
 
-test('A8.1 a snapshot names the binary its member has, not the one it is to get', () => {
+test('A8.1 a config names the binary its member has, not the one it is to get', () => {
   const d = desired({ version: '8.0.32-14' });
   const state = withMember(placed(d), 'orders-0', { deployedVersion: '7.0.43-23' });
   expect(configInputs(state, d, state.members[0]!, 3)).toMatchObject({

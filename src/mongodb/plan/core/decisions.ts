@@ -231,7 +231,7 @@ export type StepOutcome =
 export interface StepResult {
   /** Infrastructure steps: the platform operation to observe. */
   readonly operationId?: string;
-  readonly snapshot?: AssignedConfig;
+  readonly activated?: AssignedConfig;
   readonly usersHash?: string;
   readonly restore?: Pick<
     ActiveRestore,

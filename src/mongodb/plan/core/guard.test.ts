@@ -164,7 +164,7 @@ test('INI-02 users are written through the member that is primary now, never wit
   }
 });
 
-test('S6 the guard refuses an initiate while any member is unknown, starting, initiated or runs an older snapshot', () => {
+test('S6 the guard refuses an initiate while any member is unknown, starting, initiated or runs an older config', () => {
   const state = placed(d);
   const config = { _id: 'orders', version: 1, members: [] };
   const step: Step = { kind: 'initiate', replicaSet: 'orders', via: 'orders-0', config };

@@ -134,7 +134,7 @@ test('S6 a set counts as not initiated only when every member says so', () => {
   expect(initiated([])).toBeNull();
 });
 
-test('A9.4 a member runs its snapshot when process, answer and version all say so', () => {
+test('A9.4 a member runs its config when process, answer and version all say so', () => {
   const member = state.members[0]!;
   const wanted = withMember(state, 'orders-0', { activated: { ...member.activated!, configVersion: 2 } });
   const o = seen(wanted, d, HEALTHY);

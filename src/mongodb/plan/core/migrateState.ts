@@ -39,8 +39,8 @@ const memberOf = (member: Older<MemberState>): MemberState =>
     activated: member.activated == null ? null : activatedOf(member.activated),
   }) as MemberState;
 
-function activatedOf(snapshot: AssignedConfig & { certificateFingerprint?: unknown }): AssignedConfig {
-  const { certificateFingerprint: _, ...rest } = snapshot;
+function activatedOf(stored: AssignedConfig & { certificateFingerprint?: unknown }): AssignedConfig {
+  const { certificateFingerprint: _, ...rest } = stored;
   return {
     ...rest,
     certificate: rest.certificate ?? null,

@@ -68,12 +68,12 @@ export const REPAIR_STEPS: StepTable<RepairStep> = {
       (input, view, { restart }) =>
         needsRenewal(input, view) && (!restart || mayRestart(view.member, input.now)),
     ),
-    onSuccess: (state, { member }, { snapshot }) =>
-      snapshot ? withMember(state, member, { activated: snapshot }) : state,
+    onSuccess: (state, { member }, { activated }) =>
+      activated ? withMember(state, member, { activated }) : state,
     predictResult: ({ state, observed }, { member }, { stepId, now }) => {
       const activated = memberOf(state, member)?.activated;
       const certificate = modelCertificate(state, observed, member, stepId, now);
-      return activated ? { snapshot: { ...activated, certificate } } : {};
+      return activated ? { activated: { ...activated, certificate } } : {};
     },
     predict: (model, step) =>
       updateFacts(predictRunning(model, step), step.member, () => ({ certificate: null })),

@@ -30,7 +30,7 @@ function replacing(): Play {
   return set;
 }
 
-test('A3.1 STK-04 a snapshot that could not be given is tried again after a wait, a newer one at once', () => {
+test('A3.1 STK-04 a config that could not be given is tried again after a wait, a newer one at once', () => {
   const set = new Play(desired());
   set.desired = desired(slow(1));
   set.state = advance(set.state, set.desired, set.reading(), set.now);

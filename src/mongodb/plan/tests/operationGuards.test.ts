@@ -115,7 +115,7 @@ test('A9.4 S2 a certificate is taken online by a member that runs, beside nobody
   expect(reasonOf(step, state, { ...o, members })).toBe('MemberNotReady');
 });
 
-test('CRD-11 passwords are given in a snapshot in which nothing else is new: neither a restart nor another configuration', () => {
+test('CRD-11 passwords are given in a config in which nothing else is new: neither a restart nor another configuration', () => {
   const step: Step = { kind: 'giveLogins', member: 'orders-2', configVersion: 2 };
   const state = running(d);
   expect(reasonOf(step, state)).toBeNull();

@@ -17,7 +17,7 @@ const SWITCHOVER_LIMIT: Millis = 25_000;
 export const ROLLOUT_EFFECTS: EffectTable<RolloutStep> = {
   reload: (work, step) =>
     publish(work, step.member, step.configVersion, {
-      proviso: primaryPrecondition(work, member(work, step.member)),
+      precondition: primaryPrecondition(work, member(work, step.member)),
     }),
   upgrade: (work, step) => deploy(work, step.member, step.version),
   stepDown: (work, step) =>

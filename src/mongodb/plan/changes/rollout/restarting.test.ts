@@ -155,7 +155,7 @@ test('S4 who is out of its set: by the word of its own primary, everybody before
   expect(['events-cfg-0', 'events-s0-0', 'events-mongos-0'].map(seenOut)).toEqual([true, false, true]);
 });
 
-test('S1 S2 STK-11 a snapshot goes directly to who counts in no set, and to nobody without a service', () => {
+test('S1 S2 STK-11 a config goes directly to who counts in no set, and to nobody without a service', () => {
   const ask = (state: State, change: Partial<MemberState>) => {
     const record = withMember(state, 'orders-2', change);
     const step = { kind: 'publish', member: 'orders-2', configVersion: 2 } as const;

@@ -273,7 +273,7 @@ test('S3 nobody restarts while an election is on: who follows may lead by now, a
   expect(guard(reload, observation('away:27017'), want, state, 1000)).toBeNull();
 });
 
-test('S2 A9.4 the next member waits until the one before runs its snapshot and has caught up', () => {
+test('S2 A9.4 the next member waits until the one before runs its config and has caught up', () => {
   const play = new Play(desired());
   play.desired = desired({ mongodConfig: { a: 1 } });
   expect(play.pass()).toBe('reload orders-2');

@@ -113,7 +113,7 @@ function awaitMember(input: PlannerInput, { member: { name }, facts }: MemberVie
 export function settingsResult(state: State, { member: name, configVersion }: ApplySettings): StepResult {
   const member = memberOf(state, name);
   if (member?.activated == null || state.goal === null) return {};
-  return { snapshot: { ...member.activated, configVersion, configHash: goalHash(state.goal, member) } };
+  return { activated: { ...member.activated, configVersion, configHash: goalHash(state.goal, member) } };
 }
 
 export const APPLY_SETTINGS: StepDefinition<ApplySettings> = {

@@ -88,7 +88,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onIntent: withVersionUsed,
-    onSuccess: (state, step, { snapshot = null }) => withMember(state, step.member, { activated: snapshot }),
+    onSuccess: (state, step, { activated = null }) => withMember(state, step.member, { activated }),
     predictResult: predictConfigResult,
     predict: predictConfigApplied,
     describe: noImpact,

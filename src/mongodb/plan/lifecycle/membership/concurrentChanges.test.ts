@@ -279,7 +279,7 @@ test('A13.3 L1 a substitute that votes already and is given a certificate meanwh
   expect(play.state.members.map((m) => m.name)).toEqual(['orders-1']);
 });
 
-test('A14.2 S4 who was to leave and never got a snapshot sleeps as what it is', () => {
+test('A14.2 S4 who was to leave and never got a config sleeps as what it is', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'removing', activated: null });
   play.states = [null, null, null];

@@ -150,7 +150,7 @@ test('A6.3 A6.4 every component is scaled by itself', () => {
   expect(lines(routers)).toEqual(['deleteRuntime events-mongos-1', 'deleteVolume events-mongos-1']);
 });
 
-test('A6.6 A9.1 C3.2 a router more is a service, a snapshot and a member more; one less is the last of them', () => {
+test('A6.6 A9.1 C3.2 a router more is a service, a config and a member more; one less is the last of them', () => {
   const three = changed(created(sharded()), sharded({}, { routers: 3 }));
   expect(lines(three)).toEqual([
     'import events-mongos-2',
