@@ -189,12 +189,19 @@ type Planned = Pick<Fault, 'cause' | 'planned'>;
 function plannedAs(context: Context, view: MemberView, cause: MemberCause): Planned | null {
   const { state } = context;
   const { member, facts } = view;
-  const settling: Planned = { cause: view.database === null ? 'Starting' : cause, planned: 'settling' };
+  const settling: Planned = {
+    cause: (stateOf(view) ?? 'STARTUP') === 'STARTUP' ? 'Starting' : cause,
+    planned: 'settling',
+  };
   if (state.resumingSince !== undefined) return settling;
   if (interruptingRestore(state) !== undefined)
     return facts === null && !NOT_STARTED.includes(member.stage) ? null : settling;
-  if (RESTARTING.includes(member.stage))
-    return member.awaitsStart && facts === null ? null : { cause: 'Restarting', planned: 'stopped' };
+  if (RESTARTING.includes(member.stage)) {
+    // Only an agent in the member's own runtime restarts with it.
+    const hostDown =
+      facts === null && (member.awaitsStart || !context.observed.capabilities.dedicatedRuntimes);
+    return hostDown ? null : { cause: 'Restarting', planned: 'stopped' };
+  }
   if (JOINING.includes(member.stage)) {
     const down = facts === null || failureOf(view) !== null || member.unresponsiveSince !== undefined;
     const dropped = member.excluded && member.resync === undefined;

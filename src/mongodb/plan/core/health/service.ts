@@ -21,7 +21,7 @@ export interface Service {
   readonly outage?: OutageCause;
   /** The members that the outage lacks. */
   readonly missing?: readonly string[];
-  /** The missing members do not report, so they may still serve on the other side of a network partition. */
+  /** It rests on heartbeats, which may be outdated or cut by a network partition. */
   readonly inferred?: boolean;
   /** Writes work, and would survive the failure of any one member. */
   readonly tolerant?: boolean;
@@ -126,7 +126,7 @@ function withoutPrimary(rows: readonly Row[]): Service {
   };
 }
 
-function withPrimary({ model }: ServingSet, rows: readonly Row[]): Service {
+function withPrimary({ model, views }: ServingSet, rows: readonly Row[]): Service {
   const replicating = rows.map((row) => ({ ...row, healthy: REPLICATING.includes(row.state) }));
   const present = { ...model, members: replicating };
   const { writeProblem, availableVoters, majority: needed } = checkAvailability(present);
@@ -141,5 +141,11 @@ function withPrimary({ model }: ServingSet, rows: readonly Row[]): Service {
     model.writeConcern !== 'majority' && checkAvailability(present, [name]).writeProblem !== null;
   const acknowledging = replicating.filter((row) => row.healthy && isVoter(row) && !row.arbiter).length;
   const tolerant = availableVoters > needed && acknowledging > needed && !replicating.some(isNeeded);
-  return { reads: 'Available', writes: delayed ? 'Delayed' : 'Available', tolerant };
+  const reporting = replicating.map((row) => ({
+    ...row,
+    healthy: row.healthy && (!row.silent || row.arbiter === true),
+  }));
+  const inferred =
+    primaryOf(views) === null || checkAvailability({ ...model, members: reporting }).writeProblem !== null;
+  return { reads: 'Available', writes: delayed ? 'Delayed' : 'Available', tolerant, inferred };
 }

@@ -27,10 +27,7 @@ const PREDICATES: Readonly<Record<MemberCause, readonly [string, string?]>> = {
   ConfigServersUnreachable: ['cannot reach the config servers'],
   NotReplicating: ['is not replicating', 'are not replicating'],
   Lagging: ['has not caught up with the primary', 'have not caught up with the primary'],
-  AgentNotConnected: [
-    'is running, but its agent is not connected',
-    'are running, but their agents are not connected',
-  ],
+  AgentNotConnected: ['has no connected agent', 'have no connected agents'],
   InitialSync: ['is in initial sync', 'are in initial sync'],
   Starting: ['is starting', 'are starting'],
   Restarting: ['is restarting', 'are restarting'],
@@ -61,6 +58,7 @@ function effectOf({ reads, writes }: Health, services: readonly NamedService[], 
   const where = sharded && names.length === worst.length ? ` on ${formatList(names)}` : '';
   switch (writes) {
     case 'Available':
+      if (services.some(({ inferred }) => inferred)) return 'reads and writes appear to work';
       return services.every(({ tolerant }) => tolerant)
         ? 'reads and writes work'
         : 'writes work, but one more failure can stop them';
@@ -77,12 +75,19 @@ function effectOf({ reads, writes }: Health, services: readonly NamedService[], 
   }
 }
 
-/** The members' faults say more than the outage that follows from them. */
+/** The members' faults say more than the outage that follows from them, and than planned work beside it. */
 function causesOf({ problems }: Health): readonly HealthProblem[] {
   const faulty = problems.filter(isMemberProblem).flatMap(({ members }) => members);
   const followsFromFaults = (problem: HealthProblem): boolean =>
     isOutage(problem) && problem.members.length > 0 && problem.members.every((name) => faulty.includes(name));
-  return problems.filter((problem) => !followsFromFaults(problem));
+  const missing = problems.filter(isOutage).flatMap(({ members }) => members);
+  const isBeside = (problem: HealthProblem): boolean =>
+    problem.expected &&
+    isMemberProblem(problem) &&
+    problem.lock === undefined &&
+    problems.some(({ expected }) => !expected) &&
+    !problem.members.some((name) => missing.includes(name));
+  return problems.filter((problem) => !followsFromFaults(problem) && !isBeside(problem));
 }
 
 export function summaryOf(
