@@ -2,7 +2,7 @@
 import type { Command, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
 import { type ApiList, type ApiObject, objectPath } from './connection/client.ts';
-import { kindOf, makeContext, placeOf } from './context.ts';
+import { kindOf, makeContext, namespaceFor } from './context.ts';
 import { statusOf } from './display/rows.ts';
 import type { Io } from './io.ts';
 
@@ -180,7 +180,7 @@ async function listObjects(
     const kind = await kindOf(kindName);
     const list = await context.client.request<ApiList>(
       'GET',
-      objectPath(kind.plural, placeOf(context, kind)),
+      objectPath(kind.plural, namespaceFor(context, kind)),
       {
         query: { limit: '200' },
         signal: AbortSignal.timeout(LIST_TIMEOUT_MILLIS),

@@ -88,7 +88,7 @@ export async function kindOf(name: string): Promise<ApiKind> {
 }
 
 /** Null for a kind that is not namespaced. */
-export const placeOf = (context: Context, kind: ApiKind): string | null =>
+export const namespaceFor = (context: Context, kind: ApiKind): string | null =>
   kind.namespaced ? context.namespace : null;
 
 /** Parses `KIND NAME…` or `KIND/NAME…`. */

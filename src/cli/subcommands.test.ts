@@ -205,7 +205,7 @@ test('a plan without hosts names the obstacle and exits with 4', async () => {
 
 // ── wait ───────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('wait shows the members\' progress and ends when the condition holds', async () => {
+test("wait shows the members' progress and ends when the condition holds", async () => {
   await applied();
   const waiting = cli.belay(['wait', 'mongodb', 'orders', '--for', 'Ready']);
   await cli.api.clock.advance(5 * SECOND);

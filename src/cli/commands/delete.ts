@@ -5,7 +5,7 @@ import { isWatched } from '../../model/kinds/watch.ts';
 import { textAt } from '../../model/paths.ts';
 import { confirmBackupDeletion, listAffectedBackups } from '../backup/confirm.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
-import { type ApiKind, type Context, kindOf, placeOf, targetsOf } from '../context.ts';
+import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../context.ts';
 import { follow } from '../display/progress.ts';
 import { report, syntaxReports } from '../display/reports.ts';
 import { statusOf } from '../display/rows.ts';
@@ -93,9 +93,9 @@ async function fromWords(context: Context, words: readonly string[]): Promise<re
   if (names.length === 0)
     throw new BelayError('Usage', `no ${kind.plural} specified`, {
       retry: 'never',
-      fix: `specify at least one name; list them with: ${belay(placeOf(context, kind), 'get', kind.plural)}`,
+      fix: `specify at least one name; list them with: ${belay(namespaceFor(context, kind), 'get', kind.plural)}`,
     });
-  const namespace = placeOf(context, kind) ?? 'default';
+  const namespace = namespaceFor(context, kind) ?? 'default';
   return names.map((name) => ({ kind, namespace, name }));
 }
 

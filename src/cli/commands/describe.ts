@@ -17,7 +17,7 @@ import {
 } from '../../model/summary.ts';
 import { backupFields } from '../backup/display.ts';
 import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
-import { type Context, placeOf, structured, targetOf } from '../context.ts';
+import { type Context, namespaceFor, structured, targetOf } from '../context.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../display/output.ts';
 import { lag, type MemberRow, rowsOf, type StatusRow, statusOf } from '../display/rows.ts';
 import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
@@ -33,7 +33,7 @@ export async function describe(context: Context, words: readonly string[]): Prom
       retry: 'never',
       fix: 'use belay events, or belay describe KIND NAME',
     });
-  const path = objectPath(kind.plural, placeOf(context, kind), name);
+  const path = objectPath(kind.plural, namespaceFor(context, kind), name);
   const object = await context.client.get<ApiObject>(path);
   if (context.output === 'name') {
     context.terminal.out(`${kind.plural}/${name}`);

@@ -12,7 +12,7 @@ import { parseDocuments } from '../../model/yaml.ts';
 import { NO_IMPACT } from '../../mongodb/plan/core/stepDefinition.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
-import { type Context, placeOf, structured, targetOf } from '../context.ts';
+import { type Context, namespaceFor, structured, targetOf } from '../context.ts';
 import { asText } from '../display/output.ts';
 import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../display/reports.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -42,7 +42,7 @@ export async function edit(
       retry: 'never',
       fix: 'apply a Secret with the new values',
     });
-  const url = objectPath(kind.plural, placeOf(context, kind), name);
+  const url = objectPath(kind.plural, namespaceFor(context, kind), name);
   const base = await client.get(url);
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-edit-'));
   const file = path.join(directory, `${name}.yaml`);

@@ -1,6 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
-import { type Context, placeOf, structured, targetOf } from '../context.ts';
+import { type Context, namespaceFor, structured, targetOf } from '../context.ts';
 import { asText, table, type Widths } from '../display/output.ts';
 import { rowsOf } from '../display/rows.ts';
 
@@ -79,5 +79,5 @@ async function pathOf(context: Context, words: readonly string[], options: Event
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret' || kind.kind === 'Event')
     throw new BelayError('Usage', `events are not recorded for ${kind.plural}`, { retry: 'never' });
-  return `${objectPath(kind.plural, placeOf(context, kind), name)}/events`;
+  return `${objectPath(kind.plural, namespaceFor(context, kind), name)}/events`;
 }

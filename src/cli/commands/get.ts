@@ -1,6 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
-import { type ApiKind, type Context, kindOf, placeOf, structured, targetsOf } from '../context.ts';
+import { type ApiKind, type Context, kindOf, namespaceFor, structured, targetsOf } from '../context.ts';
 import { asText, painter, table, type Widths } from '../display/output.ts';
 import { rowsOf } from '../display/rows.ts';
 
@@ -41,13 +41,13 @@ export async function get(context: Context, words: readonly string[], options: G
   const objects: ApiObject[] = [];
   for (const name of target.names)
     objects.push(
-      await context.client.get(objectPath(target.kind.plural, placeOf(context, target.kind), name)),
+      await context.client.get(objectPath(target.kind.plural, namespaceFor(context, target.kind), name)),
     );
   return print(context, [{ kind: target.kind, objects }], options, objects.length === 1);
 }
 
 async function listObjects(context: Context, kind: ApiKind, options: GetOptions): Promise<Found> {
-  const path = objectPath(kind.plural, options.allNamespaces ? null : placeOf(context, kind));
+  const path = objectPath(kind.plural, options.allNamespaces ? null : namespaceFor(context, kind));
   // The list of secrets has no pages or labels.
   if (kind.kind === 'Secret') return { kind, objects: (await context.client.get<ApiList>(path)).items };
   const objects = await listAll(context.client, path, options.selector);
@@ -112,7 +112,7 @@ async function watch(
   options: GetOptions,
 ): Promise<void> {
   const { client, terminal, output, io } = context;
-  const path = objectPath(kind.plural, options.allNamespaces ? null : placeOf(context, kind));
+  const path = objectPath(kind.plural, options.allNamespaces ? null : namespaceFor(context, kind));
   const query = {
     labelSelector: options.selector,
     fieldSelector: names.length === 1 ? `metadata.name=${names[0]}` : undefined,

@@ -161,7 +161,7 @@ test('C1.3 C6.1 an extension shorter than the lock reports the unchanged deadlin
 
 test('C6.1 the error for an ended task says how and when it ended', async () => {
   const { belay, api } = cli;
-  const told = async (...words: string[]) => {
+  const errorOf = async (...words: string[]) => {
     const { code, err } = await belay(['maintenance', ...words]);
     return [code, ...lines(err)];
   };
@@ -174,15 +174,17 @@ test('C6.1 the error for an ended task says how and when it ended', async () => 
   ];
   await belay(['maintenance', 'create', '--host', 'y1', '--duration', '5s', '--name', 'short']);
   await api.clock.advance(6000);
-  expect(await told('extend', 'short', '--duration', '1h')).toEqual(gone('short', 'locks expired: host y1'));
+  expect(await errorOf('extend', 'short', '--duration', '1h')).toEqual(
+    gone('short', 'locks expired: host y1'),
+  );
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'done']);
   await belay(['maintenance', 'complete', 'done']);
-  expect(await told('complete', 'done')).toEqual(gone('done', 'released by the admin: host y1'));
-  expect(await told('get', 'done')).toEqual(gone('done', 'released by the admin: host y1'));
+  expect(await errorOf('complete', 'done')).toEqual(gone('done', 'released by the admin: host y1'));
+  expect(await errorOf('get', 'done')).toEqual(gone('done', 'released by the admin: host y1'));
   await belay(['maintenance', 'create', '--host', 'y1', '--name', 'away']);
   await belay(['maintenance', 'drop', 'away']);
-  expect(await told('drop', 'away')).toEqual(gone('away', 'released by the admin: host y1'));
-  expect(await told('drop', 'never')).toEqual([
+  expect(await errorOf('drop', 'away')).toEqual(gone('away', 'released by the admin: host y1'));
+  expect(await errorOf('drop', 'never')).toEqual([
     1,
     'error NotFound: Task not found: never',
     'fix: list tasks: belay maintenance list',
@@ -206,8 +208,8 @@ test('C6.1 a mistyped subcommand points to the help, which lists exit codes', as
     ]);
   }
   expect((await belay(['bogus'])).err).toContain('(belay --help lists the commands)');
-  for (const verb of ['create', 'explain', 'run', 'extend', 'complete'])
-    expect((await belay(['maintenance', verb, '--help'])).out).toMatch(/\nExit codes: 0 /);
+  for (const subcommand of ['create', 'explain', 'run', 'extend', 'complete'])
+    expect((await belay(['maintenance', subcommand, '--help'])).out).toMatch(/\nExit codes: 0 /);
 });
 
 test('C6.1 explain changes nothing and exits with 4 if a lock would be pending', async () => {
@@ -339,7 +341,7 @@ test('C1.5 complete without locks gives a fix; doctor reports the maintenance sw
 });
 
 test('help shows readable durations', async () => {
-  for (const verb of [
+  for (const subcommand of [
     ['maintenance', 'create'],
     ['maintenance', 'run'],
     ['wait'],
@@ -349,8 +351,8 @@ test('help shows readable durations', async () => {
     ['delete'],
     ['host', 'token'],
   ]) {
-    const { out } = await cli.belay([...verb, '--help']);
-    expect([verb, out]).toEqual([verb, expect.stringMatching(/default: "?\d+[smh]"?\)/)]);
+    const { out } = await cli.belay([...subcommand, '--help']);
+    expect([subcommand, out]).toEqual([subcommand, expect.stringMatching(/default: "?\d+[smh]"?\)/)]);
     expect(out).not.toMatch(/default: \d{4}/);
     expect(out.match(/--timeout.*\n.*default: 6h.*default/)).toBeNull();
   }

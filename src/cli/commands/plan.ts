@@ -19,11 +19,11 @@ import { EXIT, Exit } from '../exit.ts';
 import { dryRunBody, isResolvedInBatch } from '../input/batchReferences.ts';
 import { readSources } from '../input/documents.ts';
 
-/** `belay plan -f FILE`: every step, before anything is touched. Exit 0 nothing to do, 10 changes, 4 refused. */
+/** `belay plan -f FILE`: previews the steps. Exits with 0 for no changes, 10 for changes and 4 for a refusal. */
 export async function plan(context: Context, files: readonly string[]): Promise<void> {
   const { documents, problems } = await readSources(files, context.io.stdin);
   const reports: Report[] = [...syntaxReports(problems)];
-  const answers: PlanAnswer[] = [];
+  const plans: PlanAnswer[] = [];
   for (const document of documents) {
     try {
       const answer = await context.client.request<PlanAnswer>('POST', '/api/v1/apply', {
@@ -33,7 +33,7 @@ export async function plan(context: Context, files: readonly string[]): Promise<
       const warnings = answer.warnings.filter(
         (warning) => !isResolvedInBatch(warning, documents, context.namespace),
       );
-      answers.push({ ...answer, warnings: warningsOf(document, warnings) });
+      plans.push({ ...answer, warnings: warningsOf(document, warnings) });
     } catch (error) {
       if (!(error instanceof BelayError) || !isDocumentRefusal(error)) throw error;
       reports.push({
@@ -47,12 +47,12 @@ export async function plan(context: Context, files: readonly string[]): Promise<
   reports.push(...repeatedNames(documents, context.namespace));
   reports.push(...clashingNames(documents, context.namespace, reports));
   await report(context, reports);
-  const all = structured(context) === null ? answers : [...answers, ...reports.map(refusedAnswer)];
+  const all = structured(context) === null ? plans : [...plans, ...reports.map(refusedPlan)];
   await showPlans(context, all, reports.length > 0);
 }
 
-/** A document that cannot be planned, in the shape of a plan: a program finds everything in one place. */
-function refusedAnswer({ document, error }: Report): PlanAnswer {
+/** Represents a refused document as a plan, so that structured output has one shape. */
+function refusedPlan({ document, error }: Report): PlanAnswer {
   const value = (document as { value?: unknown }).value as
     | { kind?: unknown; metadata?: { name?: unknown; namespace?: unknown } | null }
     | undefined;
@@ -79,40 +79,39 @@ function refusedAnswer({ document, error }: Report): PlanAnswer {
   };
 }
 
-/** Prints plans and ends with their exit code. */
+/** Prints the plans and exits with their code. */
 export async function showPlans(
   context: Context,
-  answers: readonly PlanAnswer[],
+  plans: readonly PlanAnswer[],
   refused = false,
 ): Promise<void> {
-  await print(context, answers);
-  if (refused || answers.some((a) => a.refusals.length > 0)) throw new Exit(EXIT.refused);
-  if (answers.some((a) => a.steps.length + a.changes.length + (a.waits ?? []).length > 0))
+  await print(context, plans);
+  if (refused || plans.some((a) => a.refusals.length > 0)) throw new Exit(EXIT.refused);
+  if (plans.some((a) => a.steps.length + a.changes.length + (a.waits ?? []).length > 0))
     throw new Exit(EXIT.changes);
 }
 
-async function print(context: Context, answers: readonly PlanAnswer[]): Promise<void> {
-  if (answers.length === 0) return;
+async function print(context: Context, plans: readonly PlanAnswer[]): Promise<void> {
+  if (plans.length === 0) return;
   const format = structured(context);
   if (context.output === 'name') {
-    for (const { kind, name } of answers.filter((a) => a.name !== ''))
+    for (const { kind, name } of plans.filter((a) => a.name !== ''))
       context.terminal.out(`${(await kindOf(kind)).plural}/${name}`);
     return;
   }
   const text =
     format === null
-      ? answers.map((answer) => planText(answer, context.quiet)).join('\n\n')
-      : await asText(answers.length === 1 ? answers[0] : answers, format);
+      ? plans.map((answer) => planText(answer, context.quiet)).join('\n\n')
+      : await asText(plans.length === 1 ? plans[0] : plans, format);
   context.terminal.out(text);
 }
 
-const shown = (value: unknown): string =>
+const valueText = (value: unknown): string =>
   value === undefined || value === null ? '–' : typeof value === 'string' ? value : JSON.stringify(value);
 
-/** Wider lists of members do not push everything to the right. */
+/** The widest that the column of members gets. */
 const TARGETS_WIDTH = 40;
 
-/** A plan as text. */
 export function planText(answer: PlanAnswer, quiet = false): string {
   const { from, to } = answer.generation;
   if (answer.name === '') return 'nothing to do: Belay does not use this document';
@@ -120,7 +119,7 @@ export function planText(answer: PlanAnswer, quiet = false): string {
   const lines = [answer.about ?? `${answer.kind} ${answer.namespace}/${answer.name}   ${generation}`];
   const widest = Math.max(0, ...answer.changes.map((c) => c.path.length));
   for (const { path, from, to } of answer.changes)
-    lines.push(`  ${path.padEnd(widest)}   ${shown(from)} → ${shown(to)}`);
+    lines.push(`  ${path.padEnd(widest)}   ${valueText(from)} → ${valueText(to)}`);
   if (!quiet) for (const { path, message } of answer.warnings) lines.push(`  warning  ${path}  ${message}`);
   const steps = answer.steps.map((s) => ({ ...s, verb: stepName(s.verb), at: s.targets.join(', ') }));
   const verb = Math.max(0, ...steps.map((s) => s.verb.length));
@@ -154,7 +153,7 @@ function ending(answer: PlanAnswer): readonly string[] {
 
 type StepRow = PlanAnswer['steps'][number];
 
-/** `healthy voters 3 → 2 of 3, needs 2`. Where votes change the step's own words say it. */
+/** Such as `healthy voters 3 → 2 of 3, majority 2`. A step that changes votes has that in its detail. */
 function votesText({ votes }: StepRow): readonly string[] {
   if (votes === undefined || votes === null) return [];
   const { before, after } = votes;
@@ -171,16 +170,16 @@ const expectedText = ({ expected }: StepRow): readonly string[] =>
         `~${formatDuration(expected.millis)}${sizeText(expected)} (${formatCount(expected.of, 'previous run')})`,
       ];
 
-/** A first copy is judged by its size. */
+/** The estimate of an initial sync depends on the data size. */
 const sizeText = ({ bytes }: { readonly bytes?: number }): string =>
   bytes === undefined ? '' : ` for ${formatBytes(bytes)}`;
 
-/** What all of it takes, as far as there is something to judge by; of what there is none. */
+/** The total estimated time, and the steps that have no estimate. */
 function durationLines(steps: readonly StepRow[]): readonly string[] {
-  const judged = steps.filter((s) => s.expected !== undefined);
-  if (judged.length === 0) return [];
-  const unknown = [...new Set(judged.filter((s) => s.expected === null).map((s) => stepName(s.verb)))];
-  const known = judged.flatMap((s) => s.expected?.millis ?? []);
+  const estimated = steps.filter((s) => s.expected !== undefined);
+  if (estimated.length === 0) return [];
+  const unknown = [...new Set(estimated.filter((s) => s.expected === null).map((s) => stepName(s.verb)))];
+  const known = estimated.flatMap((s) => s.expected?.millis ?? []);
   const total = formatDuration(known.reduce((sum, millis) => sum + millis, 0));
   if (known.length === 0) return ['No time estimate: these steps have not run on this database before.'];
   return unknown.length === 0
@@ -188,7 +187,7 @@ function durationLines(steps: readonly StepRow[]): readonly string[] {
     : [`Estimated time: ${total}, based on previous runs; no estimate for ${unknown.join(', ')}.`];
 }
 
-/** What somebody who uses the database would notice of all of it. */
+/** The impact of the whole plan on applications. */
 function effectOf(steps: PlanAnswer['steps']): string {
   const count = (word: string): number => steps.filter((s) => s.impact.includes(word)).length;
   const [down, restarts, elections] = [count('go down'), count('restarts'), count('election')];

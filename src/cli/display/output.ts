@@ -1,22 +1,22 @@
 import type { Io } from '../io.ts';
 
-/** Where a verb writes: results on `out`, progress and warnings on `err`, a line or block at a time, control characters escaped. */
+/** Results go to `out`, progress and warnings to `err`. Both append a newline and escape control characters. */
 export interface Terminal {
   readonly out: (text: string) => void;
   readonly err: (text: string) => void;
-  /** As they are, for text whose control characters are our own (colours, drawing over): what others gave is escaped before. */
+  /** For text with colours or cursor movements. The caller escapes any user input in it. */
   readonly outRaw: (text: string) => void;
   readonly errRaw: (text: string) => void;
   /** stdout is a terminal. */
   readonly outIsTty: boolean;
-  /** stderr is a terminal: progress may be drawn over. */
+  /** stderr is a terminal, so progress can be redrawn. */
   readonly errIsTty: boolean;
   readonly columns: number;
   readonly rows: number;
   readonly color: boolean;
 }
 
-/** The terminal of a verb. `--no-color` and NO_COLOR are honoured. */
+/** Honours `--no-color` and NO_COLOR. */
 export function terminalOf(io: Io, noColor: boolean): Terminal {
   const { outIsTty, errIsTty, columns, rows, env } = io;
   const unwanted = noColor || (env['NO_COLOR'] ?? '') !== '' || env['TERM'] === 'dumb';
@@ -35,25 +35,25 @@ export function terminalOf(io: Io, noColor: boolean): Terminal {
 
 const SHORT: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
-/** Those above 127 as JSON and YAML in quotes have them too, where they stand as they are otherwise: such text stays exact. */
+/**
+ * DEL and the C1 controls become `\uXXXX`. JSON and quoted YAML leave them unescaped, and keep their meaning this
+ * way.
+ */
 function escaped(control: string): string {
   const code = control.charCodeAt(0);
   const hex = (width: number): string => code.toString(16).padStart(width, '0');
   return SHORT[control] ?? (code < 0x7f ? `\\x${hex(2)}` : `\\u${hex(4)}`);
 }
 
-/** Text that others gave as a part of one line: what would break the line, colour it or move the cursor is shown and not done. */
+/** Escapes control characters, so that user input cannot break a line, colour it or move the cursor. */
 export const inLine = (text: string): string => text.replace(/\p{Cc}/gu, escaped);
-/** The same for a block of lines. */
+/** Like `inLine`, but keeps newlines and tabs. */
 export const inBlock = (text: string): string => text.replace(/[^\P{Cc}\n\t]/gu, escaped);
 
-/** Widths of columns, kept over several tables that are to line up (a watch). */
+/** Column widths, shared by the tables of a watch. */
 export type Widths = number[];
 
-/**
- * Rows under headings, two blanks between columns and nothing else, so that it reads and greps alike. Without headings
- * only rows. `paint` colours a cell after it was padded. Cells stay on their line, whatever is in them.
- */
+/** A table with two spaces between columns and no borders. Cells are escaped, padded and then passed to `paint`. */
 export function table(
   headings: readonly string[] | null,
   rows: readonly (readonly string[])[],
@@ -99,7 +99,6 @@ export async function painter(terminal: Terminal): Promise<(cell: string) => str
   };
 }
 
-/** Values as JSON or YAML. */
 export async function asText(value: unknown, format: 'json' | 'yaml'): Promise<string> {
   if (format === 'json') return JSON.stringify(value, null, 2);
   const { stringify } = await import('yaml');

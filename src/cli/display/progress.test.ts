@@ -23,7 +23,7 @@ function screen(columns: number, rows = 24) {
 const LONG =
   '  now        orders-0 is the only member, so restarting it causes downtime; set spec.maintenance.interruption: Allowed, or add members';
 
-test('a message that is longer than the terminal is wide is broken between words, and its end, which says what to do, is there', () => {
+test('a long message wraps between words and keeps its end', () => {
   const { drawn, paint } = screen(60);
   paint([LONG]);
   const lines = (drawn[0] ?? '').split('\n');
@@ -31,12 +31,12 @@ test('a message that is longer than the terminal is wide is broken between words
   expect(lines.every((line) => line.length < 60)).toBe(true);
   expect(lines.map((line) => line.trim()).join(' ')).toBe(LONG.trim());
   expect(lines.slice(1).every((line) => line.startsWith('      '))).toBe(true);
-  // As many lines as were drawn are drawn over.
+  // The redraw covers all the lines that were drawn.
   paint(['x']);
   expect(drawn[1]?.startsWith(`\u001b[${lines.length}A`)).toBe(true);
 });
 
-test('words longer than the line, narrow terminals and low ones are no trouble', () => {
+test('long words and small terminals are handled', () => {
   const narrow = screen(12);
   narrow.paint([LONG]);
   expect(narrow.drawn).toEqual([LONG.slice(0, 11)]);
@@ -49,7 +49,7 @@ test('words longer than the line, narrow terminals and low ones are no trouble',
   expect((low.drawn[0] ?? '').split('\n')).toHaveLength(2);
 });
 
-test('A13.1 a line that begins with a member names it once; how an operation ended is left to the last word', () => {
+test("A13.1 a member's line names it once, and the progress omits the outcome", () => {
   expect(memberLine({ name: 'orders-1', stage: 'deployed', message: 'orders-1 is starting' }, 8)).toMatch(
     /^ {2}orders-1 .* is starting$/,
   );

@@ -20,7 +20,7 @@ import { EXIT, Exit } from '../exit.ts';
 import { inLine, type Terminal } from './output.ts';
 import { lag, type MemberRow, type SetRow, statusOf } from './rows.ts';
 
-/** How far a member of each stage has come: 0 provisioned, 1 deployed. Stages after that run. */
+/** -1 is not provisioned and 0 provisioned. Members in all other stages are deployed. */
 const REACHED: Readonly<Record<string, number>> = { planned: -1, suspended: -1, imported: 0, removing: -1 };
 
 /** One line for a member: `orders-1  ✔ provisioned  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
@@ -116,11 +116,11 @@ function phaseLine(object: ApiObject): string {
 const withoutLag = (line: string): string => line.replace(/ {2}lag \S+( \S+)?$/, '');
 
 /** The indentation of a continuation line, and the minimum width of its text. */
-const [INDENT, LEAST] = [6, 20] as const;
+const [INDENT, MIN_WIDTH] = [6, 20] as const;
 
 /** Wraps between words where possible. */
 function wrapped(line: string, width: number): readonly string[] {
-  if (line.length <= width || width < INDENT + LEAST) return [line.slice(0, width)];
+  if (line.length <= width || width < INDENT + MIN_WIDTH) return [line.slice(0, width)];
   const space = line.lastIndexOf(' ', width);
   const end = space > INDENT ? space : width;
   const rest = line.slice(end).trimStart();
@@ -200,7 +200,7 @@ export async function follow(context: Context, options: FollowOptions): Promise<
     last = event.type === 'DELETED' ? null : event.object;
     database = last?.kind === 'MongoDB' ? last : await obstructingDatabase(context, last);
     if (done()) return last;
-    if (last === null) throw gone(options);
+    if (last === null) throw deletedError(options);
   }
   if (interrupted.aborted) throw new Exit(EXIT.interrupted);
   throw timedOut(options, last, database);
@@ -220,7 +220,7 @@ async function obstructingDatabase({ client }: Context, object: ApiObject | null
     : null;
 }
 
-const gone = ({ kind, name, goal }: FollowOptions): BelayError =>
+const deletedError = ({ kind, name, goal }: FollowOptions): BelayError =>
   new BelayError('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`, {
     retry: 'never',
   });
@@ -232,11 +232,11 @@ function timedOut(
 ): BelayError {
   const [step] = database !== null && needsAttention(labelOf(database)) ? nextSteps(database) : [];
   const remedy = step === undefined ? '' : `${inLine(nextStepText(step))}; `;
-  const { phase, message, now, state: stands } = last === null ? {} : statusOf(last);
+  const { phase, message, now, state: jobState } = last === null ? {} : statusOf(last);
   const state =
     last === null
       ? 'no status was received'
-      : `${stands === undefined ? `phase ${phase ?? 'Pending'}` : stands}: ${inLine(message ?? now ?? 'no status yet')}`;
+      : `${jobState === undefined ? `phase ${phase ?? 'Pending'}` : jobState}: ${inLine(message ?? now ?? 'no status yet')}`;
   return new BelayError(
     'WaitTimedOut',
     `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${state}`,
