@@ -1,6 +1,6 @@
 /** Validates the facts that an agent reports. */
 
-import type { z } from 'zod';
+import { z } from 'zod';
 import { hostFacts, type MemberFacts, memberFacts, operationFacts, serviceFacts } from '../protocol/facts.ts';
 import { commandOutcome } from '../protocol/goalConfig.ts';
 import type { PbmFacts } from '../protocol/pbm.ts';
@@ -8,12 +8,15 @@ import { list, object, text } from '../protocol/schema.ts';
 import { decode } from './wire.ts';
 
 /** Returns the value itself, so transforms have no effect: the copy that zod makes has another field order. */
-const reader =
-  <T>(schema: z.ZodType<T>, name: string) =>
-  (value: unknown): T => {
-    decode(schema, value, name);
+function reader<T>(schema: z.ZodType<T>, name: string): (value: unknown) => T {
+  let compiled: z.ZodType<T> | undefined;
+  return (value) => {
+    // A control plane that starts reads the reports of all members at once.
+    compiled ??= z.compile(schema);
+    if (!z.validate(compiled, value)) decode(schema, value, name);
     return value as T;
   };
+}
 
 /** A member's facts and the cluster it belongs to, as one report item. */
 const memberItem = object({ clusterUid: text.nullable(), facts: memberFacts });

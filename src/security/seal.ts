@@ -7,7 +7,14 @@
  * Layout: magic `BLY1` · key id (8) · nonce (12) · sealed data key (32) · tag (16) · nonce (12) · ciphertext · tag (16)
  */
 import { Buffer } from 'node:buffer';
-import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, randomBytes } from 'node:crypto';
+import {
+  createCipheriv,
+  createDecipheriv,
+  createSecretKey,
+  hkdfSync,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto';
 import { BelayError } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 
@@ -56,7 +63,12 @@ export function seal(key: MasterKey, name: string, value: string): Uint8Array {
   try {
     const id = derive(key, 'id', ID_BYTES);
     const wrapped = encrypt(wrappingKey(key), `key:${name}`, dataKey);
-    return Buffer.concat([MAGIC, id, wrapped, encrypt(dataKey, `value:${name}`, Buffer.from(value, 'utf8'))]);
+    return Buffer.concat([
+      MAGIC,
+      id,
+      wrapped,
+      encrypt(createSecretKey(dataKey), `value:${name}`, Buffer.from(value, 'utf8')),
+    ]);
   } finally {
     dataKey.fill(0);
   }
@@ -75,7 +87,7 @@ export function unseal(key: MasterKey, name: string, sealed: Uint8Array): Secret
   const end = HEADER_BYTES + WRAPPED_BYTES;
   try {
     const dataKey = decrypt(wrappingKey(key), `key:${name}`, bytes.subarray(HEADER_BYTES, end));
-    return secret(decrypt(dataKey, `value:${name}`, bytes.subarray(end)).toString('utf8'));
+    return secret(decrypt(createSecretKey(dataKey), `value:${name}`, bytes.subarray(end)).toString('utf8'));
   } catch {
     throw broken(name);
   }
@@ -109,18 +121,23 @@ function derive(key: MasterKey, use: string, bytes: number): Buffer {
 }
 const derived = new WeakMap<MasterKey, Map<string, Buffer>>();
 
-const wrappingKey = (key: MasterKey): Buffer => derive(key, 'wrap', KEY_BYTES);
+function wrappingKey(key: MasterKey): KeyObject {
+  const wrapping = wrappingKeys.get(key) ?? createSecretKey(derive(key, 'wrap', KEY_BYTES));
+  wrappingKeys.set(key, wrapping);
+  return wrapping;
+}
+const wrappingKeys = new WeakMap<MasterKey, KeyObject>();
 
-// Keys are wrapped as key objects: for plain bytes the runtime looks far longer what they are than it takes to use them.
-function encrypt(key: Buffer, bound: string, value: Buffer): Buffer {
+// Node takes longer to check the type of a raw key than to use it, so these take key objects.
+function encrypt(key: KeyObject, bound: string, value: Buffer): Buffer {
   const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv('aes-256-gcm', createSecretKey(key), nonce, { authTagLength: TAG_BYTES });
+  const cipher = createCipheriv('aes-256-gcm', key, nonce, { authTagLength: TAG_BYTES });
   cipher.setAAD(Buffer.from(bound, 'utf8'));
   return Buffer.concat([nonce, cipher.update(value), cipher.final(), cipher.getAuthTag()]);
 }
 
-function decrypt(key: Buffer, bound: string, bytes: Buffer): Buffer {
-  const decipher = createDecipheriv('aes-256-gcm', createSecretKey(key), bytes.subarray(0, NONCE_BYTES), {
+function decrypt(key: KeyObject, bound: string, bytes: Buffer): Buffer {
+  const decipher = createDecipheriv('aes-256-gcm', key, bytes.subarray(0, NONCE_BYTES), {
     authTagLength: TAG_BYTES,
   });
   decipher.setAAD(Buffer.from(bound, 'utf8'));

@@ -146,6 +146,7 @@ async function compose(
   undo.push(() => rollbacks.close());
   const databaseCas = new StoredDatabaseCas({
     secrets,
+    store,
     clock,
     controlPlaneCa: ca,
     changed: (uid) => engine.wake('MongoDB', uid),

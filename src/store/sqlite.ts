@@ -53,7 +53,7 @@ export async function openSqlite(path: string, options: SqliteOptions): Promise<
   const database = await openDatabase(where, options);
   const db = new Kysely<Tables>({
     dialect: {
-      createAdapter: () => new SqliteAdapter(),
+      createAdapter: () => new QueueingAdapter(),
       createDriver: () =>
         new SqliteDriver(database, options.lockPatience ?? LOCK_PATIENCE, options.turn ?? TURN),
       createIntrospector: (handle) => new SqliteIntrospector(handle),
@@ -121,13 +121,22 @@ function pollForeignCommits(database: Database, clock: Clock, wake: () => void):
   return async () => cancel();
 }
 
-/** kysely's driver for better-sqlite3 with three differences: writers lock at the start, waiting frees the loop, statements are kept. */
+/** Leaves the queueing for the one connection to `SqliteDriver`. kysely's mutex wakes every waiter on each release. */
+class QueueingAdapter extends SqliteAdapter {
+  override get supportsMultipleConnections(): boolean {
+    return true;
+  }
+}
+
+/** Unlike kysely's driver, it locks at the start of a transaction, waits without blocking the loop and caches statements. */
 class SqliteDriver implements Driver {
   readonly #database: Database;
   readonly #connection: SqliteConnection;
 
   readonly #turn: Millis;
   #turnBegan: number | undefined;
+  #inUse = false;
+  readonly #waiting: (() => void)[] = [];
 
   constructor(database: Database, patience: Millis, turn: Millis) {
     this.#database = database;
@@ -138,6 +147,8 @@ class SqliteDriver implements Driver {
   async init(): Promise<void> {}
 
   async acquireConnection(): Promise<DatabaseConnection> {
+    if (this.#inUse) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.#inUse = true;
     if (this.#turnBegan === undefined) {
       this.#turnBegan = performance.now();
       setImmediate(() => {
@@ -160,7 +171,11 @@ class SqliteDriver implements Driver {
     if (this.#database.inTransaction) await this.#run('rollback');
   }
 
-  async releaseConnection(): Promise<void> {}
+  async releaseConnection(): Promise<void> {
+    const next = this.#waiting.shift();
+    this.#inUse = next !== undefined;
+    next?.();
+  }
 
   async destroy(): Promise<void> {
     this.#database.close();

@@ -161,3 +161,14 @@ test('C6.3 close unsubscribes from all changes', () => {
   fleet.close();
   expect(listeners()).toEqual([0, 0]);
 });
+
+test('the first connection of a host rebuilds no database, unless it was built as disconnected', () => {
+  const { fleet, connect } = stage(database('a', ['h0']), database('b', ['h1']));
+  connect('h1', false);
+  const before = fleet.parts(0).get('mongodb/default/a');
+  expect(stateOf(fleet, 'mongodb/default/b')).toBe('unknown');
+  connect('h0', true);
+  connect('h1', true);
+  expect(fleet.parts(0).get('mongodb/default/a')).toBe(before);
+  expect(stateOf(fleet, 'mongodb/default/b')).toBe('up');
+});

@@ -37,6 +37,8 @@ export class InformerFleet implements FleetSource {
   /** When pushed health expires, by part name. */
   readonly #until = new Map<string, Millis>();
   readonly #byHost = new Map<string, Set<string>>();
+  /** The hosts that some part was built with as disconnected. */
+  readonly #disconnected = new Set<string>();
   /** By part name. */
   readonly #objects = new Map<string, FleetObject>();
 
@@ -51,7 +53,7 @@ export class InformerFleet implements FleetSource {
     this.#stop = [
       informer.onChange((change) => this.#objectChanged(change)),
       agents.onChange((change) => {
-        if (change.kind === 'host') for (const name of this.#byHost.get(change.host) ?? []) this.#mark(name);
+        if (change.kind === 'host') this.#hostChanged(change.host);
       }),
     ];
   }
@@ -119,8 +121,21 @@ export class InformerFleet implements FleetSource {
 
   #database({ metadata: { namespace, name }, spec, status }: StoredObject<'MongoDB'>): FleetSpec {
     const database = { namespace, name, spec, status };
-    // An unknown host may be connected to another control plane, so the status alone decides.
-    return managedFleet(database, (host) => this.#agents.host(host)?.connected !== false);
+    return managedFleet(database, (host) => {
+      if (this.#isDisconnected(host)) this.#disconnected.add(host);
+      return !this.#isDisconnected(host);
+    });
+  }
+
+  /** An unknown host may be connected to another control plane, so the status alone decides. */
+  #isDisconnected(host: string): boolean {
+    return this.#agents.host(host)?.connected === false;
+  }
+
+  /** A host's first connection and its later reports change no part. */
+  #hostChanged(host: string): void {
+    if (this.#disconnected.delete(host) || this.#isDisconnected(host))
+      for (const name of this.#byHost.get(host) ?? []) this.#mark(name);
   }
 
   #objectChanged({ before, after }: ObjectChanged): void {

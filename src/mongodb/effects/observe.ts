@@ -100,7 +100,7 @@ export async function observe(
     handOvers: stepDownsOf(deps, cluster),
     maintenance: maintenanceOf(deps, cluster),
     authority:
-      deps.credentials.cachedAuthority(state.uid) ?? (await deps.credentials.readAuthority(state.uid)),
+      deps.credentials.cachedAuthority(state.uid) ?? (await deps.credentials.loadAuthority(state.uid)),
   };
 }
 

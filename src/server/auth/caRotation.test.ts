@@ -26,7 +26,7 @@ async function installation() {
   const secrets = await openSecrets(store, key);
   await secrets.ensure(keyFileSecret(cluster.metadata.uid), () => 'keyfile');
   const openCas = (controlPlaneCa = ca): StoredDatabaseCas =>
-    new StoredDatabaseCas({ secrets, clock, controlPlaneCa, changed: () => {} });
+    new StoredDatabaseCas({ secrets, store, clock, controlPlaneCa, changed: () => {} });
   const databaseCa = (): Promise<ReplaceableAuthority> => openCas().read(cluster.metadata.uid);
   const hosts = new Map<string, HostReport>();
   const identity = (): HostIdentity => ({ ...ca.authority, notAfter: clock.now() + 90 * DAY });

@@ -6,6 +6,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import { DATABASE_CA_NAME } from '../../channel/serverIdentity.ts';
+import type { Store } from '../../engine/store.ts';
 import type { DatabaseCas } from '../../mongodb/effects/core/databaseCas.ts';
 import { clusterSecrets, databaseCaSecrets, keyFileSecret } from '../../mongodb/effects/core/names.ts';
 import { type CaOptions, openCertificateAuthority, type ReplaceableAuthority } from '../../security/ca.ts';
@@ -16,6 +17,7 @@ const ownCaMarker = (uid: string): string => `${clusterSecrets(uid)}own-ca`;
 
 interface Deps {
   readonly secrets: Secrets;
+  readonly store: Pick<Store, 'getSealed'>;
   readonly clock: Clock;
   readonly controlPlaneCa: ReplaceableAuthority;
   /** Called when a database's trust bundle or issuer has changed. */
@@ -38,6 +40,10 @@ export class StoredDatabaseCas implements DatabaseCas {
 
   cached(uid: string): ReplaceableAuthority | null {
     return this.#own.get(uid) ?? (this.#shared.has(uid) ? this.#deps.controlPlaneCa : null);
+  }
+
+  async load(uid: string): Promise<ReplaceableAuthority> {
+    return this.cached(uid) ?? this.#find(uid);
   }
 
   async read(uid: string): Promise<ReplaceableAuthority> {
@@ -105,7 +111,7 @@ export class StoredDatabaseCas implements DatabaseCas {
   }
 
   async #exists(name: string): Promise<boolean> {
-    return (await this.#deps.secrets.get(name)) !== null;
+    return (await this.#deps.store.getSealed(name)) !== null;
   }
 }
 

@@ -60,7 +60,7 @@ export class TrustBundle {
     const { ca, databaseCas, engine } = this.#deps;
     for (const uid of [...this.#unread]) {
       if (this.#unread.has(uid) && databaseCas.cached(uid) === null)
-        await databaseCas.read(uid).catch((failure: unknown) => {
+        await databaseCas.load(uid).catch((failure: unknown) => {
           if (!LOST_CA.includes(asBelayError(failure).code)) throw failure;
         });
       this.#unread.delete(uid);

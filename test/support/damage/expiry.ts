@@ -46,7 +46,9 @@ export async function expireCertificates(
     await loadMasterKey({ file: masterKeyFile(data), environment: {} }),
   );
   const controlPlaneCa = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
-  const ca = await new StoredDatabaseCas({ secrets, clock, controlPlaneCa, changed: () => {} }).read(uid);
+  const ca = await new StoredDatabaseCas({ secrets, store, clock, controlPlaneCa, changed: () => {} }).read(
+    uid,
+  );
   const stored = await store.loadState(uid);
   let state = stored?.value as State;
   for (const { name, host, address, serviceId, activated } of state.members) {

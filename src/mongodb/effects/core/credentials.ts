@@ -183,8 +183,17 @@ export class Credentials {
   }
 
   /** Null if the database has no CA yet or has lost it. Only the steps that need a certificate fail then. */
-  async readAuthority(uid: string): Promise<CaInfo | null> {
-    await this.#cas.read(uid).catch((failure: unknown) => {
+  readAuthority(uid: string): Promise<CaInfo | null> {
+    return this.#authorityAfter(uid, this.#cas.read(uid));
+  }
+
+  /** Like `readAuthority`, but a CA that this process has already read is not read again. */
+  loadAuthority(uid: string): Promise<CaInfo | null> {
+    return this.#authorityAfter(uid, this.#cas.load(uid));
+  }
+
+  async #authorityAfter(uid: string, reading: Promise<unknown>): Promise<CaInfo | null> {
+    await reading.catch((failure: unknown) => {
       if (!['SecretMissing', 'CertificateAuthorityDamaged'].includes(asBelayError(failure).code))
         throw failure;
     });

@@ -8,6 +8,8 @@ export interface DatabaseCas {
   read(uid: string): Promise<CertificateAuthority>;
   /** A database's CA as last read, or null if it must be read. */
   cached(uid: string): CertificateAuthority | null;
+  /** Like `read`, but a CA that this process has already read is not read again. */
+  load(uid: string): Promise<CertificateAuthority>;
 }
 
 /** One CA for all databases, for simulations and benchmarks that open no TLS connection to a member. */
@@ -18,4 +20,5 @@ export const singleCa = (ca: CertificateAuthority): DatabaseCas => ({
     return ca;
   },
   cached: () => ca,
+  load: async () => ca,
 });

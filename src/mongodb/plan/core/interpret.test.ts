@@ -4,11 +4,14 @@ import { Play } from '../../../../test/support/plan/play.ts';
 import type { DatabaseFacts, MemberStateName } from '../../../protocol/facts.ts';
 import { plan } from '../plan.ts';
 import {
+  configRowOf,
   initiated,
   isHealthy,
+  type MemberView,
   majority,
   primaryOf,
   quorumOf,
+  replicaSetOf,
   runsAssignedConfig,
   views,
 } from './interpret.ts';
@@ -233,4 +236,27 @@ test('S15 a primary of an older term is unhealthy, also when its successor is no
   }));
   expect(healthy(unreported)[0]).toBe(false);
   expect(primaryOf(views(state, unreported))).toBeNull();
+});
+
+test('a cached result is not reused for a list with other members', () => {
+  const all = views(state, seen(state, d, HEALTHY)).toReversed();
+  const [secondary] = all as [MemberView];
+  expect(configRowOf(secondary, all)).not.toBeNull();
+  expect(configRowOf(secondary, all.slice(0, 2))).toBeNull();
+  expect(configRowOf(secondary, [...all])).not.toBeNull();
+});
+
+test('a shard has the default write concern of the config servers only if they are in the list', () => {
+  const observed = changed(seen(state, d, HEALTHY), 0, ({ replication }) => ({
+    replication: { ...replication, defaultWriteConcern: 2 },
+  }));
+  const setOf = (role: MemberView['member']['role']): readonly MemberView[] =>
+    views(state, observed).map((v) => ({ ...v, member: { ...v.member, role, replicaSet: role } }));
+  const [shard, configServers] = [setOf('shardServer'), setOf('configServer')];
+  const lists = [shard, [...configServers, ...shard], shard];
+  expect(lists.map((all) => replicaSetOf(shard[0] as MemberView, all).writeConcern)).toEqual([
+    'majority',
+    2,
+    'majority',
+  ]);
 });

@@ -129,20 +129,36 @@ interface SetView {
   /** The primary's view of its peers, by `host:port`. */
   readonly peers: ReadonlyMap<string, PeerFacts>;
   readonly rows: ReadonlyMap<string, ConfigMember>;
-  /** Computed on first use. */
-  model?: ReplicaSetModel;
+  /** This and the following fields are filled on first use. */
+  readonly healthy: Map<MemberView, boolean>;
+  downReports?: DownReports;
+  reports?: readonly MemberReport[];
+  /** `defaults` are the reports that the default write concern came from. */
+  model?: { readonly defaults: readonly MemberReport[] | null; readonly value: ReplicaSetModel };
 }
 
 /** Cached per list, because computing it for each member would be quadratic. */
-const known = new WeakMap<readonly MemberView[], Map<string, SetView>>();
+const setsOfList = new WeakMap<readonly MemberView[], Map<string, SetView>>();
+/** Planners filter the list in many places. The lists that have the same members of a set share its SetView. */
+const setOfFirstMember = new WeakMap<MemberView, SetView>();
 
-function setOf(view: MemberView, all: readonly MemberView[]): SetView {
-  const sets = known.get(all) ?? new Map<string, SetView>();
-  known.set(all, sets);
-  const { replicaSet } = view.member;
-  const found = sets.get(replicaSet) ?? setView(all.filter((v) => v.member.replicaSet === replicaSet));
-  sets.set(replicaSet, found);
-  return found;
+function setOf({ member: { replicaSet } }: MemberView, all: readonly MemberView[]): SetView {
+  const sets = setsOfList.get(all);
+  const cached = sets?.get(replicaSet);
+  if (cached !== undefined) return cached;
+  const set = sharedSetView(all.filter((v) => v.member.replicaSet === replicaSet));
+  setsOfList.set(all, (sets ?? new Map<string, SetView>()).set(replicaSet, set));
+  return set;
+}
+
+function sharedSetView(members: readonly MemberView[]): SetView {
+  const [first] = members;
+  const known = first && setOfFirstMember.get(first);
+  if (known?.members.length === members.length && known.members.every((v, i) => v === members[i]))
+    return known;
+  const set = setView(members);
+  if (first !== undefined) setOfFirstMember.set(first, set);
+  return set;
 }
 
 function setView(members: readonly MemberView[]): SetView {
@@ -153,6 +169,7 @@ function setView(members: readonly MemberView[]): SetView {
     primary,
     peers: new Map(database?.peers.map((p) => [p.host, p]) ?? []),
     rows: new Map(database?.config?.members.map((row) => [row.host, row]) ?? []),
+    healthy: new Map(),
   };
 }
 
@@ -175,7 +192,12 @@ export const isStopping = ({ facts }: MemberView): boolean =>
  * reach it. The report alone is not enough, because the last report of a partitioned host stays good.
  */
 export function isHealthy(view: MemberView, all: readonly MemberView[]): boolean {
-  return reportsHealthy(view, all) && peerReportingDown(view, all) === null;
+  const { healthy } = setOf(view, all);
+  const cached = healthy.get(view);
+  if (cached !== undefined) return cached;
+  const result = reportsHealthy(view, all) && peerReportingDown(view, all) === null;
+  healthy.set(view, result);
+  return result;
 }
 
 /**
@@ -201,27 +223,25 @@ function delayOf(view: MemberView, all: readonly MemberView[]): number {
 /** A peer that cannot reach this member although the member's own report is good; otherwise null. */
 export function peerReportingDown(view: MemberView, all: readonly MemberView[]): MemberView | null {
   if (!reportsHealthy(view, all)) return null;
-  const { members, primary } = setOf(view, all);
-  if (isCutOff(view, all)) return primary;
+  const set = setOf(view, all);
+  if (isCutOff(view, all)) return set.primary;
   const host = memberHost(view.member);
-  const found = downReports.get(members) ?? downReportsAmong(members);
-  downReports.set(members, found);
-  return host === null ? null : (found.get(host)?.find((peer) => peer !== view) ?? null);
+  set.downReports ??= downReportsAmong(set.members);
+  return host === null ? null : (set.downReports.get(host)?.find((peer) => peer !== view) ?? null);
 }
 
 /** By `host:port`, the peers that report that member as unhealthy. */
 type DownReports = ReadonlyMap<string, readonly MemberView[]>;
-const downReports = new WeakMap<readonly MemberView[], DownReports>();
 
 function downReportsAmong(members: readonly MemberView[]): DownReports {
   const found = new Map<string, MemberView[]>();
   for (const peer of members) {
-    if (!isWitness(peer, members)) continue;
-    for (const { host, healthy, state } of peer.database?.peers ?? []) {
-      // A secondary that has just started lists its peers as UNKNOWN until the first heartbeat.
-      if (healthy || (state === 'UNKNOWN' && stateOf(peer) !== 'PRIMARY')) continue;
-      found.set(host, [...(found.get(host) ?? []), peer]);
-    }
+    // A secondary that has just started lists its peers as UNKNOWN until the first heartbeat.
+    const down = (peer.database?.peers ?? []).filter(
+      ({ healthy, state }) => !healthy && (state !== 'UNKNOWN' || stateOf(peer) === 'PRIMARY'),
+    );
+    if (down.length === 0 || !isWitness(peer, members)) continue;
+    for (const { host } of down) found.set(host, [...(found.get(host) ?? []), peer]);
   }
   return found;
 }
@@ -371,14 +391,15 @@ export function isOnlyElectable(
 }
 
 function reportsOf(view: MemberView, all: readonly MemberView[]): readonly MemberReport[] {
-  const { members, primary } = setOf(view, all);
-  return members.map((v) => ({
+  const set = setOf(view, all);
+  set.reports ??= set.members.map((v) => ({
     name: v.member.name,
     host: memberHost(v.member),
     healthy: isHealthy(v, all),
-    primary: v === primary,
+    primary: v === set.primary,
     database: v.database,
   }));
+  return set.reports;
 }
 
 /** The configuration of the member's replica set, even if it has no primary. */
@@ -388,17 +409,20 @@ export const latestConfigOf = (view: MemberView, all: readonly MemberView[]): Re
 /** The member's replica set as observed. A shard gets its default write concern from the config servers in `all`. */
 export function replicaSetOf(view: MemberView, all: readonly MemberView[]): ReplicaSetModel {
   const set = setOf(view, all);
-  set.model ??= observedReplicaSet(reportsOf(view, all), writeConcernOf(view, all), view.lagLimit);
-  return set.model;
+  const defaults = writeConcernSource(view, all);
+  if (set.model?.defaults !== defaults) {
+    const writeConcern = defaults === null ? 'majority' : observedWriteConcern(defaults);
+    set.model = { defaults, value: observedReplicaSet(reportsOf(view, all), writeConcern, view.lagLimit) };
+  }
+  return set.model.value;
 }
 
-function writeConcernOf(view: MemberView, all: readonly MemberView[]): string | number {
+/** The reports that have the default write concern. Null means `w: majority`. */
+function writeConcernSource(view: MemberView, all: readonly MemberView[]): readonly MemberReport[] | null {
   const { role } = view.member;
   const source = role === 'shardServer' ? all.find((v) => v.member.role === 'configServer') : view;
   // The cluster's metadata is always written with `w: majority`.
-  return role === 'configServer' || source === undefined
-    ? 'majority'
-    : observedWriteConcern(reportsOf(source, all));
+  return role === 'configServer' || source === undefined ? null : reportsOf(source, all);
 }
 
 export interface Quorum {
