@@ -1,7 +1,6 @@
 /**
- * What one more member costs the agent in memory. One-member clusters are added step by step; at every step the agent is
- * asked, through the debugger its Node opens on SIGUSR1, to collect garbage and say how much memory it uses. The slopes of
- * the straight lines through the points are the results; the processes of the members themselves are not in them.
+ * The agent's memory per member. One-member databases are added in steps, and after each the agent's memory is read
+ * after a garbage collection. The result is the slope, and excludes the members' own processes.
  */
 import { replicaSet } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';
@@ -12,7 +11,7 @@ export const name = 'agent-memory';
 
 /** Numbers of members at which memory is read. */
 const STEPS = (process.env['BELAY_BENCH_STEPS'] ?? '2,7,12,17,22').split(',').map(Number);
-/** After the last member became Ready: pools shrink, clients that did their work close. */
+/** The settling time after the last member is Ready, in which idle connections close. */
 const CALM_SECONDS = Number(process.env['BELAY_BENCH_CALM_SECONDS'] ?? 75);
 const MIB = 2 ** 20;
 
@@ -23,9 +22,8 @@ interface Point {
   readonly external: number;
 }
 
-/** See the head of this file. */
 export async function run(): Promise<readonly BenchResult[]> {
-  // Port 0: whichever is free.
+  // Port 0 selects a free port.
   const stack = await Stack.start({ env: { NODE_OPTIONS: '--inspect-port=127.0.0.1:0' } });
   try {
     const debug = await openDebugger(stack);

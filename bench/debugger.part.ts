@@ -39,7 +39,7 @@ export async function openDebugger(stack: Stack): Promise<Debugger> {
 }
 
 export async function memoryAfterCollection(debug: Debugger): Promise<NodeJS.MemoryUsage> {
-  // Twice: what finalizers let go of is collected in the second round.
+  // The second collection frees the objects that finalizers released.
   for (let round = 0; round < 2; round++) {
     await debug.call('HeapProfiler.collectGarbage');
     await sleep(500);

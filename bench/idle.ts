@@ -1,6 +1,6 @@
 /**
- * Ten real clusters at rest: what the control plane and the agent use of a core, and that passes write nothing.
- * BELAY_BENCH_MEMBERS is the size of each (3; a mongod takes about 200 MB), BELAY_BENCH_SECONDS how long it is watched.
+ * The CPU use of the control plane and the agent with ten idle databases, and their store writes. BELAY_BENCH_MEMBERS
+ * is the size of each (3; a mongod takes about 200 MB), and BELAY_BENCH_SECONDS the observation time.
  */
 import { replicaSet } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';
@@ -23,10 +23,9 @@ export const name = 'idle';
 const CLUSTERS = 10;
 const MEMBERS = Number(process.env['BELAY_BENCH_MEMBERS'] ?? 3);
 const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 60);
-/** Elections, logins and first looks have calmed down by then. */
+/** The settling time for elections, logins and the first reconciles. */
 const CALM_SECONDS = 35;
 
-/** See the head of this file. */
 export async function run(): Promise<readonly BenchResult[]> {
   const stack = await Stack.start();
   try {

@@ -1,31 +1,31 @@
-/** What every benchmark uses: results, statistics, and looks at processes from outside. */
+/** Shared by the benchmarks: results, statistics and measurements of processes. */
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 
-/** One measured number. A ratio compares it with a baseline of the same run, so that machines compare. */
+/** One measurement. Its ratio to a baseline of the same run is comparable between machines. */
 export interface BenchResult {
   readonly name: string;
   readonly value: number;
   readonly unit: string;
-  /** What `value` is compared with; null: there is nothing to compare with. */
+  /** Null if there is no baseline. */
   readonly baseline: number | null;
   /** value / baseline. */
   readonly ratio: number | null;
-  /** The bound in words; null: measured for interest only. */
+  /** Null if the measurement has no target. */
   readonly target: string | null;
   /** Whether the target is met; null without one. */
   readonly ok: boolean | null;
   readonly detail: Readonly<Record<string, unknown>>;
 }
 
-/** What each file of this folder exports. */
+/** The exports of a benchmark file. */
 export interface Bench {
   readonly name: string;
   run(): Promise<readonly BenchResult[]>;
 }
 
-/** A number on its own. `atMost` is its target. */
+/** A measurement without a baseline. `below` is its target. */
 export function measured(
   name: string,
   value: number,
@@ -85,13 +85,13 @@ export function compared(
   };
 }
 
-/** Four significant digits are more than any of this is good for. */
+/** Rounds to four significant digits. */
 export const round = (value: number): number =>
   Number.isInteger(value) ? value : Number(value.toPrecision(4));
 
 // ── statistics ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The value below which a part (0 to 1) of the values lies; the list must not be empty. */
+/** `part` is from 0 to 1, and `values` must not be empty. */
 export function quantile(values: readonly number[], part: number): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] as number;
@@ -115,7 +115,7 @@ const TICKS = Number(execFileSync('getconf', ['CLK_TCK'], { encoding: 'utf8' }))
 /** CPU a process has used so far, user and system together, in milliseconds. */
 export function cpuMillis(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // The name in brackets may hold blanks; what follows starts with field 3.
+  // The name in parentheses can contain spaces. Field 3 follows it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return ((Number(fields[11]) + Number(fields[12])) / TICKS) * 1_000;
 }
@@ -126,7 +126,7 @@ export function rssBytes(pid: number): number {
   return Number(line?.[1]) * 1_024;
 }
 
-/** What a process used of one core while something took place, in percent. */
+/** The process's CPU use while `during` runs, in percent of one core. */
 export async function coreShare(pid: number, during: () => Promise<void>): Promise<number> {
   const [cpu, started] = [cpuMillis(pid), performance.now()];
   await during();
@@ -135,7 +135,7 @@ export async function coreShare(pid: number, during: () => Promise<void>): Promi
 
 export const sleep = (millis: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, millis));
 
-/** A look at what is outside of this process, until it is so. Throws after `patience`. */
+/** Polls until the condition holds. Throws after `patience` milliseconds. */
 export async function until(
   what: string,
   condition: () => Promise<boolean> | boolean,
@@ -149,7 +149,7 @@ export async function until(
   }
 }
 
-/** The first of so many free ports in a row, away from those that servers and kernels choose by themselves. */
+/** The first of `count` consecutive free ports below the ephemeral range. */
 export async function freeRange(count: number): Promise<number> {
   for (;;) {
     const first = 20_000 + Math.floor(Math.random() * 10_000);
@@ -166,21 +166,21 @@ function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** The 1-minute load of the machine, beside every result that was measured by the clock on the wall. */
+/** The 1-minute load average, which accompanies wall-clock results. */
 export const load = (): number => Number(readFileSync('/proc/loadavg', 'utf8').split(' ')[0]);
 
-/** Progress for whoever waits; results go to standard output. */
+/** Prints progress to stderr. Results go to stdout. */
 export const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
-/** What benchmarks look at of a control plane's metrics. */
+/** The control plane's metrics that benchmarks read. */
 export interface ControlPlaneMetrics {
   readonly converged: number;
   /** Hosts whose channel is open. */
   readonly connected: number;
   readonly storeWrites: number;
-  /** The part of them that passes made. */
+  /** The store writes of reconciles. */
   readonly passWrites: number;
-  /** The part of them that renewed leases. */
+  /** The store writes that renewed leases. */
   readonly renewals: number;
   readonly passes: number;
 }

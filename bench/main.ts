@@ -5,7 +5,7 @@
 import { readdirSync } from 'node:fs';
 import { type Bench, type BenchResult, say } from './lib.ts';
 
-/** Files of this folder that are no benchmarks of their own. */
+/** The files that are not benchmarks. */
 const PARTS = /^(main|lib|.*\.part)\.ts$/;
 
 async function benches(): Promise<readonly Bench[]> {

@@ -21,7 +21,7 @@ const NODES = 1_000;
 const DISKS = 10;
 const VDISKS = 9;
 const BLOCK = 8;
-/** The plain recount counts the whole fleet before every action: some of its actions tell what all would take. */
+/** The baseline recounts the whole fleet before every action, so its total is extrapolated from a sample. */
 const PLAIN_ACTIONS = 20;
 const ROUNDS = 9;
 const GRPC_ROUNDS = 25;
@@ -110,7 +110,7 @@ function wholeCluster(): BenchResult {
   );
 }
 
-/** The same task asked for by a client over a socket, kept in a store in memory, with all thousand states in the answer. */
+/** The same task over gRPC, with an in-memory store and all thousand states in the response. */
 async function throughGrpc(): Promise<BenchResult> {
   const clock = new ManualClock(0);
   const store = openMemoryStore({ clock });
@@ -141,7 +141,7 @@ async function throughGrpc(): Promise<BenchResult> {
   client.close();
   await endpoint.close();
   await maintenance.close();
-  // The best of some rounds: a busy machine must not be taken for a slow program.
+  // The best round is the least affected by other load.
   return measured('maintenance: the same task through gRPC, best of some', Math.min(...times), 'ms', {
     below: 50,
     detail: { rounds: GRPC_ROUNDS, median: round(median(times)), load: load() },
@@ -193,7 +193,7 @@ function hostChecks(): readonly BenchResult[] {
       },
       0,
     ).granted.length;
-  // Some hosts are taken, so that checks are refused as well.
+  // Some hosts are locked, so that some checks are refused.
   for (let h = 0; h < HOSTS; h += 50) ask(h, false);
   const times: number[] = [];
   let granted = 0;

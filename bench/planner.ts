@@ -1,4 +1,4 @@
-/** What one decision costs: learning from a reading and planning on it, for sets of 5 to 50 members. */
+/** The cost of one state update and plan, for replica sets of 5 to 50 members. */
 
 import { advance, type Desired, type Observed, plan, type State } from '../src/mongodb/plan/index.ts';
 import { desired, running, seen } from '../test/support/plan/fixtures.ts';
@@ -20,13 +20,13 @@ function setOf(size: number): { readonly want: Desired; readonly state: State; r
   return { want, state, reading: seen(state, want, states) };
 }
 
-/** Median of one decision in microseconds. `change`: what is wanted differs from what runs. */
+/** The median in microseconds. With `change`, the spec differs from the running members. */
 function decision(size: number, change: Partial<Desired>): number {
   const { want, state, reading } = setOf(size);
   const wanted = { ...want, ...change };
   const took: number[] = [];
   for (let i = 0; i < ROUNDS; i++) {
-    // A reading of its own each time, as in a pass: nothing is remembered from the one before.
+    // A new observation each time, as in a reconcile, so that no cache applies.
     const fresh = { ...reading, members: [...reading.members] };
     const started = performance.now();
     plan(fresh, wanted, advance(state, wanted, fresh, i), i);
@@ -35,7 +35,6 @@ function decision(size: number, change: Partial<Desired>): number {
   return median(took.slice(ROUNDS / 4));
 }
 
-/** See the head of this file. */
 export async function run(): Promise<readonly BenchResult[]> {
   const results: BenchResult[] = [];
   const cases = [

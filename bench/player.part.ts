@@ -1,6 +1,6 @@
 /**
- * The agents of a played fleet in one process: the real client end of the channel for every host, with members that are
- * always well. It tells its parent of every command that arrives, and reports members anew, unchanged, when asked to.
+ * All fake agents of the fleet, in one process. They use the real channel client and report healthy members. The
+ * process notifies its parent of each command, and repeats unchanged reports on request.
  */
 import { readFileSync } from 'node:fs';
 import type { Log } from '../src/base/log.ts';
@@ -19,7 +19,7 @@ export type FromPlayer =
   | { readonly t: 'connected'; readonly hosts: number }
   | { readonly t: 'run'; readonly serviceId: string; readonly kind: string; readonly at: number };
 
-/** Reports are sent in so many portions a second. */
+/** Batches of reports per second. */
 const PORTIONS = 20;
 
 const quiet: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
@@ -117,7 +117,7 @@ function stateOf(fleet: FleetFile, host: number, members: ReadonlyMap<string, Me
   };
 }
 
-/** Reports members in turn at this pace; nothing about them is new. */
+/** Repeats the members' unchanged reports in turn. */
 function report(
   connections: readonly AgentConnection[],
   all: readonly { readonly serviceId: string; readonly host: number }[],

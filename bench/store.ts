@@ -21,7 +21,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     const uid = 'u1';
     const rates = { port: 0, raw: 0 };
     let version = 0;
-    // In turns, and the best of each, so that a busy moment of the machine hits neither side alone.
+    // Alternating rounds and the best of each, so that other load affects both sides alike.
     for (let round = 0; round < ROUNDS; round++) {
       rates.raw = Math.max(rates.raw, await perSecond(COMMITS, async (i) => raw(round * COMMITS + i)));
       const commit = async (i: number): Promise<void> => {

@@ -1,4 +1,4 @@
-/** The engine with a gate: what is asked, kept and given back over several passes (C3.2, S2, S13). */
+/** How the engine acquires, keeps and releases locks across reconciles (C3.2, S2, S13). */
 import { expect, test } from 'vitest';
 import { createToy, silentLog } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
@@ -14,7 +14,7 @@ import { heldBefore, heldSince } from './heldBack.ts';
 
 const LONG = 3_600 * SECOND;
 
-/** Boxes are members of one set: to open one takes it down, and that is under way for as long as `down` names it. */
+/** Each box is a member of one set. Opening it is a disruption, which lasts while `down` lists it. */
 async function scene(
   hooks: ToyHooks = {},
   duration = LONG,
@@ -89,7 +89,7 @@ async function scene(
   return { clock, store, engine, executor, manager, held, asked, released, down, opened, metrics, world };
 }
 
-test('S2 C3.2 a grant is kept while its work is under way; the next member waits for it, and nothing is held at the end', async () => {
+test('S2 C3.2 a lock is held during its disruption, the next member waits, and all are released at the end', async () => {
   const { clock, store, engine, executor, held, released, down, opened } = await scene();
   down.add('x');
   await createToy(store, 'a', ['x', 'y']);
@@ -97,7 +97,7 @@ test('S2 C3.2 a grant is kept while its work is under way; the next member waits
   expect(opened()).toEqual(['x']);
   expect([...held].sort()).toEqual(['uid-1/x', 'uid-1/y']);
   expect(executor.waitingForLocks()).toEqual(['uid-1']);
-  // Who waits keeps its place: it does not ask anew at every look.
+  // A pending request keeps its place in the queue across reconciles.
   expect(released).toEqual([]);
   down.delete('x');
   await clock.advance(20 * SECOND);
@@ -108,7 +108,7 @@ test('S2 C3.2 a grant is kept while its work is under way; the next member waits
   await engine.close();
 });
 
-test('S2 S13 a grant that ended before the effect begins is none: nothing is taken down with it', async () => {
+test('S2 S13 a step does not run with a lock that has expired', async () => {
   let late = 0;
   const clocks: ManualClock[] = [];
   const slow: ToyHooks = {
@@ -132,7 +132,7 @@ test('S2 S13 a grant that ended before the effect begins is none: nothing is tak
   await engine.close();
 });
 
-test('S13 a step that takes another member down on the fresh reading than it was granted is not done', async () => {
+test('S13 a step is refused if a fresh observation shows that it disrupts an unlocked member', async () => {
   let fresh = false;
   const { clock, store, engine, opened, metrics } = await scene(
     {
@@ -150,7 +150,7 @@ test('S13 a step that takes another member down on the fresh reading than it was
   await engine.close();
 });
 
-test('S14 what a process before was granted is given back by the next look, also of a cluster at rest', async () => {
+test('S14 the locks of a previous process are released by the next reconcile, even of an idle cluster', async () => {
   const { clock, store, engine, held, opened } = await scene({ cachedInputs: () => [] });
   await createToy(store, 'a', ['x']);
   await clock.advance(70 * SECOND);
@@ -161,7 +161,7 @@ test('S14 what a process before was granted is given back by the next look, also
   await engine.close();
 });
 
-test('S2 L1 of steps that are due together, who waits at the gate holds up no other', async () => {
+test('S2 L1 a step that waits for a lock does not delay the other ready steps', async () => {
   const { clock, store, engine, down, opened } = await scene(
     {},
     LONG,
@@ -178,7 +178,7 @@ test('S2 L1 of steps that are due together, who waits at the gate holds up no ot
   await engine.close();
 });
 
-test('S13 S11 nothing is asked for what is not wanted any more, and nothing done that stopped being wanted while it was asked', async () => {
+test('S13 S11 an obsolete step requests no lock, and does not run if it became obsolete meanwhile', async () => {
   for (const when of ['before', 'while'] as const) {
     const key = { kind: 'Toy', namespace: 'default', name: 'a' };
     let changes = 0;
@@ -201,7 +201,7 @@ test('S13 S11 nothing is asked for what is not wanted any more, and nothing done
   }
 });
 
-test('C7.1 the journal tells how long a step waited at the gate once what was begun before it was over', async () => {
+test('C7.1 the journal records how long a step waited for its lock after the previous work ended', async () => {
   const { clock, store, engine, manager, down, opened } = await scene();
   const journal = async (): Promise<readonly (readonly [string, number | undefined])[]> => {
     const entries = await store.journal({ clusterUid: 'uid-1', limit: 10 });
@@ -221,18 +221,18 @@ test('C7.1 the journal tells how long a step waited at the gate once what was be
   // The wait was over when y was opened.
   expect(z).toEqual(['z', undefined]);
   expect(x).toEqual(['x', undefined]);
-  // From the end of the work on x to the release, each as far as it is looked at every five seconds.
+  // From the end of the work on x to the release, at a resolution of five seconds.
   expect(heldBack).toBeGreaterThanOrEqual(35 * SECOND);
   expect(heldBack).toBeLessThanOrEqual(45 * SECOND);
   await engine.close();
 });
 
-test('C7.1 who takes over a wait does not know since when it lasts', () => {
+test('C7.1 a new lease holder does not know when an inherited wait began', () => {
   const waits = (on: string) => ({ act: null, waits: [{ on, until: 0, detail: '' }] });
   const status = { conditions: [{ type: 'Ready' }, { type: 'Progressing', reason: 'MaintenanceWindow' }] };
   expect(heldSince(heldBefore(status), waits('MaintenanceWindow'), false, 5)).toBe(0);
   expect(heldBefore({ conditions: [{ type: 'Progressing', reason: 'ScaleUp' }] })).toBeNull();
-  // A status may be of another version, and of another shape.
+  // A status from another version can have another shape.
   for (const odd of [
     null,
     'x',
@@ -244,7 +244,7 @@ test('C7.1 who takes over a wait does not know since when it lasts', () => {
     expect(heldBefore(odd)).toBeNull();
   expect(heldSince(null, waits('InMaintenance'), false, 5)).toBe(5);
   expect(heldSince(3, waits('MaintenanceGrant'), false, 5)).toBe(3);
-  // Something is worked on, or waited for that belongs to the work.
+  // Work is in progress, or the wait is part of it.
   expect(heldSince(3, waits('MaintenanceGrant'), true, 5)).toBeNull();
   expect(heldSince(3, waits('InitialSync'), false, 5)).toBeNull();
   const both = [...waits('MaintenanceGrant').waits, ...waits('InitialSync').waits];

@@ -10,7 +10,7 @@ import type { Store } from './store.ts';
 function scene(hooks?: ToyHooks) {
   const clock = new ManualClock();
   let made = 0;
-  // Looks are spread by identity: the same in every run.
+  // The jitter depends on the uid, so it is the same in every run.
   const store = openMemoryStore({ clock, makeUid: () => `uid-${++made}` });
   const world = new ToyWorld();
   const start = (holder: string, over: Store = store) =>
@@ -63,7 +63,7 @@ test('S16 every effect has exactly one earlier intent with its reason, and an ou
   await engine.close();
 });
 
-test('A7.2 a converged object is looked at every 30 s, and looking makes no write', async () => {
+test('A7.2 a converged object is reconciled every 30 s without a write', async () => {
   const { clock, store, start } = scene();
   await createToy(store, 'a', ['x']);
   const engine = await start('one');
@@ -81,7 +81,7 @@ test('A7.2 a converged object is looked at every 30 s, and looking makes no writ
   await engine.close();
 });
 
-test('a converged object is not read again while all its reading was made of is the same, for five minutes at most', async () => {
+test('a converged object with unchanged inputs is not observed again for up to five minutes', async () => {
   const part = { of: ['the world'] };
   let cachedInputs: readonly unknown[] | null = [part, 'x'];
   let readings = 0;
@@ -92,7 +92,7 @@ test('a converged object is not read again while all its reading was made of is 
   await createToy(store, 'a', ['x']);
   const engine = await start('one');
   await settle();
-  // Its own status made the object a new one, which is no news.
+  // Writing its status replaced the object, which is not a change of inputs.
   await clock.advance(60 * SECOND);
   const before = readings;
   await clock.advance(120 * SECOND);
@@ -117,7 +117,7 @@ test('a converged object is not read again while all its reading was made of is 
   await engine.close();
 });
 
-test('while the world is still expected to report after a start, nothing is judged and nothing written', async () => {
+test('a deferred reconcile after startup plans and writes nothing', async () => {
   let until = 0;
   let readings = 0;
   const { clock, store, world, start } = scene({ deferUntil: () => until, observe: () => void readings++ });
@@ -131,7 +131,7 @@ test('while the world is still expected to report after a start, nothing is judg
   await engine.close();
 });
 
-test('a change of spec is acted on at once, a status written by ourselves wakes nobody', async () => {
+test("a spec change starts a reconcile at once, and the engine's own status write does not", async () => {
   const { store, world, start } = scene();
   await createToy(store, 'a', ['x']);
   const engine = await start('one');
@@ -146,7 +146,7 @@ test('a change of spec is acted on at once, a status written by ourselves wakes 
   await engine.close();
 });
 
-test('deletion ends with the finalizer gone, the object gone and the record gone', async () => {
+test('deletion removes the finalizer, the object and its state', async () => {
   const { store, start } = scene();
   const { metadata } = await createToy(store, 'a', ['x']);
   const engine = await start('one');
@@ -161,7 +161,7 @@ test('deletion ends with the finalizer gone, the object gone and the record gone
   await engine.close();
 });
 
-test('A2.7 S10 death at every arrow: the next control plane converges and nothing is done twice', async () => {
+test('A2.7 S10 after a crash at any point, the next control plane converges and repeats no effect', async () => {
   let arrows = 0;
   for (let arrow = 1; ; arrow++) {
     const reaper = new Reaper(arrow);
@@ -189,7 +189,7 @@ test('A2.7 S10 death at every arrow: the next control plane converges and nothin
   expect(arrows).toBeGreaterThan(12);
 });
 
-test('A2.7 death at every arrow of a deletion leaves nothing behind', async () => {
+test('A2.7 a crash at any point of a deletion leaves nothing behind', async () => {
   for (let arrow = 1; ; arrow++) {
     const reaper = new Reaper(arrow);
     const { clock, store, world, start } = scene();
@@ -219,27 +219,30 @@ test('A2.7 death at every arrow of a deletion leaves nothing behind', async () =
 test.each([
   ['unknown', new BelayError('NoAnswer', 'no answer', { retry: 'unknown-outcome' })],
   ['unclassified', new TypeError('nothing is said about what was sent')],
-])('S10 an %s outcome is observed: what was done after all is not sent again', async (_, failure) => {
-  const { clock, store, world, start } = scene({
-    perform: (step, effect) => {
-      effect();
-      if (step.kind === 'make') throw failure;
-    },
-  });
-  const { metadata } = await createToy(store, 'a', ['x']);
-  const engine = await start('one');
-  await clock.advance(1 * SECOND);
-  expect(await ready(store, 'a')).toBe(true);
-  expect(doubles(world)).toEqual([]);
-  const journal = await store.journal({ clusterUid: metadata.uid, limit: 10 });
-  expect(journal.map((e) => [e.step, e.outcome?.kind])).toEqual([
-    ['make', 'superseded'],
-    ['open', 'done'],
-  ]);
-  await engine.close();
-});
+])(
+  'S10 after an %s outcome, a step that is observed to be complete is not sent again',
+  async (_, failure) => {
+    const { clock, store, world, start } = scene({
+      perform: (step, effect) => {
+        effect();
+        if (step.kind === 'make') throw failure;
+      },
+    });
+    const { metadata } = await createToy(store, 'a', ['x']);
+    const engine = await start('one');
+    await clock.advance(1 * SECOND);
+    expect(await ready(store, 'a')).toBe(true);
+    expect(doubles(world)).toEqual([]);
+    const journal = await store.journal({ clusterUid: metadata.uid, limit: 10 });
+    expect(journal.map((e) => [e.step, e.outcome?.kind])).toEqual([
+      ['make', 'superseded'],
+      ['open', 'done'],
+    ]);
+    await engine.close();
+  },
+);
 
-test('an unknown outcome of something that was not done is sent again under the same id, with growing waits', async () => {
+test('after an unknown outcome, an incomplete step is retried under the same id with backoff', async () => {
   const sent: number[] = [];
   let lost = 3;
   const { clock, store, start, world } = scene({
@@ -260,7 +263,7 @@ test('an unknown outcome of something that was not done is sent again under the 
   await engine.close();
 });
 
-test('a failed effect is written down with its message and tried again when the plan says so', async () => {
+test('a failed effect is journalled with its message, and retried when the plan says so', async () => {
   let failures = 2;
   const { clock, store, start } = scene({
     perform: (_step, effect) => {
@@ -285,7 +288,7 @@ test('a failed effect is written down with its message and tried again when the 
   await engine.close();
 });
 
-test('a refused step is not done, its record is taken back, and the refusal does not spin', async () => {
+test('a refused step does not run, is cancelled in the state, and is not retried in a tight loop', async () => {
   let refuse = true;
   let asked = 0;
   const { clock, store, world, start } = scene({
@@ -339,7 +342,7 @@ test('S11 a change that arrives between the plan and the effect is seen before a
   await engine.close();
 });
 
-test('S9 L1 two control planes on one store: one acts; when it dies the other takes over and nothing is done twice', async () => {
+test('S9 L1 of two control planes one acts; the other takes over after a crash and repeats no effect', async () => {
   const reaper = new Reaper(7);
   const { clock, store, world, start } = scene();
   const hooks: ToyHooks = {
@@ -362,7 +365,7 @@ test('S9 L1 two control planes on one store: one acts; when it dies the other ta
   await two.close();
 });
 
-test('S9 a control plane that was asleep past its lease can neither write nor act', async () => {
+test('S9 a control plane that was suspended past its lease can neither write nor act', async () => {
   const { clock, store, world, start } = scene();
   const { metadata } = await createToy(store, 'a', ['x']);
   let wakeUp = (): void => {};
@@ -411,7 +414,7 @@ test('S9 a control plane that was asleep past its lease can neither write nor ac
   await two.close();
 });
 
-test('L4 an object whose world hangs delays no other', async () => {
+test('L4 an object whose observation hangs delays no other', async () => {
   const { clock, store, start } = scene({
     observe: (object) =>
       object.metadata.name.startsWith('sick') ? new Promise<never>(() => {}) : Promise.resolve(),
@@ -423,7 +426,7 @@ test('L4 an object whose world hangs delays no other', async () => {
   expect(await ready(store, 'healthy')).toBe(true);
 });
 
-test('RST-03 a write that collides is read again at once and harms nothing', async () => {
+test('RST-03 a write conflict reloads the state at once', async () => {
   const { store, start } = scene();
   await createToy(store, 'a', ['x']);
   const commit = store.commit.bind(store);
@@ -440,13 +443,13 @@ test('RST-03 a write that collides is read again at once and harms nothing', asy
   await engine.close();
 });
 
-test('S10 RST-03 whichever write is carried out and its answer lost, the record is read again and all is done once', async () => {
+test('S10 RST-03 if the response to any write is lost, the state is reloaded and each effect runs once', async () => {
   for (let lost = 1; lost <= 8; lost++) {
     const { clock, store, world, start } = scene();
     const commit = store.commit.bind(store);
     let writes = 0;
     store.commit = async (batch) => {
-      // Who never gets over it tries without end, in no time.
+      // Without recovery, the engine would retry endlessly while no time passes.
       if (writes++ > 1_000) return new Promise(() => {});
       const result = await commit(batch);
       if (writes === lost) throw new BelayError('StoreUnavailable', 'the connection broke');
@@ -461,7 +464,7 @@ test('S10 RST-03 whichever write is carried out and its answer lost, the record 
   }
 });
 
-test('closing hands the leases over: the next control plane needs no wait', async () => {
+test('closing releases the leases, so the next control plane starts at once', async () => {
   const { store, world, start } = scene();
   const one = await start('one');
   await one.close();
@@ -473,7 +476,7 @@ test('closing hands the leases over: the next control plane needs no wait', asyn
   await two.close();
 });
 
-test('closing in the middle of work starts no further step and waits for what runs, but not for ever', async () => {
+test('closing starts no further step, and waits for running ones up to a timeout', async () => {
   let release = (): void => {};
   const held = new Promise<void>((resolve) => {
     release = resolve;

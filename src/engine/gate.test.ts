@@ -9,7 +9,7 @@ import {
 } from '../maintenance/availability/index.ts';
 import { acquireLocks } from './gate.ts';
 
-/** Three members of one set on three hosts, and the real desk. */
+/** Three members of one set on three hosts, with the real lock manager. */
 function manager(): LockManager {
   const nodes = [0, 1, 2].map((i) => ({
     key: `default/orders-${i}`,
@@ -53,7 +53,7 @@ const gateOf = (at: LockManager) => ({
 const step = (member: string) => ({ kind: 'reload', member });
 const asks = ({ member }: { readonly member: string }): readonly LockRequest[] => [ask(member)];
 
-test('C3.2 S2 S13 a second member waits at the gate with the words of the maintenance service; asking again for the first is asking once', async () => {
+test("C3.2 S2 S13 a second member waits with the maintenance service's reason, and a repeated request is idempotent", async () => {
   const gate = gateOf(manager());
   const first = await acquireLocks(gate, [step('orders-0')], asks, 5_000, 1_000);
   expect([first.steps.length, first.waits]).toEqual([1, []]);
@@ -66,7 +66,7 @@ test('C3.2 S2 S13 a second member waits at the gate with the words of the mainte
   );
 });
 
-test('C1.2 the wait ends when the lock does, as far as that is known, and else after the usual time', async () => {
+test("C1.2 the wait lasts until the lock's deadline if that is known, otherwise for the default interval", async () => {
   const at = manager();
   const gate = gateOf(at);
   await acquireLocks(gate, [step('orders-0')], asks, 5_000, 1_000);
@@ -74,19 +74,19 @@ test('C1.2 the wait ends when the lock does, as far as that is known, and else a
     (await acquireLocks(gate, [step('orders-1')], asks, 5_000, now)).waits[0]?.until;
   // Sixty seconds of the lock, and five in which its member settles.
   expect(await until(1_000)).toBe(66_000);
-  // A lock that is told of late: it should be over by now.
+  // A lock that is reported after its deadline.
   expect(await until(67_000)).toBe(72_000);
   await gate.release('uid/orders-0');
   expect((await acquireLocks(gate, [step('orders-1')], asks, 5_000, 1_000)).steps).toHaveLength(1);
 });
 
-test('a step that takes nothing down passes without a question', async () => {
+test('a step without a disruption requests no lock', async () => {
   const gate = { ...gateOf(manager()), acquire: () => Promise.reject(new Error('asked')) };
   const passed = await acquireLocks(gate, [step('x')], () => [], 5_000, 1_000);
   expect(passed.steps).toHaveLength(1);
 });
 
-test('S2 S13 a step that takes two members down passes with both grants or not at all', async () => {
+test('S2 S13 a step that disrupts two members needs both locks', async () => {
   const at = manager();
   const both = () => [ask('orders-0'), ask('orders-1')];
   const passed = await acquireLocks(gateOf(at), [step('orders-0')], both, 5_000, 1_000);
@@ -95,7 +95,7 @@ test('S2 S13 a step that takes two members down passes with both grants or not a
   expect(passed.waits[0]?.detail).toMatch(/^orders-1: /);
 });
 
-test('S13 A14.2 of several that are needed nothing is locked in vain, each is asked for once, and the refused one is named', async () => {
+test('S13 A14.2 of several locks, each is requested once, none is held needlessly, and the refused one is named', async () => {
   const at = manager();
   const force = (member: string): LockRequest => ({ ...ask(member), mode: 'force' });
   admitMember(at, { ...ask('orders-2'), id: 'someone' }, 1_000);

@@ -21,7 +21,7 @@ async function scene(over: (store: Store) => Store = (store) => store) {
 }
 const key = (name: string) => ({ kind: 'Toy', namespace: 'default', name });
 
-test('what was there before and what comes later is known, by key and by uid', async () => {
+test('existing and new objects are found by key and by uid', async () => {
   const { store, informer, create } = await scene();
   const late = await create('late');
   await settle();
@@ -36,7 +36,7 @@ test('what was there before and what comes later is known, by key and by uid', a
   await informer.close();
 });
 
-test('when the feed breaks, everything is listed again: nothing is missed, deletions neither', async () => {
+test('a broken watch lists again and misses no change or deletion', async () => {
   let broken = false;
   const { clock, store, informer, changes } = await scene((real) => ({
     ...real,
@@ -66,7 +66,7 @@ test('when the feed breaks, everything is listed again: nothing is missed, delet
   await informer.close();
 });
 
-test('what is written while one kind after the other is listed is not missed', async () => {
+test('a write during the initial lists is not missed', async () => {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   const informer = new Informer({
@@ -88,7 +88,7 @@ test('what is written while one kind after the other is listed is not missed', a
   await informer.close();
 });
 
-test('an older version than the one known is ignored', async () => {
+test('an older version than the cached one is ignored', async () => {
   const { store, informer } = await scene();
   const old = await store.get(key('early'));
   await store.update(key('early'), { spec: { n: 2 } });
@@ -98,7 +98,7 @@ test('an older version than the one known is ignored', async () => {
   await informer.close();
 });
 
-test('a status written is no request; a spec, an annotation, a label or a deletion is', async () => {
+test('a spec, annotation, label or deletion needs a reconcile, and a status write does not', async () => {
   const { store, changes, informer } = await scene();
   const early = await store.get(key('early'));
   const status = [{ key: key('early'), uid: early?.metadata.uid ?? '', value: { phase: 'Ready' } }];
@@ -112,7 +112,7 @@ test('a status written is no request; a spec, an annotation, a label or a deleti
   await informer.close();
 });
 
-test('more objects than one page of a list are all known', async () => {
+test('all pages of a list are cached', async () => {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   const name = (n: number): string => `toy-${String(n).padStart(3, '0')}`;
@@ -125,7 +125,7 @@ test('more objects than one page of a list are all known', async () => {
   await informer.close();
 });
 
-test('an object made anew under its name stays known when the end of the one before is told late', async () => {
+test('a recreated object stays cached if the deletion of its predecessor arrives late', async () => {
   const { store, informer, create } = await scene();
   const old = await store.get(key('early'));
   await store.update(key('early'), { delete: true });

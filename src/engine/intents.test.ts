@@ -17,7 +17,7 @@ function opened(...steps: readonly Deploy[]) {
   return { open, items };
 }
 
-test('S10 a step that is still open goes on under its id; another content, target or kind is another effort', () => {
+test('S10 an open step keeps its id; another content, target or kind is a new attempt', () => {
   const { open, items } = opened(deploy('x', '8'));
   const again = (step: Deploy) => open.identify('uid', step, effort);
   expect(again(deploy('x', '8'))).toMatchObject({ id: items[0]?.id, isNew: false });
@@ -28,7 +28,7 @@ test('S10 a step that is still open goes on under its id; another content, targe
   }
 });
 
-test('S16 a new effort on the same target replaces the one that is open, and nobody else’s', () => {
+test('S16 a new attempt replaces only the open one on the same target', () => {
   const { open, items } = opened(deploy('x', '8'), deploy('y', '8'));
   const next = ['x', 'z'].map((member) => open.identify('uid', deploy(member, '9'), effort));
   expect(open.replacedBy(next)).toEqual([items[0]?.id]);
@@ -36,7 +36,7 @@ test('S16 a new effort on the same target replaces the one that is open, and nob
   expect(open.replacedBy([same])).toEqual([]);
 });
 
-test('S10 S14 what undoes an open step ends it: done again after that, it is an effort of its own', () => {
+test('S10 S14 a step that undoes an open one closes it, and repeating that is a new attempt', () => {
   const of = (kind: string): string => (kind === 'deploy' || kind === 'remove' ? 'presence' : kind);
   const at = { clusterUid: 'uid', target: 'x', reason: '', epoch: 1, at: 0, outcome: null };
   const entry = { ...at, id: 'old', step: 'deploy', detail: deploy('x', '8') };
@@ -51,7 +51,7 @@ test('S10 S14 what undoes an open step ends it: done again after that, it is an 
   expect(begin(deploy('x', '8'))).toMatchObject({ isNew: true });
 });
 
-test('S14 A3.1 a kind that is done anew gets another id for every try, ends the one before, and waits as long as any', () => {
+test('S14 A3.1 a kind with an id per attempt closes the previous attempt and keeps the usual backoff', () => {
   const kinds = { of: (kind: string) => kind, needsNewId: (kind: string) => kind === 'deploy' };
   const open = new OpenIntents<Deploy>((step) => step.member, [], kinds);
   const ids: string[] = [];
@@ -67,7 +67,7 @@ test('S14 A3.1 a kind that is done anew gets another id for every try, ends the 
   expect(new Set(ids).size).toBe(3);
 });
 
-test('A3.1 what got no answer is sent again after one second, doubling to thirty, and no other content waits for it', () => {
+test('A3.1 an unanswered step is retried after 1 s, doubling to 30 s, without delaying other content', () => {
   const { open, items } = opened(deploy('x', '8'));
   const [item] = items;
   const waits = Array.from({ length: 8 }, () => {

@@ -66,7 +66,7 @@ test('S9 every commit of an engine carries its fence', async () => {
   await engine.close();
 });
 
-test('S1 S6 the guard judges a fresh reading, taken after the intent was written and before the effect', async () => {
+test('S1 S6 the guard checks a fresh observation, taken between the intent and the effect', async () => {
   const order: string[] = [];
   const { store, start } = scene((batch, go) => {
     if (batch.intents !== undefined) order.push('intent');
@@ -92,7 +92,7 @@ test('S1 S6 the guard judges a fresh reading, taken after the intent was written
   await engine.close();
 });
 
-test('S9 a right that ended while the guard looked leads to no effect', async () => {
+test("S9 a lease that ends during the guard's observation allows no effect", async () => {
   const { store, world, start } = scene((_, go) => go());
   await createToy(store, 'a', ['x']);
   let stop = (): void => {};
@@ -114,7 +114,7 @@ test('S9 a right that ended while the guard looked leads to no effect', async ()
   await engine.close();
 });
 
-test('S10 a step that is due again is a new effort under an id of its own, also when the record stayed as it was', async () => {
+test('S10 a repeated step is a new attempt with its own id, even if the state is unchanged', async () => {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   const world = new ToyWorld();
@@ -147,12 +147,12 @@ test('S10 a step that is due again is a new effort under an id of its own, also 
   await engine.close();
 });
 
-test('S9 a lease counts from when it was asked for, not from when the answer came', async () => {
+test('S9 a lease counts from its request, not from the response', async () => {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   let asked = 0;
   const slow = async (...args: Parameters<Store['heartbeat']>) => {
-    // Only the first question is answered, and late.
+    // Only the first request gets a response, and it is late.
     if (asked++ > 0) throw new BelayError('StoreUnavailable', 'cut off');
     const leases = await store.heartbeat(...args);
     await new Promise<void>((resolve) => clock.at(clock.now() + LEASE_MARGIN, resolve));

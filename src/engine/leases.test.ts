@@ -58,7 +58,7 @@ test('one write renews all leases, and the epoch stays while the holder does', a
   await one.close();
 });
 
-test('S9 a holder that cannot renew stops before anybody else may start', async () => {
+test('S9 a holder that cannot renew stops before another can start', async () => {
   const { clock, store, events, keeper } = scene();
   const cut = cuttable(store);
   const one = keeper('one', cut.store);
@@ -93,7 +93,7 @@ test('a short outage of the store costs nothing', async () => {
   expect(events).toEqual(['one gained 4']);
 });
 
-test('L1 a lease that lapsed for a moment announces itself again, since wake-ups were turned away meanwhile', async () => {
+test('L1 a lease that lapsed briefly is announced again, because requeues were dropped meanwhile', async () => {
   const { clock, store, events, keeper } = scene();
   let slow = 0;
   const heartbeat: Store['heartbeat'] = async (...args) => {
@@ -141,7 +141,7 @@ test('a clock that is set back does not make a lease longer', async () => {
   await two.open();
 });
 
-test('leases given back are free at once', async () => {
+test('released leases are free at once', async () => {
   const { keeper, events } = scene();
   const one = keeper('one');
   await one.open();

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { settle } from '../../test/support/engine/clock.ts';
 import { runPool } from './pool.ts';
 
-/** Work that ends when told. */
+/** Work that the test ends. */
 function work() {
   const begun: string[] = [];
   const ends = new Map<string, (failure?: Error) => void>();
@@ -19,7 +19,7 @@ function work() {
   return { begun, one, end };
 }
 
-test('so many at once and no more, each as soon as there is room', async () => {
+test('concurrency is limited, and each item starts as soon as a slot is free', async () => {
   const { begun, one, end } = work();
   const all = runPool(['a', 'b', 'c', 'd'], 2, one);
   expect(begun).toEqual(['a', 'b']);
@@ -31,7 +31,7 @@ test('so many at once and no more, each as soon as there is room', async () => {
   await runPool([], 2, one);
 });
 
-test('S2 S16 after a failure nothing more is begun; what runs is waited for, and the first failure is told', async () => {
+test('S2 S16 after a failure, no item starts, running ones finish, and the first error is thrown', async () => {
   const { begun, one, end } = work();
   let told: unknown = null;
   const all = runPool(['a', 'b', 'c'], 2, one).catch((failure: unknown) => {

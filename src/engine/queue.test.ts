@@ -3,7 +3,7 @@ import { ManualClock, settle } from '../../test/support/engine/clock.ts';
 import { SECOND } from '../base/units.ts';
 import { WorkQueue } from './queue.ts';
 
-/** A queue whose passes end when told. */
+/** A queue whose reconciles the test ends. */
 function bench(options: { parallelism?: number; slowParallelism?: number } = {}) {
   const clock = new ManualClock();
   const started: string[] = [];
@@ -24,7 +24,7 @@ function bench(options: { parallelism?: number; slowParallelism?: number } = {})
   return { clock, queue, started, end };
 }
 
-test('wake-ups that come together are one pass, one that comes during a pass is not lost', async () => {
+test('simultaneous adds coalesce, and an add during a reconcile is not lost', async () => {
   const { queue, started, end } = bench();
   queue.add('a');
   queue.add('a');
@@ -39,7 +39,7 @@ test('wake-ups that come together are one pass, one that comes during a pass is 
   await queue.idle();
 });
 
-test('A7.2 a key is looked at again at the time its pass gave, or earlier when something asks', async () => {
+test('A7.2 a key runs again at its requeue time, or earlier if it is added', async () => {
   const { clock, queue, started, end } = bench();
   queue.add('a');
   await end('a', clock.now() + 30 * SECOND);
@@ -57,7 +57,7 @@ test('A7.2 a key is looked at again at the time its pass gave, or earlier when s
   expect(started).toHaveLength(3);
 });
 
-test('L4 hanging clusters, however many, do not keep a healthy one from its pass', async () => {
+test('L4 any number of hanging clusters does not delay a healthy one', async () => {
   const { clock, queue, started, end } = bench({ parallelism: 4, slowParallelism: 2 });
   for (let i = 0; i < 50; i++) queue.add(`sick-${i}`);
   queue.add('healthy');
@@ -81,7 +81,7 @@ test('L4 a key known to be slow waits in its own lane: the next healthy one star
   expect(started.slice(before)).toEqual(['h1', 'h2']);
 });
 
-test('a failed pass is tried again with growing waits and starts over after a good one', async () => {
+test('a failed reconcile is retried with backoff, which a success resets', async () => {
   const clock = new ManualClock();
   const at: number[] = [];
   let good = false;
@@ -117,7 +117,7 @@ test('L4 a slow key is not starved either: it gets its turn while healthy ones k
   expect(started.slice(1, 4)).toEqual(expect.arrayContaining(['h0', 'h1']));
 });
 
-test('waits after failures begin anew also for a key that goes on being looked at', async () => {
+test('a success resets the backoff of a key that stays scheduled', async () => {
   const clock = new ManualClock();
   const at: number[] = [];
   const start = clock.now();
@@ -135,7 +135,7 @@ test('waits after failures begin anew also for a key that goes on being looked a
   expect(at.slice(0, 7)).toEqual([0, 1, 3, 7, 17, 18, 20]);
 });
 
-test('closing starts nothing more and waits for what runs', async () => {
+test('closing starts no reconcile and waits for the running ones', async () => {
   const { queue, started, end, clock } = bench({ parallelism: 1 });
   queue.add('a');
   queue.add('b');
@@ -150,7 +150,7 @@ test('closing starts nothing more and waits for what runs', async () => {
   expect(started).toEqual(['a']);
 });
 
-test('L4 no more slow keys are begun at once than their lane holds', async () => {
+test('L4 the slow lane has its own concurrency limit', async () => {
   const { clock, queue, started, end } = bench({ parallelism: 8, slowParallelism: 2 });
   const slow = ['s1', 's2', 's3', 's4'];
   for (const key of slow) queue.add(key);
@@ -165,7 +165,7 @@ test('L4 no more slow keys are begun at once than their lane holds', async () =>
   expect(started.slice(before)).toEqual(['s1', 's2', 's3']);
 });
 
-test('L4 a key that is quick again is in nobody’s slow lane any more', async () => {
+test('L4 a key that is fast again leaves the slow lane', async () => {
   const { clock, queue, started, end } = bench({ parallelism: 8, slowParallelism: 1 });
   for (const key of ['a', 'stuck']) queue.add(key);
   await clock.advance(2 * SECOND);
@@ -182,7 +182,7 @@ test('L4 a key that is quick again is in nobody’s slow lane any more', async (
   expect(started).toEqual(['a', 'stuck', 'a', 'stuck', 'a']);
 });
 
-test('waits after failures grow to a minute and no further', async () => {
+test('the backoff is capped at one minute', async () => {
   const clock = new ManualClock();
   const at: number[] = [];
   const queue = new WorkQueue({

@@ -5,7 +5,7 @@ import { Schedule } from './schedule.ts';
 
 type Wish = { readonly key: string; readonly after: number; readonly cancel: boolean };
 
-test('A7.2 whatever was asked for and taken back, each key rings once, at the earliest time asked for since, in the order of times', async () => {
+test('A7.2 after any sets and cancels, each key fires once, at its earliest time, in time order', async () => {
   const wish: fc.Arbitrary<Wish> = fc.record({
     key: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'),
     after: fc.integer({ min: 1, max: 40 }),

@@ -1,4 +1,4 @@
-/** What changes between a plan and its effect. */
+/** Changes that happen between a plan and its effect. */
 import { expect, test } from 'vitest';
 import { createToy, silentLog, startToyEngine, toyKey } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
@@ -7,7 +7,7 @@ import { openMemoryStore } from '../../test/support/store/memory.ts';
 import { Engine } from './engine.ts';
 import { Executor } from './executor.ts';
 
-/** Plays until nothing is to do; `meanwhile` happens once, during the first look. */
+/** Runs until convergence. `meanwhile` runs once, during the first observation. */
 async function play(meanwhile: (store: ReturnType<typeof openMemoryStore>) => Promise<unknown>) {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
@@ -35,12 +35,12 @@ async function play(meanwhile: (store: ReturnType<typeof openMemoryStore>) => Pr
 test.each([
   ['an annotation', { annotations: { asked: 'yes' } }],
   ['the spec', { spec: { boxes: ['x'], more: true } }],
-])('S11 S15 %s that came meanwhile is planned for before anything is done', async (_, change) => {
+])('S11 S15 %s that arrives meanwhile is planned before any effect', async (_, change) => {
   const order = await play((store) => store.update(toyKey('a'), change));
   expect(order.slice(0, 4)).toEqual(['look', 'look', 'fresh', 'make x']);
 });
 
-test('S4 S11 nothing planned for one object is done to another that took its name meanwhile', async () => {
+test('S4 S11 a plan is not applied to an object that was recreated under the same name', async () => {
   const order = await play(async (store) => {
     await store.update(toyKey('a'), { finalizers: [], delete: true });
     await createToy(store, 'a', ['y']);
@@ -49,7 +49,7 @@ test('S4 S11 nothing planned for one object is done to another that took its nam
   expect(order.join()).not.toContain('x');
 });
 
-/** An engine whose right to act gets a newer epoch when told: it was lost and came back unnoticed. */
+/** An engine whose lease epoch the test can raise, as if the lease was lost and regained unnoticed. */
 async function renewed(boxes: readonly string[], hooks: ToyHooks) {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
@@ -78,7 +78,7 @@ async function renewed(boxes: readonly string[], hooks: ToyHooks) {
   return { world, move, journal };
 }
 
-test('S9 a right that was lost and came back while the guard looked carries no effect of before', async () => {
+test('S9 a lease that is lost and regained during the guard allows no effect of the old epoch', async () => {
   let move = (): void => {};
   const { world, journal, ...scene } = await renewed(['x', 'y'], {
     guard: () => {
@@ -91,7 +91,7 @@ test('S9 a right that was lost and came back while the guard looked carries no e
   expect(world.effects).toEqual([]);
 });
 
-test('S9 S16 nothing more is begun under a right that ended during a step', async () => {
+test('S9 S16 no step starts after the lease ended during the previous one', async () => {
   let move = (): void => {};
   const { journal, ...scene } = await renewed(['x'], {
     perform: (_, effect) => {
@@ -100,6 +100,6 @@ test('S9 S16 nothing more is begun under a right that ended during a step', asyn
     },
   });
   move = scene.move;
-  // To open it is another round.
+  // Opening it takes another round.
   expect(await journal()).toEqual(['make x']);
 });

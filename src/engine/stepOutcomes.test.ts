@@ -1,4 +1,4 @@
-/** What is written down of steps whose end is not plain: replaced, over, broken, or held back by a clock. */
+/** The journal entries of steps that are replaced, observed complete, broken or delayed. */
 import { expect, test } from 'vitest';
 import { createToy, silentLog, toyKey } from '../../test/support/engine/bench.ts';
 import { ManualClock, settle } from '../../test/support/engine/clock.ts';
@@ -13,7 +13,7 @@ import { Executor } from './executor.ts';
 type Toy = ReturnType<typeof toyProvider>;
 const lost = new BelayError('NoAnswer', 'no answer', { retry: 'unknown-outcome' });
 
-/** One toy of one box, by a provider that differs in a few things, on a clock people may set. */
+/** One toy with one box, a customised provider and a clock that can be set. */
 async function scene(hooks: ToyHooks, change: (toy: Toy) => Partial<Toy> = () => ({})) {
   const steady = new ManualClock();
   let set = 0;
@@ -44,7 +44,7 @@ async function scene(hooks: ToyHooks, change: (toy: Toy) => Partial<Toy> = () =>
   return { steady, store, world, engine, metrics, journal, setBack };
 }
 
-test('S10 S16 a step planned anew with another content is another effort, and the one before is closed', async () => {
+test('S10 S16 a replanned step with other content is a new attempt, and closes the previous one', async () => {
   let size = 1;
   let answers = false;
   const { steady, engine, journal } = await scene(
@@ -74,7 +74,7 @@ test('S10 S16 a step planned anew with another content is another effort, and th
   await engine.close();
 });
 
-test('A2.7 S16 a step that the record shows to be over is closed, though its answer never came', async () => {
+test('A2.7 S16 a step that the state shows to be complete is closed without a response', async () => {
   let opens = false;
   const { steady, world, engine, journal } = await scene(
     {
@@ -86,14 +86,14 @@ test('A2.7 S16 a step that the record shows to be over is closed, though its ans
     },
     () => ({ isFinished: (step) => step.kind === 'make' && world.made.has(step.box) }),
   );
-  // Not at convergence only: work goes on for as long as the box does not open.
+  // It is closed before convergence, which needs the box to open.
   await steady.advance(2 * SECOND);
   expect((await journal())[0]).toEqual(['make', 'superseded', 'completion was observed']);
   opens = true;
   await engine.close();
 });
 
-test('A3.1 a step without an answer waits by a clock that nobody sets: one set back holds nothing up', async () => {
+test('A3.1 the backoff of an unanswered step uses the monotonic clock', async () => {
   let answers = false;
   const { steady, world, engine, setBack } = await scene({
     perform: (_, effect) => {
@@ -108,7 +108,7 @@ test('A3.1 a step without an answer waits by a clock that nobody sets: one set b
   await engine.close();
 });
 
-test('S10 of a step that broke an invariant nothing is concluded: it stays open, and the pass is a failure', async () => {
+test('S10 a step that breaks an invariant stays open and fails the reconcile', async () => {
   let broken = true;
   const { steady, world, engine, metrics, journal } = await scene({
     perform: (_, effect) => {
@@ -126,7 +126,7 @@ test('S10 of a step that broke an invariant nothing is concluded: it stays open,
   await engine.close();
 });
 
-test('an object that was being deleted before we knew it gets no finalizer of ours', async () => {
+test('an object that is already being deleted gets no finalizer', async () => {
   const clock = new ManualClock();
   const store = openMemoryStore({ clock });
   const world = new ToyWorld();
@@ -144,7 +144,7 @@ test('an object that was being deleted before we knew it gets no finalizer of ou
   await engine.close();
 });
 
-test('what changes while a reading is taken shows at the next look, not after five minutes', async () => {
+test('a change during an observation is seen by the next reconcile, not after five minutes', async () => {
   let cachedInputs = [{}];
   let readings = 0;
   let meanwhile = false;
@@ -168,10 +168,10 @@ test('what changes while a reading is taken shows at the next look, not after fi
   await engine.close();
 });
 
-test('S9 of objects whose lease was lost nothing is remembered, nor are they counted as converged', async () => {
+test('S9 objects whose lease was lost are dropped from the cache and the converged count', async () => {
   const { steady, store, engine, metrics } = await scene({});
   expect(metrics.converged).toBe(1);
-  // Another process took all leases over after this one stood still.
+  // Another process took all leases while this one was stalled.
   steady.jump(60 * SECOND);
   const names = Array.from({ length: 16 }, (_, index) => `clusters/${index}`);
   await store.acquireLeases(names, 'two', HOUR, steady.now());
@@ -181,7 +181,7 @@ test('S9 of objects whose lease was lost nothing is remembered, nor are they cou
   await engine.close();
 });
 
-test('L2 a step that planner and guard judge differently for good is asked for ever less often, and soon again when the reason is another', async () => {
+test('L2 a step that the guard keeps refusing backs off, until the reason changes', async () => {
   let detail = 'not ours';
   const { steady, metrics, world } = await scene({}, () => ({
     guard: () => (detail === '' ? null : { reason: 'NotOwned', detail }),

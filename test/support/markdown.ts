@@ -1,10 +1,10 @@
-/** What tests need of the documentation: its console blocks, its YAML, its links and the commands it names. */
+/** Extracts the console blocks, YAML, links and commands of the documentation. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Command, Option } from 'commander';
 
-/** One line with a prompt, and what the page shows below it. */
+/** A command with its expected output. */
 export interface ShownCommand {
   readonly line: number;
   readonly text: string;
@@ -82,7 +82,7 @@ export function filesOf(markdown: string): ReadonlyMap<string, string> {
   return files;
 }
 
-/** Links to files of this repository that lead nowhere; anchors are looked up too. */
+/** The broken links to files and anchors of this repository. */
 export function brokenLinks(file: string): readonly string[] {
   const text = readFileSync(file, 'utf8').replace(/^```[\s\S]*?^```/gm, '');
   const targets = [...text.matchAll(/\]\(([^)\s]+)\)/g)].map((m) => m[1] as string);
@@ -109,7 +109,7 @@ export const inlineCommandsOf = (markdown: string): readonly string[] =>
     (m[1] as string).replace(/\s+/g, ' '),
   );
 
-/** What is wrong with a command line of ours, judged by the verbs and options there are; null: nothing. */
+/** Checks a `belay` command line against the declared subcommands and options. Null if it is valid. */
 export function usageProblem(text: string, program: Command): string | null {
   const plain = text.replace(/\$\([^()]*\)|"[^"]*"|'[^']*'/g, 'X');
   const [, rest] = /(?:^|\s)belay (.*)$/.exec(plain) ?? [];
@@ -132,7 +132,7 @@ function argumentProblem(command: Command, words: readonly string[]): string | n
   let given = 0;
   for (let i = 0; i < words.length; i++) {
     const word = words[i] as string;
-    // What follows is somebody else's.
+    // The remaining arguments belong to another program.
     if (word === '--') break;
     if (word === '…') continue;
     if (!word.startsWith('-') || word === '-') {
@@ -152,7 +152,7 @@ function argumentProblem(command: Command, words: readonly string[]): string | n
   return given > most ? `${command.name()} takes ${most} arguments, not ${given}` : null;
 }
 
-/** Options given before the verb count for it too. */
+/** Options before the subcommand apply to it too. */
 function optionOf(command: Command, word: string): Option | undefined {
   for (let at: Command | null = command; at !== null; at = at.parent) {
     const found = at.options.find((o: Option) => o.long === word || o.short === word);

@@ -1,6 +1,6 @@
 /**
- * A whole installation of processes for journeys: control plane, agents and whatever they start, in one scratch folder,
- * on free ports, all killed at the end. Only what a user has is used: executables, the API, the official driver.
+ * Runs a control plane, agents and their members in one temporary directory, on free ports, and kills them at the
+ * end. It uses only the executables, the API and the official driver.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -52,7 +52,7 @@ export class Stack {
   readonly #options: StackOptions;
   readonly #processes = new Set<ChildProcess>();
   #spawned = 0;
-  /** Stacks of one machine keep out of each other's way, below the ports the system gives to clients. */
+  /** A random range below the ephemeral ports, so that concurrent stacks rarely collide. */
   readonly #firstPort = 10_000 + 20 * randomInt(1_000);
   readonly #joined = new Map<string, string>();
   readonly #ports = new Map<string, { api: number; agents: number }>();
@@ -130,7 +130,7 @@ export class Stack {
     }
   }
 
-  /** Starts (or starts again) a control plane with its own data folder; its ports stay the same. */
+  /** Starts or restarts a control plane with its own data directory. Its ports stay the same. */
   async startServer(name: string, options: ServerStart = {}): Promise<Server> {
     const data = path.join(this.dir, name);
     const ports = options.ports ?? this.#ports.get(name) ?? { api: 0, agents: 0 };
@@ -228,7 +228,7 @@ export class Stack {
     });
   }
 
-  /** Asks for an operation as `belay` does; gives its name. */
+  /** Creates an operation and returns its name. */
   async operate(spec: Readonly<Record<string, unknown>>, cluster: string): Promise<string> {
     const body = {
       apiVersion: 'belay.dev/v1',
@@ -254,7 +254,7 @@ export class Stack {
       env: { ...this.#env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
-    // Logs are kept with the scratch folder, which BELAY_KEEP=1 leaves behind for a look.
+    // BELAY_KEEP=1 keeps the temporary directory with these logs.
     const log = createWriteStream(path.join(this.dir, `${args[0]}-${this.#spawned++}.log`));
     child.stdout?.pipe(log, { end: false });
     child.stderr?.pipe(log, { end: false });
@@ -263,7 +263,7 @@ export class Stack {
     return child;
   }
 
-  /** Runs a verb as a user would; gives code and both outputs. */
+  /** Runs a subcommand, and returns its exit code and output. */
   belay(args: readonly string[], input?: string): Promise<{ code: number | null; out: string; err: string }> {
     return new Promise((resolve) => {
       const env = { ...this.#env, BELAY_SERVER: this.server.url, BELAY_TOKEN: this.server.token };

@@ -43,7 +43,7 @@ test('a document is created, read with its ETag, and listed', async () => {
   expect((await call('HEAD', ORDERS)).status).toBe(200);
 });
 
-test('lists come in pages that together hold everything once, and are selected by label and by name', async () => {
+test('pages list every object once, and support label and name selectors', async () => {
   const { call } = await api();
   for (let i = 0; i < 5; i++) {
     const body = orders({}, { name: `set-${i}`, labels: { tier: i < 2 ? 'gold' : 'tin' } });
@@ -84,7 +84,7 @@ test.each([
   expect(answer.status).toBe(code === 'NotFound' ? 404 : 400);
 });
 
-// ── changes and their conditions ───────────────────────────────────────────────────────────────────────────────────
+// ── updates and preconditions ──────────────────────────────────────────────────────────────────────────────────────
 
 test('PUT creates, then replaces; the same document again writes nothing', async () => {
   const { call, clock, store } = await api();
@@ -99,7 +99,7 @@ test('PUT creates, then replaces; the same document again writes nothing', async
   expect(changed.body.metadata.generation).toBe(2);
 });
 
-test('If-Match that does not hold is 412, a stale resourceVersion or uid in the document 409; each says how to go on', async () => {
+test('a failed If-Match is 412 and a stale resourceVersion or uid is 409, each with a fix', async () => {
   const { call } = await api();
   const path = '/api/v1/hosts/db9';
   const ports = (firstPort: number) => host('db9', { firstPort });
@@ -127,7 +127,7 @@ test('If-Match that does not hold is 412, a stale resourceVersion or uid in the 
 
 const patch = (body: unknown) => ({ body, type: 'application/merge-patch+json' });
 
-test('a condition on an object that is not there is refused and creates nothing', async () => {
+test('a precondition on a missing object is refused and creates nothing', async () => {
   const { call } = await api();
   expect((await call('PUT', ORDERS, { body: orders(), headers: { 'if-match': '*' } })).status).toBe(412);
   expect((await call('PUT', ORDERS, { body: orders({}, { resourceVersion: '7' }) })).status).toBe(409);
@@ -165,7 +165,7 @@ test('a merge patch changes what it names and removes what it sets to null', asy
   });
 });
 
-test('a change by somebody else in between is looked at again, not reported', async () => {
+test('a concurrent write is retried, not reported', async () => {
   let meddle = 3;
   const { call, store } = await api(({ store }) => ({
     store: new Proxy(store, {
@@ -207,7 +207,7 @@ test('the path and the document must agree in kind, namespace and name', async (
 
 // ── validation ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('B1.4 twenty mistakes: every one at once with its path, and nothing is written', async () => {
+test('B1.4 twenty errors are all reported with their paths, and nothing is written', async () => {
   const file = new URL('../../../test/support/model/twenty-mistakes.yaml', import.meta.url);
   const [document] = parseDocuments(readFileSync(file, 'utf8'), 'bad.yaml').documents;
   const { call, store } = await api();
@@ -224,7 +224,7 @@ test('B1.4 twenty mistakes: every one at once with its path, and nothing is writ
   expect(store.writes).toBe(writes);
 });
 
-test('kinds of the language that nobody acts on yet are refused, read-only kinds cannot be written', async () => {
+test('unimplemented kinds are refused, and read-only kinds cannot be written', async () => {
   const { call } = await api();
   const backup = { apiVersion: 'belay.dev/v1', kind: 'Backup', metadata: { name: 'b' }, spec: {} };
   const refused = await call('POST', '/api/v1/apply', { body: backup });
@@ -239,7 +239,7 @@ test.each([
   ['spec.exposure', { platform: 'kubernetes', exposure: { enabled: true, cidrs: ['10.0.0.0/8'] } }],
   ['spec.platform', { platform: 'zerops' }],
   ['spec.memberConfig[1].arbiterOnly', { memberConfig: [{}, { arbiterOnly: true }, {}] }],
-])('A4.9 B1.2 what cannot be had here is refused at its field: %s', async (path, spec) => {
+])('A4.9 B1.2 an unavailable feature is refused at its field: %s', async (path, spec) => {
   const { call } = await api();
   const { status, body } = await call('PUT', ORDERS, { body: orders(spec) });
   expect({ status, paths: body.errors?.map((e: { path: string }) => e.path) }).toEqual({
@@ -248,7 +248,7 @@ test.each([
   });
 });
 
-test('A4.9 CFG-02 what this version cannot carry out is refused by field, all of it at once, not stored and ignored', async () => {
+test('A4.9 CFG-02 unsupported fields are all refused at once, not stored and ignored', async () => {
   const { call, store } = await api();
   const writes = store.writes;
   const refused = async (spec: Readonly<Record<string, unknown>>): Promise<readonly string[]> => {
@@ -299,7 +299,7 @@ test('a misspelt dryRun never becomes a real change', async () => {
   expect((await call('GET', ORDERS)).status).toBe(404);
 });
 
-test('dryRun=plan lists every step of a new set, of a change, and nothing for what is there', async () => {
+test('dryRun=plan lists the steps of a creation and a change, and none for an unchanged object', async () => {
   const { call, store, clock } = await api();
   const plan = (body: unknown) => call('POST', '/api/v1/apply?dryRun=plan', { body, as: 'viewer' });
   const writes = store.writes;
@@ -324,7 +324,7 @@ test('dryRun=plan lists every step of a new set, of a change, and nothing for wh
   expect((await call('GET', '/api/v1/mongodbusers')).body.items).toEqual([]);
 });
 
-test('a plan without any host is refused with what to start', async () => {
+test('a plan without hosts is refused with a fix', async () => {
   const { call } = await api(undefined, []);
   const answer = await call('POST', '/api/v1/apply?dryRun=plan', { body: orders() });
   expect(answer.body).toMatchObject({
@@ -333,14 +333,14 @@ test('a plan without any host is refused with what to start', async () => {
   });
 });
 
-// ── the front door ─────────────────────────────────────────────────────────────────────────────────────────────────
+// ── the converter ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 const foreign = () => {
   const file = new URL('../../../examples/mongodb-com-replica-set.yaml', import.meta.url);
   return parseDocuments(readFileSync(file, 'utf8'), 'x').documents[0]?.value as Record<string, unknown>;
 };
 
-test('B1.3 a mongodb.com/v1 document is taken as it is, by apply and by PUT, with warnings that stay in sight', async () => {
+test('B1.3 apply and PUT accept a mongodb.com/v1 document, and its warnings persist', async () => {
   const { call, store, clock } = await api();
   const applied = await call('POST', '/api/v1/apply', { body: foreign() });
   expect(applied.body.outcome).toBe('created');
@@ -358,7 +358,7 @@ test('B1.3 a mongodb.com/v1 document is taken as it is, by apply and by PUT, wit
   expect(body.metadata.annotations['belay.dev/origin']).toBe('mongodb.com/v1');
 });
 
-test('A1.3 unsupported versions are refused with the list, deprecated ones accepted with a warning that goes with the cause', async () => {
+test('A1.3 unsupported versions are refused with the list; deprecated ones warn until they are replaced', async () => {
   const { call } = await api();
   const no = await call('PUT', ORDERS, { body: orders({ version: '5.0.29-25' }) });
   expect(no.body.errors).toEqual([
@@ -374,7 +374,7 @@ test('A1.3 unsupported versions are refused with the list, deprecated ones accep
   expect(JSON.stringify(next.body.metadata.annotations ?? {})).not.toContain('deprecated');
 });
 
-test('A8.1 that a version is older than the one before is said when it is applied, and not of the document afterwards', async () => {
+test('A8.1 a downgrade warns when it is applied, and not afterwards', async () => {
   const { call, clock } = await api();
   await call('POST', '/api/v1/apply', { body: orders({ version: '8.0.32-14' }) });
   await clock.advance(5 * SECOND);
@@ -389,7 +389,7 @@ test('A8.1 that a version is older than the one before is said when it is applie
   expect(status.warnings.join()).not.toContain('older');
 });
 
-test("people's annotations are the document's; Belay's own are neither wiped nor set by it, and warnings that are over go", async () => {
+test("a document sets user annotations but not Belay's own, and obsolete warnings are removed", async () => {
   const { call, store } = await api();
   await call('POST', '/api/v1/apply', { body: foreign() });
   const key = { kind: 'MongoDB', namespace: 'default', name: 'my-replica-set' };
@@ -420,7 +420,7 @@ test("people's annotations are the document's; Belay's own are neither wiped nor
   await call('POST', '/api/v1/apply', { body: orders(spec, { name: 'my-replica-set' }) });
   expect(await annotations()).not.toHaveProperty(['belay.dev/warnings']);
   expect(await annotations()).not.toHaveProperty('team');
-  // What was read is what can be sent back: it changes nothing.
+  // Sending back the object as read changes nothing.
   const { body } = await call('GET', `/api/v1/namespaces/default/mongodb/my-replica-set`);
   expect((await call('POST', '/api/v1/apply', { body })).body).toMatchObject({
     outcome: 'unchanged',
@@ -428,7 +428,7 @@ test("people's annotations are the document's; Belay's own are neither wiped nor
   });
 });
 
-test('a document may come as YAML; what cannot be read says where', async () => {
+test('a document can be YAML, and a syntax error has its position', async () => {
   const { call } = await api();
   const text = readFileSync(new URL('../../../examples/replica-set.yaml', import.meta.url), 'utf8');
   const good = await call('POST', '/api/v1/apply', { body: text, type: 'application/yaml' });

@@ -33,14 +33,14 @@ interface Shown {
 const states = ({ body }: Answer): readonly string[] =>
   (body.groups as readonly Shown[][]).flat().map((a) => `${a.scope.host ?? a.scope.node} ${a.state}`);
 
-test('C6.1 a task is asked for, looked at, refreshed, completed and dropped over REST', async () => {
+test('C6.1 a task is created, read, refreshed, completed and dropped over REST', async () => {
   await put();
   const made = await api.call('POST', TASKS, {
     as: 'operator',
     body: { name: 'kernel', hosts: ['y1', 'y2'], duration: '30m', reason: 'kernel', stepDown: true },
   });
   expect([made.status, states(made)]).toEqual([201, ['y1 performed', 'y2 pending']]);
-  // Nothing of a topology leads anything: nobody is waited for.
+  // A topology has no primaries, so no step-down is awaited.
   expect(made.body.stepDown).toBe(true);
   const [, waits] = made.body.groups.flat();
   expect(waits).toMatchObject({ reason: 'TooManyUnavailableVDisks', members: ['node 2 of ydb'] });
@@ -59,7 +59,7 @@ test('C6.1 a task is asked for, looked at, refreshed, completed and dropped over
   expect((await api.call('GET', `${TASKS}/kernel`)).body).toMatchObject({ status: 404, code: 'NotFound' });
 });
 
-test('C1.5 what is named twice, and a topology that is not there, are refused with their fields', async () => {
+test('C1.5 duplicate names and an unknown topology are refused with their fields', async () => {
   await put();
   const problems = async (body: unknown) => (await api.call('POST', TASKS, { body })).body.errors;
   expect(await problems({ hosts: ['y1', 'y2', 'y1'], nodes: ['2', '3', '3'], topology: 'ydb' })).toEqual([
@@ -77,7 +77,7 @@ test('C1.5 what is named twice, and a topology that is not there, are refused wi
   expect((await api.call('GET', TASKS)).body.items).toEqual([]);
 });
 
-test('C1.5 a document that can never be granted is warned of, shown as refused, and can be dropped', async () => {
+test('C1.5 a task that can never be granted gets a warning, shows as refused, and can be dropped', async () => {
   await put();
   const document = {
     apiVersion: 'belay.dev/v1',
@@ -98,7 +98,7 @@ test('C1.5 a document that can never be granted is warned of, shown as refused, 
   expect((await api.call('GET', `${TASKS}/doc`)).status).toBe(404);
 });
 
-test('C1.3 C6.1 what is held is held longer, and what waits is given up, over REST', async () => {
+test('C1.3 C6.1 locks are extended and pending actions withdrawn over REST', async () => {
   await put();
   const body = { name: 't', hosts: ['y1', 'y2'], duration: '10m' };
   const made = await api.call('POST', TASKS, { as: 'operator', body });
@@ -123,7 +123,7 @@ test('C1.3 C6.1 what is held is held longer, and what waits is given up, over RE
   expect((await api.call('GET', `${TASKS}/t`)).status).toBe(404);
 });
 
-test('C1.5 wrong requests: a code, every problem, and nothing left behind', async () => {
+test('C1.5 an invalid request gets a code and every problem, and stores nothing', async () => {
   await put();
   const send = async (body: unknown) => (await api.call('POST', TASKS, { body })).body;
   expect(await send({ hosts: ['nowhere'] })).toMatchObject({
@@ -150,7 +150,7 @@ test('C1.5 wrong requests: a code, every problem, and nothing left behind', asyn
   expect((await api.call('GET', TASKS)).body.items).toHaveLength(1);
 });
 
-test('C1.5 a reason and an owner are one line that no terminal acts on, over REST and as a document', async () => {
+test('C1.5 a reason or owner with control characters is refused, over REST and as a document', async () => {
   await put();
   for (const field of ['reason', 'owner']) {
     const over = await api.call('POST', TASKS, { body: { hosts: ['y1'], [field]: 'a\nb\u001b[31m' } });
@@ -165,7 +165,7 @@ test('C1.5 a reason and an owner are one line that no terminal acts on, over RES
   }
 });
 
-test('C6.1 S13 explain tells what would be granted and what stands in the way, and changes nothing', async () => {
+test('C6.1 S13 explain reports grants and obstacles, and changes nothing', async () => {
   await put();
   const answer = await api.call('POST', '/api/v1/maintenance/explain', {
     as: 'viewer',
@@ -179,7 +179,7 @@ test('C6.1 S13 explain tells what would be granted and what stands in the way, a
   expect(states(weak)).toEqual(['1 performed', '2 performed']);
 });
 
-test('C6.3 C5.3 health is pushed; what is old or was never told counts as down', async () => {
+test('C6.3 C5.3 nodes with stale or missing pushed health count as down', async () => {
   await put(topology({ healthMaxAge: '1m' }));
   const push = (nodes: unknown) => api.call('POST', '/api/v1/topologies/ydb/health', { body: { nodes } });
   const nodesNow = async () => {
@@ -202,7 +202,7 @@ test('C6.3 C5.3 health is pushed; what is old or was never told counts as down',
   expect(new Set((await nodesNow()).slice(1))).toEqual(new Set(['Unknown']));
 });
 
-test('C5.3 C6.3 every node ages by itself; a push that does not name it makes it no younger', async () => {
+test('C5.3 C6.3 a push refreshes only the nodes that it names', async () => {
   await put(topology({ healthMaxAge: '10s' }));
   const push = async (...told: readonly number[]) => {
     const body = { nodes: told.map((id) => ({ id, state: 'Up' })) };
@@ -216,7 +216,7 @@ test('C5.3 C6.3 every node ages by itself; a push that does not name it makes it
   await push(1, 2);
   await push(1);
   await push(1);
-  // What no push has named is as the document says, for as long as a push is believed.
+  // A node that no push has named has its state from the document until the push expires.
   expect(await nodesNow()).toEqual(ids.map(() => 'Up'));
   await push(1);
   expect(await nodesNow()).toEqual(['Up', ...ids.slice(1).map(() => 'Unknown')]);
@@ -232,7 +232,7 @@ test('C5.3 C6.3 every node ages by itself; a push that does not name it makes it
   expect((await nodesNow()).slice(0, 3)).toEqual(['Up', 'Up', 'Unknown']);
 });
 
-test('C5.3 what was told of a disk gets old too, and a version told of a node makes its state no younger', async () => {
+test('C5.3 pushed disk health expires too, and pushing a version does not refresh the state', async () => {
   await put(topology({ healthMaxAge: '10s' }));
   const push = async (body: unknown) => {
     expect((await api.call('POST', '/api/v1/topologies/ydb/health', { body })).status).toBe(200);
@@ -250,7 +250,7 @@ test('C5.3 what was told of a disk gets old too, and a version told of a node ma
   expect(message).toContain('node 6 of ydb (unknown)');
 });
 
-test('C6.3 C1.5 a push that names what is not there is refused whole, with every problem and its place', async () => {
+test('C6.3 C1.5 a push that names unknown nodes or disks is refused whole, with the path of each problem', async () => {
   await put();
   const body = {
     nodes: [
@@ -285,7 +285,7 @@ test('C6.3 C1.5 a push that names what is not there is refused whole, with every
   expect(nodes.items[0].state).toBe('Up');
 });
 
-test('C6.3 L3 a start in the future is refused: its ring would never settle', async () => {
+test('C6.3 L3 a start time in the future is refused, because its ring would never settle', async () => {
   const document = topology({ nodes: ids.map((id) => ({ ...node(id), startedAt: '2099-01-01T00:00:00Z' })) });
   const answer = await api.call('POST', '/api/v1/apply', { body: document });
   expect(answer.body.errors).toHaveLength(8);
@@ -295,7 +295,7 @@ test('C6.3 L3 a start in the future is refused: its ring would never settle', as
   });
 });
 
-test('C1.2 C6.3 a refusal names the topology whose group, ring and nodes stand in the way', async () => {
+test('C1.2 C6.3 a refusal names the topology of the blocking group, ring and nodes', async () => {
   const stateStorage = { nToSelect: 3, rings: [[1], [2], [3]] };
   await put(topology({ stateStorage, storageGroups: [] }));
   await put({ ...topology(), metadata: { name: 'other' } });
@@ -311,7 +311,7 @@ test('C1.2 C6.3 a refusal names the topology whose group, ring and nodes stand i
   );
 });
 
-test('C1.1 C1.5 a group larger than what may be in flight is refused with its field, asked for or written down', async () => {
+test('C1.1 C1.5 a group above the in-flight limit is refused with its field, over REST and as a document', async () => {
   await put();
   const message =
     'is 1, but a group of 2 actions must be granted together; set it to at least 2, omit it, or request the actions separately';
@@ -334,7 +334,7 @@ test('C1.1 C1.5 a group larger than what may be in flight is refused with its fi
   expect((await api.call('POST', TASKS, { body: { ...body, maxInFlight: 2 } })).status).toBe(201);
 });
 
-test('C1.2 what waits for its turn in its own task says so', async () => {
+test('C1.2 an action that waits for its own task says so', async () => {
   await put();
   const body = { nodes: ['1', '2'], topology: 'ydb', mode: 'weak', maxInFlight: 1 };
   const { body: made } = await api.call('POST', TASKS, { body });
@@ -344,7 +344,7 @@ test('C1.2 what waits for its turn in its own task says so', async () => {
   });
 });
 
-test('C6.4 hosts with holders and waiting tasks; a document that is applied is a task of who applied it', async () => {
+test('C6.4 hosts list their holders and pending tasks; an applied task belongs to its author', async () => {
   await put();
   const document = {
     apiVersion: 'belay.dev/v1',
@@ -368,7 +368,7 @@ test('C6.4 hosts with holders and waiting tasks; a document that is applied is a
   expect((await api.call('GET', TASKS)).body.items).toEqual([]);
 });
 
-test('C1.5 an admin switches new grants off; what is held can still be given back', async () => {
+test('C1.5 an admin can disable new locks; held locks can still be released', async () => {
   await put();
   await api.call('POST', TASKS, { body: { name: 't', hosts: ['y1'] } });
   expect(
@@ -386,7 +386,7 @@ test('C1.5 an admin switches new grants off; what is held can still be given bac
   });
 });
 
-test('C5.4 C6.3 a topology of a thousand nodes and ninety thousand virtual disks is taken over REST and planned on', async () => {
+test('C5.4 C6.3 a topology of 1,000 nodes and 90,000 virtual disks is accepted and checked over REST', async () => {
   const all = Array.from({ length: 1000 }, (_, i) => i + 1);
   const disks = Array.from({ length: 10 }, (_, id) => ({ id }));
   const storageGroups = Array.from({ length: 11_250 }, (_, id) => ({
@@ -412,7 +412,7 @@ test('C5.4 C6.3 a topology of a thousand nodes and ninety thousand virtual disks
   expect(states(made).filter((s) => s.endsWith('performed'))).toHaveLength(125);
 });
 
-test('A7.4 C5.3 a topology shows whether health is pushed and when it got too old, though nobody writes that', async () => {
+test('A7.4 C5.3 a topology shows whether health is pushed and when it expired, without a write', async () => {
   const reasons = async (path: string) => {
     const { body } = await api.call('GET', path, { as: 'viewer' });
     const { status } = body.items?.[0] ?? body;
@@ -436,7 +436,7 @@ test('A7.4 C5.3 a topology shows whether health is pushed and when it got too ol
     expect(await reasons(path)).toEqual(['Degraded', 'Valid', 'Pushed', 'HealthTooOld', 'NodesUnknown']);
 });
 
-test('C1.5 C6.4 S13 nobody but an admin asks in the name of somebody else, over REST and as a document', async () => {
+test('C1.5 C6.4 S13 only an admin can set another owner, over REST and as a document', async () => {
   await put();
   const document = {
     apiVersion: 'belay.dev/v1',
@@ -458,12 +458,12 @@ test('C1.5 C6.4 S13 nobody but an admin asks in the name of somebody else, over 
   expect([refused.status, refused.body.errors]).toEqual([422, [{ path: 'owner', message }]]);
   expect((await api.call('GET', TASKS)).body.items).toEqual([]);
   expect((await api.call('POST', '/api/v1/apply', { body: document })).status).toBe(200);
-  // What stands already is no new claim.
+  // An unchanged owner needs no permission.
   const again = await api.call('POST', '/api/v1/apply', { as: 'operator', body: document });
   expect(again.body.outcome).toBe('unchanged');
 });
 
-test('C5.3 C6.3 a push without a state starts no clock; what is wrong with a body is told as of documents', async () => {
+test('C5.3 C6.3 a push without a state starts no expiry; an invalid body is reported like a document', async () => {
   await put(topology({ healthMaxAge: '1m' }));
   const push = (body: unknown) => api.call('POST', '/api/v1/topologies/ydb/health', { body });
   expect((await push({ nodes: [{ id: 1 }] })).body.errors).toEqual([

@@ -1,4 +1,4 @@
-/** What the record of an operation keeps, and for how long (A13.1). */
+/** The content and retention of Operation objects (A13.1). */
 import { afterEach, expect, test } from 'vitest';
 import { type ApiRig, type Json, makeApi, orders } from '../../../test/support/server/rig.ts';
 import { SECOND } from '../../base/units.ts';
@@ -15,7 +15,7 @@ const restart = (metadata: Json = {}): Json => ({
   spec: { type: 'Restart', mongodbResourceRef: { name: 'orders' } },
 });
 
-/** A set that is paused: what is asked for waits. */
+/** A paused replica set, whose operations wait. */
 async function paused(): Promise<ApiRig> {
   const rig = await makeApi();
   opened.push(rig);
@@ -26,7 +26,7 @@ async function paused(): Promise<ApiRig> {
 const stored = async (rig: ApiRig, name: string) =>
   (await rig.store.get({ kind: 'Operation', namespace: 'default', name }))?.metadata;
 
-/** Records of operations that ended, made by hand, a second apart; their names tell nothing of their age. */
+/** Creates finished operations one second apart, with names that are not in that order. */
 async function history(rig: ApiRig, count: number): Promise<void> {
   for (let i = count - 1; i >= 0; i--) {
     await rig.store.create({
@@ -43,7 +43,7 @@ async function history(rig: ApiRig, count: number): Promise<void> {
 const names = async (rig: ApiRig): Promise<readonly string[]> =>
   (await rig.store.list({ kind: 'Operation' })).items.map((o) => o.metadata.name).sort();
 
-test('A13.1 who asked, of whom and who cancelled is the server’s word, whatever the document says', async () => {
+test('A13.1 the server sets the requester, target and canceller, whatever the document says', async () => {
   const rig = await paused();
   const forged = restart({
     name: 'mine',
@@ -62,7 +62,7 @@ test('A13.1 who asked, of whom and who cancelled is the server’s word, whateve
     finalizers: ['belay.dev/operation'],
   });
   expect((await stored(rig, 'mine'))?.annotations).not.toHaveProperty('belay.dev/cancel-requested');
-  // One that nobody takes up stays as people left it.
+  // An operation that is not reconciled stays as its user left it.
   await rig.store.create({
     kind: 'Operation',
     namespace: 'default',
@@ -76,7 +76,7 @@ test('A13.1 who asked, of whom and who cancelled is the server’s word, whateve
   });
 });
 
-test('A13.1 the oldest that ended make room for a new one, and a dry run makes none', async () => {
+test('A13.1 a new operation evicts the oldest finished ones, and a dry run evicts none', async () => {
   const rig = await paused();
   await history(rig, OPERATIONS_KEPT);
   await rig.call('POST', `${OPERATIONS}?dryRun=validate`, { body: restart() });
@@ -86,7 +86,7 @@ test('A13.1 the oldest that ended make room for a new one, and a dry run makes n
   expect(await names(rig)).toEqual(['new', ...before.slice(0, -1)]);
 });
 
-test('A13.1 operations of another namespace’s database of that name count for nothing', async () => {
+test('A13.1 the operations of a database with the same name in another namespace do not count', async () => {
   const rig = await paused();
   const elsewhere = { ...orders({ paused: true }), metadata: { name: 'orders', namespace: 'other' } };
   await rig.call('POST', '/api/v1/apply', { body: elsewhere });
@@ -98,7 +98,7 @@ test('A13.1 operations of another namespace’s database of that name count for 
   expect((await rig.call('POST', OPERATIONS, { body: restart() })).status).toBe(201);
 });
 
-test('A13.1 nothing is asked of a database that is being deleted', async () => {
+test('A13.1 a database that is being deleted accepts no operation', async () => {
   const rig = await paused();
   const key = { kind: 'MongoDB', namespace: 'default', name: 'orders' };
   const object = await rig.store.get(key);
@@ -110,7 +110,7 @@ test('A13.1 nothing is asked of a database that is being deleted', async () => {
   });
 });
 
-test('A13.1 an operation about a database that is gone goes at once; one that waits is cancelled first', async () => {
+test('A13.1 an operation of a deleted database is removed at once; a waiting one is cancelled first', async () => {
   const rig = await paused();
   await rig.call('POST', OPERATIONS, { body: restart({ name: 'waits' }) });
   await rig.store.create({

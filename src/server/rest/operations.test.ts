@@ -24,7 +24,7 @@ const restart = (members: readonly string[] = [], more: Json = {}): Json => ({
   spec: { type: 'Restart', mongodbResourceRef: { name: 'orders' }, members, ...more },
 });
 
-test('A13.1 an operation gets a name, is taken up, and says who asked, how it went and when', async () => {
+test('A13.1 an operation gets a name, runs, and records its requester, outcome and times', async () => {
   const { call, clock } = await running();
   const asked = await call('POST', OPERATIONS, { as: 'operator', body: restart(['orders-2']) });
   expect(asked.status, asked.text).toBe(201);
@@ -49,7 +49,7 @@ test('A13.1 an operation gets a name, is taken up, and says who asked, how it we
   expect(listed.body.items.map((o: { metadata: { name: string } }) => o.metadata.name)).toEqual([name]);
 });
 
-test('A13.1 what cannot be done is refused before anything is stored, with what is wrong', async () => {
+test('A13.1 an impossible operation is refused with its reason before anything is stored', async () => {
   const { call } = await running();
   const ask = (spec: Json, as: 'operator' | 'viewer' = 'operator') =>
     call('POST', OPERATIONS, { as, body: { spec: { mongodbResourceRef: { name: 'orders' }, ...spec } } });
@@ -80,7 +80,7 @@ test('A13.1 what cannot be done is refused before anything is stored, with what 
   expect((await call('GET', OPERATIONS)).body.items).toEqual([]);
 });
 
-test('A13.1 S1 a restart that would interrupt is refused with what a document is refused with, also where only its plan is asked for', async () => {
+test('A13.1 S1 a restart that would interrupt service is refused like a document, also in a plan', async () => {
   const { call } = await running({ members: 1 });
   for (const path of [OPERATIONS, `${OPERATIONS}?dryRun=plan`])
     expect(await call('POST', path, { body: restart() })).toMatchObject({
@@ -92,7 +92,7 @@ test('A13.1 S1 a restart that would interrupt is refused with what a document is
     });
 });
 
-test('an operation cannot be changed, is dry-run without a trace, and another kind or namespace is refused', async () => {
+test('an operation is immutable, a dry run stores nothing, and another kind or namespace is refused', async () => {
   const { call } = await running();
   const dry = await call('POST', `${OPERATIONS}?dryRun=validate`, { as: 'viewer', body: restart() });
   expect(dry).toMatchObject({ status: 200, body: { kind: 'Operation', spec: { type: 'Restart' } } });
@@ -106,7 +106,7 @@ test('an operation cannot be changed, is dry-run without a trace, and another ki
   expect((await call('POST', OPERATIONS, { body: elsewhere })).body.code).toBe('Malformed');
 });
 
-test('A13.1 L3 a plan of an operation says what holds the operation up, and what its steps wait for', async () => {
+test("A13.1 L3 an operation's plan shows what delays the operation and its steps", async () => {
   const { call, clock, fleet } = await running();
   const planned = async () => {
     const { body } = await call('POST', `${OPERATIONS}?dryRun=plan`, { as: 'viewer', body: restart() });
@@ -133,7 +133,7 @@ test('A13.1 L3 a plan of an operation says what holds the operation up, and what
   });
 });
 
-test('C7.1 who overrides windows, why and until when is on record and in the status, and it is ended by a verb of its own', async () => {
+test('C7.1 a window override records its requester, reason and end, and can be ended early', async () => {
   const windows = [{ cron: '0 2 * * 6', duration: '2h' }];
   const { call, clock } = await running({ maintenance: { windows } });
   const ask = (more: Json) =>
@@ -153,7 +153,7 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   expect(body.status.message).toBe(`maintenance windows are overridden until ${until}: CVE`);
   const cancelled = await call('POST', `${OPERATIONS}/${name}/cancel`, { as: 'operator' });
   expect(cancelled.body.fix).toContain('belay override-windows orders --end -n default');
-  // A shorter one takes nothing back, and says so.
+  // A shorter override does not shorten the current one, and says so.
   const shorter = (await ask({ duration: '5m' })).body.metadata.name;
   await clock.advance(5 * SECOND);
   expect((await call('GET', `${OPERATIONS}/${shorter}`)).body.status.message).toBe(
@@ -179,7 +179,7 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   await ask({ duration: '1m' });
   await clock.advance(5 * SECOND);
   expect((await call('GET', ORDERS)).body.status).toHaveProperty('windowOverride');
-  // Its time passes at a cluster that is at rest.
+  // It expires while the cluster is idle.
   await clock.advance(2 * 60 * SECOND);
   expect((await call('GET', ORDERS)).body.status).not.toHaveProperty('windowOverride');
   const events = (await call('GET', `${ORDERS}/events`)).body.items.map(
@@ -188,7 +188,7 @@ test('C7.1 who overrides windows, why and until when is on record and in the sta
   expect(events).toEqual(expect.arrayContaining(['WindowsOverridden', 'WindowsOverrideEnded']));
 });
 
-test('A13.1 cancelled before it began nothing is done; cancelling what has ended is refused with how it ended', async () => {
+test('A13.1 an operation cancelled before its start does nothing; cancelling an ended one is refused', async () => {
   const { call, clock, fleet } = await running({ paused: false });
   await call('PATCH', ORDERS, {
     body: { spec: { paused: true } },
@@ -212,7 +212,7 @@ test('A13.1 cancelled before it began nothing is done; cancelling what has ended
   expect((await call('POST', `${OPERATIONS}/nobody/cancel`)).status).toBe(404);
 });
 
-test('A13.1 deleting an operation that has not ended cancels it, and it goes when it has ended', async () => {
+test('A13.1 deleting an unfinished operation cancels it, and removes it once it has ended', async () => {
   const { call, clock } = await running();
   const pause = (paused: boolean) =>
     call('PATCH', ORDERS, { body: { spec: { paused } }, type: 'application/merge-patch+json' });
@@ -230,7 +230,7 @@ test('A13.1 deleting an operation that has not ended cancels it, and it goes whe
 
 const SUSPEND = { spec: { type: 'Suspend', mongodbResourceRef: { name: 'orders' } } };
 
-test('A13.1 A14.2 suspend and resume change the document when their turn has come, and tell how many members are there', async () => {
+test('A13.1 A14.2 suspend and resume change the document when they start, and report the member count', async () => {
   const { call, clock, store } = await running();
   const ask = async (type: string): Promise<string> =>
     (await call('POST', OPERATIONS, { body: { spec: { type, mongodbResourceRef: { name: 'orders' } } } }))
@@ -267,7 +267,7 @@ test('A13.1 A14.2 suspend and resume change the document when their turn has com
   );
   const restarts = await ask('Restart');
   const up = await ask('Resume');
-  // What is asked for and has not begun may be taken back.
+  // An operation that has not started can be cancelled.
   expect((await call('POST', `${OPERATIONS}?dryRun=validate`, { body: SUSPEND })).status).toBe(200);
   await clock.advance(30 * SECOND);
   expect(await stateOf(up)).toMatchObject({ state: 'Succeeded', message: 'resumed' });
@@ -277,7 +277,7 @@ test('A13.1 A14.2 suspend and resume change the document when their turn has com
   expect((await stateOf(restarts)).state).not.toBe('Waiting');
 });
 
-test('history is bounded, waiting ones are bounded, and records go with the cluster', async () => {
+test('finished and waiting operations are bounded, and are deleted with the cluster', async () => {
   const { call, clock, store } = await running();
   await call('PATCH', ORDERS, { body: { spec: { paused: true } }, type: 'application/merge-patch+json' });
   for (let i = 0; i < OPERATIONS_OPEN; i++)

@@ -1,4 +1,4 @@
-/** An agent as a process of its own, to be killed. Arguments: data folder, URL, authority's fingerprint, executables. */
+/** An agent in its own process, for kill tests. Arguments: data directory, URL, CA fingerprint and executables. */
 
 import { runAgent } from '../../../src/agent/agent.ts';
 import { secret } from '../../../src/base/secret.ts';

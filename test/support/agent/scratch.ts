@@ -1,4 +1,4 @@
-/** Scratch folders and tiny executables for tests of the agent. */
+/** Temporary directories and small executables for the agent's tests. */
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';

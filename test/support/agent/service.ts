@@ -10,7 +10,7 @@ export const owner = (change: Partial<OwnerMarker> = {}): OwnerMarker => ({
   proof: 'proof',
   ...change,
 });
-/** What a service of these tests is to be. */
+/** The specification of a test service. */
 export const spec = (change: Partial<ServiceSpec> = {}): ServiceSpec => ({
   hostname: 'orders-0',
   address: 'host-a.test',

@@ -4,7 +4,7 @@ import type { Clock } from '../../../src/base/clock.ts';
 import type { Millis } from '../../../src/base/units.ts';
 
 export interface ManualClock extends Clock {
-  /** Moves on, calling what is due in order; calls made meanwhile are due too when their time has come. */
+  /** Advances the clock and runs the due timers in order, including those that they set. */
   advance(duration: Millis): void;
 }
 

@@ -1,4 +1,4 @@
-/** A certificate authority for tests of this folder and of the agent. Not for the product: keys lie in plain memory. */
+/** A CA for the tests of the channel and the agent. Its keys are not protected. */
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -21,7 +21,7 @@ async function keyPem(key: webcrypto.CryptoKey): Promise<string> {
   return `-----BEGIN PRIVATE KEY-----\n${pkcs8.match(/.{1,64}/g)?.join('\n')}\n-----END PRIVATE KEY-----\n`;
 }
 
-/** Makes an authority and what it issues; certificates are valid from a day ago for thirty days. */
+/** Its certificates are valid from a day ago, for thirty days. */
 export async function makeTestCa(): Promise<TestCa> {
   const caKeys = await newKeys();
   const notBefore = new Date(Date.now() - DAY);

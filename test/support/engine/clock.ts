@@ -1,4 +1,4 @@
-/** A clock that moves when told: for tests and the deterministic world. */
+/** A manual clock, for tests and the deterministic simulation. */
 
 import type { Clock } from '../../../src/base/clock.ts';
 import type { Millis } from '../../../src/base/units.ts';
@@ -44,12 +44,12 @@ export class ManualClock implements Clock {
     return this.#timers.reduce<Millis | null>((min, t) => (min === null || t.at < min ? t.at : min), null);
   }
 
-  /** A long time passes in which nothing happened: a machine that slept. What fell due rings with the next `advance`. */
+  /** Moves the time without running timers, like a suspended machine. The next `advance` runs them. */
   jump(duration: Millis): void {
     this.#now += duration;
   }
 
-  /** Moves time on, ringing what falls due; between two moments everything that can run without time runs. */
+  /** Advances the clock and runs the due timers. Pending promises settle between them. */
   async advance(duration: Millis): Promise<void> {
     const until = this.#now + duration;
     await this.#settle();
@@ -81,7 +81,7 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Lets everything run that needs no time to pass. Three turns of the event loop: promises, then what they started. */
+/** Runs three turns of the event loop, so that promises and the work that they start settle. */
 export async function settle(): Promise<void> {
   for (let turn = 0; turn < 3; turn++) await new Promise<void>((resolve) => setImmediate(resolve));
 }

@@ -2,12 +2,12 @@
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 
-/** Below what the system gives to outgoing connections: one of those would take it between this look and the server's start. */
+/** Below the ephemeral range, where an outgoing connection could take the port before the server starts. */
 const [FIRST, BEYOND] = [30_000, 32_768] as const;
 /** Ports are handed out in turn, because a caller may not have bound its earlier ones yet. */
 let turn = randomInt(BEYOND - FIRST);
 
-/** One that nobody listens on now, on any address. */
+/** A port that is free on all addresses. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = FIRST + (turn++ % (BEYOND - FIRST));

@@ -27,7 +27,7 @@ export interface ToyObserved {
   readonly open: readonly string[];
 }
 
-/** The world outside: what was done to it and under which id and right. */
+/** The fake external system. It records each effect with its step id and fence. */
 export class ToyWorld {
   readonly made = new Set<string>();
   readonly open = new Set<string>();
@@ -57,10 +57,10 @@ export interface ToyHooks {
   readonly perform?: (step: ToyStep, effect: () => void) => Promise<void> | void;
   readonly observe?: (object: StoredObject, fresh: boolean) => Promise<void> | void;
   readonly guard?: (step: ToyStep, observed: ToyObserved) => { reason: string; detail: string } | null;
-  /** What a reading would be made of; without it every look is a full one. */
+  /** The cached inputs. Without them, no reconcile is skipped. */
   readonly cachedInputs?: () => readonly unknown[] | null;
   readonly deferUntil?: () => Millis | null;
-  /** The record does not notice an effect by itself (its result is never seen). */
+  /** Observations never show the result of an effect. */
   readonly blind?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** A client as ydbops is one: calls with a ticket, unpacks the result before it looks at the status. */
+/** A client that behaves like ydbops: it sends a ticket, and unpacks the result before it checks the status. */
 import type { DescMessage, DescService, MessageInitShape, MessageShape } from '@bufbuild/protobuf';
 import { anyUnpack } from '@bufbuild/protobuf/wkt';
 import { type ChannelCredentials, Client, credentials, Metadata } from '@grpc/grpc-js';

@@ -1,4 +1,4 @@
-/** Plays the public layer of scenarios through a client, a socket and the service. */
+/** Runs the scenarios of the public API through a client, a socket and the service. */
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { timestampMs } from '@bufbuild/protobuf/wkt';
@@ -128,7 +128,7 @@ function seen({ status, issues, result }: Answer<Told>): SeenReply {
   };
 }
 
-/** What an action is about, as scenarios write it. */
+/** An action's scope, in the notation of scenarios. */
 function objectOf(action: Action | undefined): unknown {
   const scope = action?.action.value?.scope?.scope;
   if (scope?.case === 'nodeId') return scope.value - 1;

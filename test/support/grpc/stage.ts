@@ -1,4 +1,4 @@
-/** A played YDB cluster behind a real endpoint on a socket: maintenance, store in memory, a clock that moves when told. */
+/** A fake YDB cluster behind a real gRPC endpoint, with an in-memory store and a manual clock. */
 
 import { BelayError } from '../../../src/base/error.ts';
 import { BELAY_BEHAVIOUR, type Compat, type FleetSpec } from '../../../src/maintenance/availability/index.ts';
@@ -12,7 +12,7 @@ import { FakeFleet, quiet } from '../maintenance/fakeFleet.ts';
 import { openMemoryStore } from '../store/memory.ts';
 import { MaintenanceClient } from './client.ts';
 
-/** Name of the topology the played cluster is. */
+/** The name of the fake cluster's topology. */
 export const TOPOLOGY = 'played';
 const tokenOf = (user: string): string => `belay_api_token_of_${user}`;
 

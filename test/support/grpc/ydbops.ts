@@ -1,6 +1,6 @@
 /**
- * Replays the calls ydbops was seen to make for a command line, in order, and holds every answer against what that client
- * would do with it: it must end where the recording ends, and nowhere before.
+ * Replays the recorded calls of a ydbops command, and checks each response as ydbops would. The run must end exactly
+ * where the recording does.
  */
 
 import {
@@ -35,7 +35,7 @@ export async function replayYdbops(scenario: Scenario, stage: Stage): Promise<re
 
 class Replay {
   readonly #client: MaintenanceClient;
-  /** Generated identities by the names the recording gives them. */
+  /** Generated ids, by their names in the recording. */
   readonly #actions = new Map<string, string>();
   readonly #tasks = new Map<string, string>();
   #groups: readonly ActionGroupStates[] = [];
@@ -179,7 +179,7 @@ class Replay {
     ];
   }
 
-  /** What the client relies on: a state in every group, locks only, an identity on whatever is performed. */
+  /** ydbops needs a state in every group, only lock actions, and an id on each performed action. */
   #wellFormed(uid: string, told: string): readonly string[] {
     const states = this.#groups.map((group) => group.actionStates[0]);
     return [
@@ -232,7 +232,7 @@ class Replay {
   }
 }
 
-/** The played cluster of a ydbops scenario. The mock it was recorded with gives one dynamic node of a database at a time. */
+/** The fake cluster of a ydbops scenario. The recording's mock grants one dynamic node of a database at a time. */
 export function ydbopsWorld(scenario: Scenario): World {
   const most = Number(scenario.mock?.['max_dynnodes_performed_per_tenant'] ?? 1);
   return new World({ ...scenario.cluster, limits: { tenant_limit: most }, flags: { smart_mode: true } });

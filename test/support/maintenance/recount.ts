@@ -30,7 +30,7 @@ export const plainOf = (spec: FleetSpec, locked: Iterable<string>, now: Millis):
   now,
 });
 
-/** Which of the actions (lists of nodes, by index) a pass grants; an atomic one all or none. */
+/** The actions (lists of node indexes) that one check grants. An atomic request gets all or none. */
 export function plainPass(
   plain: Plain,
   actions: readonly (readonly string[])[],
@@ -176,7 +176,7 @@ function groupFits(
     group.erasure === 'mirror-3-dc'
       ? counts.length <= 1 || (counts.length === 2 && (counts[0] ?? 0) <= 1)
       : all.length <= 2;
-  // In weak mode a pass gives one disk of a group at a time.
+  // In weak mode, one check grants one disk of a group at a time.
   return fits && !group.vdisks.some((v) => earlier.has(v.node));
 }
 

@@ -45,7 +45,7 @@ export class Play {
   syncPasses = 0;
   readonly #syncing = new Map<number, number>();
 
-  /** A machine goes away for good, or comes back. Who is left elects a primary where it can. */
+  /** Fails or restores a host. The remaining members elect a primary if they can. */
   lose(host: string, gone = true): void {
     if (gone) this.lostHosts.add(host);
     else this.lostHosts.delete(host);
@@ -59,7 +59,7 @@ export class Play {
     this.vote();
   }
 
-  /** A majority of the voters elects the first that may be primary; without one nobody is. */
+  /** With a majority of the voters, the first electable member becomes primary. */
   vote(not = -1): void {
     const up = this.state.members.filter((m) => this.isIn(m) && this.isUp(m));
     const row = (m: MemberState) => this.config.members.find((r) => r.host === memberHost(m));
@@ -141,7 +141,7 @@ export class Play {
     return { ...o, members, hosts, requests: this.requests, authority: this.authority, capabilities };
   }
 
-  /** What its agent keeps with its volume: it only ever grows. */
+  /** The agent stores it on the volume. It never decreases. */
   readonly #ran = new Map<number, string>();
   #answers({ index, deployedVersion }: MemberState): string {
     const series = seriesOf(deployedVersion ?? '') ?? '';
@@ -164,12 +164,12 @@ export class Play {
   refusesOnline = false;
   /** The platform's volumes grow. */
   grows = false;
-  /** Fingerprints that members present, by index; others present what they were given. */
+  /** Overrides the certificate fingerprints that members report, by index. */
   readonly presents = new Map<number, string>();
   /** Members whose process ends as soon as it starts, though their agent reports them. */
   crashing = new Set<number>();
 
-  /** One pass: gives what was done, or what is waited for. */
+  /** Runs one reconcile, and returns its steps or waits. */
   pass(): string {
     this.now += 1000;
     this.#copy();

@@ -41,7 +41,7 @@ export interface ApiRig extends Rig {
   readonly deps: ApiDeps;
   readonly lines: readonly string[];
   readonly token: Readonly<Record<Role, string>>;
-  /** One request, as an admin unless told otherwise. */
+  /** Sends one request, by default as an admin. */
   call(method: string, url: string, sent?: Sent): Promise<Answer>;
   close(): Promise<void>;
 }
@@ -52,7 +52,7 @@ const noAuthority = (): never => {
   throw new Error('this rig replaces no authority');
 };
 
-/** Opens it; `change` replaces what a test wants to behave otherwise. */
+/** `change` overrides parts of the control plane. */
 export async function makeApi(
   change: (deps: ApiDeps) => Partial<ApiDeps> = () => ({}),
   hosts?: readonly string[],

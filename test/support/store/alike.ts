@@ -119,7 +119,7 @@ function anonymous(value: unknown, known: Map<string, string>): unknown {
   );
 }
 
-/** Plays the calls on a memory store and the given one; they must answer alike and end alike. */
+/** Runs the calls on a memory store and on the given store. Their results and final contents must be equal. */
 export async function expectAlike(
   seed: number,
   clock: ManualClock,

@@ -1,4 +1,4 @@
-/** What every part of the conformance suite works with. */
+/** The fixtures of the conformance suite. */
 import { expect } from 'vitest';
 import { BelayError } from '../../../src/base/error.ts';
 import type {

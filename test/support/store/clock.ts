@@ -22,7 +22,7 @@ export class ManualClock implements Clock {
     };
   }
 
-  /** Moves on and calls what became due, in order. */
+  /** Advances the clock and runs the due timers in order. */
   advance(by: Millis): void {
     const end = this.#now + by;
     for (;;) {

@@ -1,4 +1,4 @@
-/** One suite for every Store: what the engine and the faces may rely on, whichever database is below. */
+/** The contract of every Store, which the engine and the APIs rely on. */
 import { afterEach, beforeEach, describe } from 'vitest';
 import type { StoreLimits } from '../../../src/store/limits.ts';
 import { another, type Bench, type PlaceOptions, type StorePlace } from './bench.ts';

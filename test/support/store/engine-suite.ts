@@ -26,7 +26,7 @@ export function stateTests(at: Bench): void {
     expect(await at.store.loadState('u1')).toBeNull();
   });
 
-  test('a commit of what is stored already writes nothing', async () => {
+  test('a commit of unchanged values writes nothing', async () => {
     const { metadata } = await at.store.create(
       object('orders', { status: { phase: 'Ready', conditions: [] } }),
     );
@@ -61,7 +61,7 @@ export function stateTests(at: Bench): void {
     stop.abort();
   });
 
-  test('every object changed in one commit has a version of its own, and a watch gives them all', async () => {
+  test('each object of a commit gets its own version, and a watch reports them all', async () => {
     const made = [await at.store.create(object('a')), await at.store.create(object('b'))];
     const stop = new AbortController();
     const since = made.at(-1)?.metadata.resourceVersion as string;
@@ -122,7 +122,7 @@ export function stateTests(at: Bench): void {
 }
 
 export function leaseTests(at: Bench): void {
-  test('S9 a lease has one holder; whoever takes it over has a higher epoch', async () => {
+  test('S9 a lease has one holder, and a takeover raises its epoch', async () => {
     const now = at.clock.now();
     const [mine] = await at.store.acquireLeases(['p1'], 'one', 10_000, now);
     expect(mine).toEqual({ name: 'p1', holder: 'one', epoch: 1, expiresAt: now + 10_000 });

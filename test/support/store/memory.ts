@@ -41,14 +41,14 @@ export interface MemoryStoreOptions {
   readonly clock: Clock;
   /** Data that outlives this store; without it the store is empty and its own. */
   readonly disk?: MemoryDisk;
-  /** Makes the uids; a deterministic world gives a seeded one. */
+  /** Generates uids. The simulation passes a seeded generator. */
   readonly makeUid?: () => string;
   readonly limits?: Partial<StoreLimits>;
 }
 
 /**
- * A Store in plain memory for tests and the deterministic world: no I/O, no timers, no randomness but the uids.
- * What it hands out is frozen, so that nobody changes stored values by accident.
+ * An in-memory Store for tests and the simulation, without I/O or timers. It returns frozen values, so that callers
+ * cannot change stored data.
  */
 export function openMemoryStore(options: MemoryStoreOptions): Store {
   const { clock, disk = memoryDisk(), makeUid = randomUUID } = options;

@@ -10,14 +10,11 @@ import type {
   TokenRow,
 } from '../../../src/engine/store.ts';
 
-/**
- * The data of memory stores. It outlives the stores opened on it, as a disk outlives processes: a world that plays
- * several control planes, or the death of one, opens several stores on one disk.
- */
+/** The data of memory stores. Like a disk, it outlasts them, and the stores of several control planes can share it. */
 export interface MemoryDisk {
   version: number;
   kept: number;
-  /** Grows; gives journal and events their order. */
+  /** The sequence that orders the journal and the events. */
   seq: number;
   rowsSinceHousekeeping: number;
   readonly objects: Map<string, StoredObject>;
@@ -34,7 +31,7 @@ export interface MemoryDisk {
   readonly wakers: Set<() => void>;
 }
 
-/** A record as text: it is written often and read only when a control plane begins. */
+/** A state as text, because it is written often and read only at startup. */
 export interface MemoryState {
   readonly version: number;
   readonly text: string;

@@ -26,7 +26,7 @@ export function objectTests(at: Bench): void {
     expect(await at.store.get(key('orders', 'test'))).toBeNull();
   });
 
-  test('what the caller does to its own value afterwards does not reach the store', async () => {
+  test('changing a value after writing it does not change the store', async () => {
     const spec = { members: 3 };
     await at.store.create(object('orders', { spec }));
     spec.members = 99;
@@ -210,7 +210,7 @@ export function watchTests(at: Bench): void {
     return { events, stop: () => stop.abort() };
   };
 
-  test('a watch gives every change in order, with the object after it', async () => {
+  test('a watch reports every change in order, with the resulting object', async () => {
     const { events, stop } = watch({ since: '0' });
     await at.store.create(object('a', { finalizers: ['f'] }));
     await at.store.update(key('a'), { spec: { members: 5 } });
@@ -272,7 +272,7 @@ export function watchTests(at: Bench): void {
     stop();
   });
 
-  test('a watcher that fell behind is told so and misses nothing silently', async () => {
+  test('a watcher that falls behind gets an error instead of missing changes', async () => {
     const { events } = watch({ since: '0' });
     await at.store.create(object('a'));
     await events.next();

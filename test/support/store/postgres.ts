@@ -17,11 +17,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { freePort } from '../engine/freePort.ts';
 
-/** It lies where administrators' programs lie, which is not on everybody's PATH. */
+/** It is in an sbin directory, which may not be on PATH. */
 const RUNUSER = ['/usr/sbin/runuser', '/sbin/runuser'].find((file) => existsSync(file)) ?? 'runuser';
 
 const run = promisify(execFile);
-/** Where Debian and Ubuntu keep the servers, one folder per major version. */
+/** Debian and Ubuntu install each major version in a directory below this one. */
 const ROOT = '/usr/lib/postgresql';
 
 export interface TestPostgres {
@@ -44,7 +44,7 @@ function binFolder(): string | undefined {
   return versions.map((version) => join(ROOT, version, 'bin')).find((bin) => existsSync(join(bin, 'initdb')));
 }
 
-/** Starts one in a temporary folder, on a free port of loopback, without fsync. It never runs as root. */
+/** Starts a server in a temporary directory, on a free loopback port, without fsync. It never runs as root. */
 export async function startPostgres(tlsPem?: string): Promise<TestPostgres> {
   const bin = binFolder();
   if (bin === undefined)

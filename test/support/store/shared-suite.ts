@@ -6,7 +6,7 @@ import { another, type Bench, codeOf, key, object, take, token } from './bench.t
 // ── several instances ──────────────────────────────────────────────────────────────────────────────────────────────
 
 export function sharedTests(at: Bench): void {
-  test('what one instance wrote another reads, also after all were closed', async () => {
+  test("an instance reads another's writes, also after all were closed", async () => {
     const made = await at.store.create(object('orders'));
     expect(await (await another(at)).get(key('orders'))).toEqual(made);
     for (const store of at.opened) await store.close();
@@ -65,7 +65,7 @@ export function sharedTests(at: Bench): void {
     expect(holders.get(last.epoch)).toBe(last.holder);
   });
 
-  test('a one-time token is used once, whoever asks', async () => {
+  test('a single-use token is accepted once across instances', async () => {
     const stores = [at.store, await another(at), await another(at)];
     await at.store.putToken(token('t1'));
     const uses = await Promise.all(
@@ -74,7 +74,7 @@ export function sharedTests(at: Bench): void {
     expect(uses.filter(Boolean)).toHaveLength(1);
   });
 
-  test('a watch misses nothing of what several instances write, and keeps the order', async () => {
+  test('a watch reports the writes of all instances in order', async () => {
     const stores = [at.store, await another(at), await another(at)];
     const stop = new AbortController();
     const events = at.store.watch({ since: '0', signal: stop.signal })[Symbol.asyncIterator]();

@@ -1,4 +1,4 @@
-/** A process that writes numbered rows and says which ones were acknowledged, until it is killed. */
+/** A process that writes numbered rows and prints the acknowledged ones, until it is killed. */
 import { writeSync } from 'node:fs';
 import { openStore } from '../../../src/store/open.ts';
 import { ManualClock } from './clock.ts';

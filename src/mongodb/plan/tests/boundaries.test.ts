@@ -1,4 +1,4 @@
-/** Cases at the edge of what planners decide: the exact moment, the one member that is different. */
+/** Boundary cases of the planners: exact times, and sets with one unusual member. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { desired, host, observed, ref, requested, sharded } from '../../../../test/support/plan/fixtures.ts';
@@ -22,7 +22,7 @@ import { advance } from '../updateState.ts';
 
 const steps = (set: Play, state = set.state): readonly Step[] =>
   plan(set.reading(), set.desired, state, set.now).act?.steps ?? [];
-/** Passes until one says this; a set that never does is a failure, not an endless test. */
+/** Reconciles until this output appears, and fails if it never does. */
 function passUntil(set: Play, line: string): void {
   for (let left = 60; left > 0; left--) if (set.pass().startsWith(line)) return;
   throw new Error(`never: ${line}`);
@@ -43,7 +43,7 @@ function withCertificates(want: Desired, notAfter: number): Play {
   return set;
 }
 
-test('A9.4 the last thirty days of a certificate begin at their first second', () => {
+test('A9.4 a certificate is due for renewal exactly thirty days before it expires', () => {
   const set = withCertificates(desired(), 40 * DAY);
   set.now = 10 * DAY - 2_000;
   expect(set.pass()).toBe('converged');
@@ -57,7 +57,7 @@ test.each(['6.0.29-23', '7.0.43-23', '8.0.32-14'])(
   },
 );
 
-test('A9.1 A9.4 a member that is down gets its new certificate under a version of its own', () => {
+test('A9.1 A9.4 a down member gets its new certificate with a new config version', () => {
   const set = withCertificates(desired(), 20 * DAY);
   set.crash(2);
   expect(set.state.members[2]?.activated?.configVersion).toBe(set.state.configVersion);
@@ -67,7 +67,7 @@ test('A9.1 A9.4 a member that is down gets its new certificate under a version o
   ]);
 });
 
-test('A6.3 a member that was seen caught up once is looked at again after a second, one that was not after the usual time', () => {
+test('A6.3 a member that was caught up once is rechecked after a second, others at the usual interval', () => {
   const set = new Play(desired());
   set.desired = desired({}, 4);
   passUntil(set, 'orders-3 join');
@@ -84,7 +84,7 @@ test('A6.3 a member that was seen caught up once is looked at again after a seco
   expect(until()).toBe(1_000);
 });
 
-test('C7.1 the order in which windows are written means nothing', () => {
+test('C7.1 the order of maintenance windows does not matter', () => {
   const window = fc.record({
     cron: fc.constantFrom('0 2 * * 6', '30 4 * * *', '0 22 * * 1', '15 3 1 * *'),
     timeZone: fc.constantFrom('UTC', 'Europe/Prague'),
@@ -100,7 +100,7 @@ test('C7.1 the order in which windows are written means nothing', () => {
       const essence = (state: WindowState) => ({ ...state, text: '' });
       expect(essence(a)).toEqual(essence(b));
       const alone = list.map((w) => windowAt([w], now));
-      // Open as long as any is, else until the first opens.
+      // Open while any window is open, and otherwise closed until the first opens.
       const open = alone.flatMap((w) => (w.kind === 'open' ? [w.until] : []));
       const opens = alone.flatMap((w) => (w.kind === 'closed' ? [w.opensAt] : []));
       expect(a).toMatchObject(
@@ -116,7 +116,7 @@ test('C7.1 the order in which windows are written means nothing', () => {
 // ── the member that is different ───────────────────────────────────────────────────────────────────────────────────
 
 test.each(['STARTUP2', 'ROLLBACK'] as const)(
-  'S1 A9.1 a member in %s is not restarted: that would only begin again',
+  'S1 A9.1 a member in %s is not restarted, which would lose its progress',
   (state) => {
     const set = new Play(desired());
     set.desired = desired({ mongodConfig: { a: 1 }, generation: 2 });
@@ -125,7 +125,7 @@ test.each(['STARTUP2', 'ROLLBACK'] as const)(
   },
 );
 
-test('A6.3 A8.1 a version that changes while members join reaches them before they have a vote, and the others by the roller', () => {
+test('A6.3 A8.1 a version change reaches joining members before their vote, and the others by a rollout', () => {
   const set = new Play(desired({ version: '8.0.29-13' }));
   const executables = { mongod: ['8.0.29-13', '8.0.32-14'] };
   set.hosts = [1, 2, 3, 4].map((n) => host(`db${n}`, { executables }));
@@ -143,7 +143,7 @@ test('A6.3 A8.1 a version that changes while members join reaches them before th
   expect(set.state.members.map((m) => m.deployedVersion)).toEqual(Array(4).fill('8.0.32-14'));
 });
 
-test('L3 STK-07 a process that ended is started again by its agent, and a person is asked from the third time on, or when it is not', () => {
+test('L3 STK-07 the agent restarts an exited process; the third exit, or no restart, needs a user', () => {
   const set = new Play(desired());
   const told = (failures: number, nextStartAt: number | null) => {
     const o = set.reading();
@@ -170,7 +170,7 @@ test('L3 STK-07 a process that ended is started again by its agent, and a person
   expect(told(1, null)).toEqual([['ProcessFailing'], undefined]);
 });
 
-test('L3 ROL-07 a process that does not answer is starting for a minute, then it runs; one that is being stopped is neither', () => {
+test('L3 ROL-07 an unresponsive process counts as starting for a minute, unless it is being stopped', () => {
   const set = new Play(desired());
   const told = (process: Partial<Extract<ProcessFacts, { kind: 'running' }>>): string | undefined => {
     const o = set.reading();
@@ -195,7 +195,7 @@ test('L3 ROL-07 a process that does not answer is starting for a minute, then it
   expect(told({ since: 99_000, stopping: true })).toBe('orders-1 is being stopped');
 });
 
-test('A6.6 a volume neither grows while something else is done to its member, nor when its member leaves', () => {
+test('A6.6 a volume does not grow while its member is busy or leaving', () => {
   const set = new Play(desired({ volumeBytes: 10 * GIB }));
   set.grows = true;
   set.toTheEnd();
@@ -208,7 +208,7 @@ test('A6.6 a volume neither grows while something else is done to its member, no
   expect(growing(withMember(set.state, 'orders-2', { stage: 'removing' }))).toEqual(['orders-0', 'orders-1']);
 });
 
-test('STO-06 only disks of hosts that carry a member are warned of', () => {
+test('STO-06 disk warnings concern only hosts with a member', () => {
   const set = new Play(desired());
   const disk = { totalBytes: 100 * GIB, freeBytes: 5 * GIB };
   const space = (name: string) => {
@@ -219,7 +219,7 @@ test('STO-06 only disks of hosts that carry a member are warned of', () => {
   expect(space('db9').status).not.toBe('False');
 });
 
-test('STK-06 A13.4 an agent whose process is down has its passwords and holds nobody up', () => {
+test('STK-06 A13.4 an agent whose process is down has its passwords and does not delay a rotation', () => {
   const set = new Play(desired());
   set.requests = [requested({ type: 'RotateUsers', ...ref, users: [] })];
   passUntil(set, 'giveLogins orders-1');
@@ -227,7 +227,7 @@ test('STK-06 A13.4 an agent whose process is down has its passwords and holds no
   expect(set.pass()).toBe('giveLogins orders-2');
 });
 
-test('A13.4 L3 one that does not take the new password yet is told of as on its way, and not as a fault', () => {
+test('A13.4 L3 a member that does not accept the new password yet is reported as pending, not as a fault', () => {
   const set = new Play(desired());
   set.requests = [requested({ type: 'RotateUsers', ...ref, users: [] })];
   passUntil(set, 'keepLogins ');
@@ -250,7 +250,7 @@ test('A13.4 L3 one that does not take the new password yet is told of as on its 
 
 // ── sets of a cluster ──────────────────────────────────────────────────────────────────────────────────────────────
 
-test('A13.4 S12 passwords are the cluster’s only when every one of its sets has them', () => {
+test('A13.4 S12 new passwords become current only when every replica set has them', () => {
   const want = sharded();
   const hosts = ['db1', 'db2', 'db3'].map((name) =>
     host(name, { executables: { mongod: ['8.0.32-14'], mongos: ['8.0.32-14'] } }),
@@ -264,7 +264,7 @@ test('A13.4 S12 passwords are the cluster’s only when every one of its sets ha
 
 // ── feature compatibility version ──────────────────────────────────────────────────────────────────────────────────
 
-test('S7 A8.5 both what was deployed and what runs count for a member’s series, and what is not known does not', () => {
+test("S7 A8.5 a member's series considers the deployed and the running binary, and ignores unknown ones", () => {
   const set = new Play(desired());
   const differs = (deployed: string | null, runs: string | null): string | null => {
     const state = withMember(set.state, 'orders-1', { deployedVersion: deployed });
@@ -282,7 +282,7 @@ test('S7 A8.5 both what was deployed and what runs count for a member’s series
   expect(differs('8.0.32-14', null)).toBe('the running version of orders-1 is unknown');
 });
 
-test('S7 a binary that ran is not put back across majors, also while nobody hears of it', () => {
+test('S7 a binary that has run is not reverted across major versions, even while it is unobserved', () => {
   const set = new Play(desired({ version: '7.0.43-23' }));
   set.fcv = '7.0';
   set.desired = desired({ version: '8.0.32-14', generation: 2 });
@@ -295,7 +295,7 @@ test('S7 a binary that ran is not put back across majors, also while nobody hear
 
 // ── users ──────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('USR-10 the old name of a user is dropped when the new one is known to be there, not when it was only sent', () => {
+test("USR-10 a user's old name is dropped only after the new one is confirmed", () => {
   const set = new Play(desired());
   const user = (username: string): DesiredUser => ({
     uid: 'u1',
@@ -320,7 +320,7 @@ test('USR-10 the old name of a user is dropped when the new one is known to be t
   expect(decided(known, 'new')).toMatchObject([{ kind: 'dropUser', username: 'old' }]);
 });
 
-test('A13.4 S12 system users are not made equal to passwords that are about to be replaced', () => {
+test('A13.4 S12 system users are not synchronised to passwords that are about to be rotated', () => {
   const set = new Play(desired());
   set.requests = [requested({ type: 'RotateUsers', ...ref, users: [] })];
   const drift = (): Observed => {
@@ -344,7 +344,7 @@ test('A13.4 S12 system users are not made equal to passwords that are about to b
 
 // ── deletion ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('DEL-06 S4 nothing is forgotten while an import may still make something', () => {
+test('DEL-06 S4 the state is kept while a pending provisioning may still create a service', () => {
   const placement = { host: 'db1', address: 'db1', port: 27017, portFixed: true };
   const step = { kind: 'import', member: 'orders-0', placement } as const;
   for (const keepVolumes of [false, true]) {
@@ -359,7 +359,7 @@ test('DEL-06 S4 nothing is forgotten while an import may still make something', 
 
 // ── failures ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-test('A3.1 A3.2 A2.4 an operation that was accepted has not succeeded: its failures count on until it was seen to end well', () => {
+test('A3.1 A3.2 A2.4 failures keep counting until an accepted platform operation is observed to succeed', () => {
   const want = desired();
   const set = new Play(want);
   const deploy = { kind: 'deploy', member: 'orders-1', version: '8.0.32-14' } as const;
@@ -380,7 +380,7 @@ test('A3.1 A3.2 A2.4 an operation that was accepted has not succeeded: its failu
   expect(retryOf(told(4, 'succeeded', state), 'deploy', 'orders-1')).toBeNull();
 });
 
-test('A3.2 L3 a wait that a clock set back has made longer than any wait can be is over', () => {
+test('A3.2 L3 a wait ends if a clock change has made it longer than the maximum', () => {
   const due = (left: number): boolean => isDue({ nextTryAt: 7_000_000 + left }, 7_000_000);
   expect([due(-1), due(0), due(1), due(RETRY_CAP), due(RETRY_CAP + 1)]).toEqual([
     true,

@@ -7,7 +7,7 @@ import type { Desired, State } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { disruptionsOf, startStep, underWay } from '../steps.ts';
 
-/** What the whole of a replacement asks the maintenance service for, in order. */
+/** The lock requests of a whole replacement, in order. */
 function askedFor(members: number): readonly string[] {
   const set = new Play(desired({}, members));
   const spec = { type: 'Replace', mongodbResourceRef: { name: 'orders' }, member: 'orders-0' } as const;
@@ -25,15 +25,15 @@ function askedFor(members: number): readonly string[] {
   return asked;
 }
 
-test('A13.3 S13 the replacement of a member asks for its leave', () => {
+test('A13.3 S13 a replacement requests a lock to remove the old member', () => {
   expect(askedFor(3)).toContain('orders-0 removal from the replica set');
 });
 
-test('A13.3 L1 the replacement of the only member asks for nothing: two voters could spare nobody, and nothing goes down', () => {
+test('A13.3 L1 replacing the only member requests no lock, because nothing goes down', () => {
   expect(askedFor(1)).toEqual([]);
 });
 
-test('A6.4 L1 a set that shrinks to one member asks for nothing at its last step', () => {
+test('A6.4 L1 a set that shrinks to one member requests no lock for its last step', () => {
   const set = new Play(desired());
   set.toTheEnd();
   set.desired = desired({ generation: 2 }, 1);
@@ -49,7 +49,7 @@ test('A6.4 L1 a set that shrinks to one member asks for nothing at its last step
   expect(asked).toEqual([]);
 });
 
-test('S2 A8.1 a member that the platform upgrades, or that is coming back, keeps its grant; the others hold none', () => {
+test('S2 A8.1 only a member that is being upgraded or is restarting keeps its lock', () => {
   const { state, desired: want } = new Play(desired());
   expect(underWay(state, want)).toEqual([]);
   const upgraded = startStep(state, { kind: 'upgrade', member: 'orders-1', version: want.version }, 'u1', 0);
@@ -60,7 +60,7 @@ test('S2 A8.1 a member that the platform upgrades, or that is coming back, keeps
     expect(underWay(withMember(state, 'orders-2', { stage }), want)).toEqual(['orders-2']);
 });
 
-test('A14.2 S13 a suspension takes down by force who serves, all or nobody, and asks for nobody who serves no more; a deletion asks nobody', () => {
+test('A14.2 S13 a suspension force-locks all serving members atomically; a deletion requests no lock', () => {
   const set = new Play(desired());
   const step: Step = { kind: 'deleteRuntime', member: 'orders-1' };
   const asked = (state: State, want = desired({ suspend: true })) =>
@@ -73,13 +73,13 @@ test('A14.2 S13 a suspension takes down by force who serves, all or nobody, and 
   expect(asked(withMember(set.state, 'orders-1', { stage: 'removing' }))).toEqual([]);
   expect(asked(withMember(set.state, 'orders-1', { activated: null }))).toEqual([]);
   expect(asked(set.state, desired({ suspend: true, deleting: { keepVolumes: true } }))).toEqual([]);
-  // What is granted is kept until all are down, whatever the order in which they go.
+  // The locks are kept until all members are down, in any order.
   const begun = startStep(set.state, step, 'd1', 0);
   expect(underWay(begun, desired({ suspend: true }))).toEqual(['orders-0', 'orders-1', 'orders-2']);
   expect(underWay(begun, desired())).toEqual([]);
 });
 
-test('S2 C2.5 a hand-over of three asks for the primary; a member without a vote leaves without a question', () => {
+test('S2 C2.5 a step-down of three members locks the primary; a non-voting member leaves without a lock', () => {
   const set = new Play(desired());
   const handOver: Step = { kind: 'stepDown', replicaSet: 'orders', member: 'orders-0' };
   const asked = (step: Step) =>
@@ -93,7 +93,7 @@ test('S2 C2.5 a hand-over of three asks for the primary; a member without a vote
   expect(asked({ ...base, config })).toEqual([]);
 });
 
-test('C2.5 C3.2 a router that leaves asks for itself; one that never served, or of a cluster that is deleted, does not', () => {
+test('C2.5 C3.2 a leaving router requests its lock, unless it never served or the cluster is being deleted', () => {
   const want = sharded();
   const all = running(want);
   const router = all.members.find(({ role }) => role === 'router')?.name ?? '';
@@ -106,7 +106,7 @@ test('C2.5 C3.2 a router that leaves asks for itself; one that never served, or 
   expect(askedBy(leaving, { deleting: { keepVolumes: false } })).toEqual([]);
 });
 
-test('A14.2 S2 while the members of a cluster stop their grants are kept beside those of who restarts; before the first stops only these', () => {
+test('A14.2 S2 once a suspension stops members, their locks are kept beside those of restarting members', () => {
   const set = new Play(desired());
   const asleep = desired({ suspend: true });
   const restarting = withMember(set.state, 'orders-2', { stage: 'reloading' });
@@ -115,10 +115,10 @@ test('A14.2 S2 while the members of a cluster stop their grants are kept beside 
   expect(underWay(grown, asleep)).toEqual(['orders-2']);
   const stopping = startStep(grown, { kind: 'deleteRuntime', member: 'orders-1' }, 'd1', 0);
   expect(new Set(underWay(stopping, asleep))).toEqual(new Set(['orders-0', 'orders-1', 'orders-2']));
-  // Also once those who stop are known by nothing else.
+  // Also when nothing else shows that they are stopping.
   const restarts = withMember(stopping, 'orders-2', { activated: null });
   expect(new Set(underWay(restarts, asleep))).toEqual(new Set(['orders-0', 'orders-1', 'orders-2']));
-  // One that leaves, and serves nobody any more, is kept for nobody.
+  // A leaving member that no longer serves keeps no lock.
   expect(underWay(withMember(stopping, 'orders-2', { stage: 'removing' }), asleep)).toEqual([
     'orders-0',
     'orders-1',

@@ -14,18 +14,18 @@ const withRow = ({ config }: Play, index: number, change: Partial<ConfigMember>)
   members: config.members.map((row) => (row._id === index ? { ...row, ...change } : row)),
 });
 
-/** The reading of a moment at which a member still runs with what it had before. */
+/** An observation in which a member still runs its previous config. */
 function stillAsBefore(o: Observed, name: string): Observed {
   const before = (m: Observed['members'][number]) =>
     m.name === name && m.facts !== null ? { ...m, facts: { ...m.facts, configVersion: 1 } } : m;
   return { ...o, members: o.members.map(before) };
 }
 
-test('S2 A6.4 a member that is being restarted when it becomes one too many is seen to its end before it leaves', () => {
+test('S2 A6.4 a restarting member that becomes surplus finishes its restart before it leaves', () => {
   const play = new Play(desired());
   play.desired = desired({ mongodConfig: { a: 1 }, generation: 2 });
   expect(play.pass()).toBe('reload orders-2');
-  // It is told, still quiesces and looks as healthy as ever.
+  // It has its new config, but is still quiescing and looks healthy.
   const o = stillAsBefore(play.reading(), 'orders-2');
   const fewer = desired({ mongodConfig: { a: 1 }, interruption: true, generation: 3 }, 1);
   const state = advance(play.state, fewer, o, play.now + 1);
@@ -38,7 +38,7 @@ test('S2 A6.4 a member that is being restarted when it becomes one too many is s
   expect(play.config.members).toHaveLength(1);
 });
 
-test('A6.4 one that is down with its change, or unknown, may leave at once', () => {
+test('A6.4 a member that is down or unknown during its change can leave at once', () => {
   for (const goes of [(p: Play) => p.crash(2), (p: Play) => p.lose('db3')]) {
     const play = new Play(desired());
     play.desired = desired({ mongodConfig: { a: 1 }, generation: 2 });
@@ -49,7 +49,7 @@ test('A6.4 one that is down with its change, or unknown, may leave at once', () 
   }
 });
 
-test('S1 A6.4 a member that goes down any moment is no part of a majority that is to be left', () => {
+test('S1 A6.4 a member that is about to restart does not count towards the remaining majority', () => {
   const play = new Play(desired());
   play.desired = desired({ mongodConfig: { a: 1 }, generation: 2 });
   play.pass();
@@ -61,7 +61,7 @@ test('S1 A6.4 a member that goes down any moment is no part of a majority that i
   expect(guard(step, o, play.desired, state, play.now + 1)?.reason).toBe('WouldLoseMajority');
 });
 
-test('S3 L1 a primary that is not to be one any more waits with its hand-over for those who get their votes first', () => {
+test('S3 L1 a primary that becomes unelectable steps down only after pending votes are granted', () => {
   const play = new Play(desired({}, 1));
   const [first, ...rest] = desired().members as [DesiredMember, DesiredMember, DesiredMember];
   play.desired = desired({ members: [{ ...first, priority: 0 }, ...rest], generation: 2 });
@@ -75,13 +75,13 @@ test('S3 L1 a primary that is not to be one any more waits with its hand-over fo
   ]);
 });
 
-test('S2 A8.1 one whose upgrade is taken back is under way until its process, which is ending, was seen to be followed', () => {
+test('S2 A8.1 a reverted upgrade stays in progress until the stopping process has been replaced', () => {
   const play = new Play(desired({ version: '8.0.29-13' }));
   play.desired = desired({ version: '8.0.32-14', generation: 2 });
   expect([play.pass(), play.pass()]).toEqual(['upgrade orders-2', 'upgrade orders-1']);
   play.desired = desired({ version: '8.0.29-13', generation: 3 });
   play.perform({ kind: 'upgrade', member: 'orders-1', version: '8.0.29-13' });
-  // It has all that it is to have, and answers; only its agent knows that it does so for a moment yet.
+  // It has the right config and responds. Only its agent knows that it is stopping.
   const o = play.reading();
   const ending = {
     ...o,
@@ -102,7 +102,7 @@ test('S2 A8.1 one whose upgrade is taken back is under way until its process, wh
   expect(play.pass()).toBe('upgrade orders-2');
 });
 
-test('S3 A6.4 a primary that leaves and has a successor hands over at once; without one those who stay are let in and get their votes first', () => {
+test('S3 A6.4 a leaving primary steps down at once for an electable secondary, or else waits for new voters', () => {
   const leader = (members: number, ofSpec: number): Play => {
     const play = new Play(desired({}, members));
     play.states = play.states.map((_, i) => (i === members - 1 ? 'PRIMARY' : 'SECONDARY'));
@@ -126,7 +126,7 @@ test('S3 A6.4 a primary that leaves and has a successor hands over at once; with
   expect(joined.pass()).toBe('orders-0 join without vote and priority');
 });
 
-test('L3 S3 a primary that leaves and has nobody to take over says so, and who holds up a change is named', () => {
+test('L3 S3 a leaving primary without an electable secondary says so, and blocking members are named', () => {
   const play = new Play(desired());
   play.states = ['SECONDARY', 'SECONDARY', 'PRIMARY'];
   for (const index of [0, 1]) play.config = withRow(play, index, { priority: 0 });
@@ -147,7 +147,7 @@ test('L3 S3 a primary that leaves and has nobody to take over says so, and who h
   );
 });
 
-test('L1 S3 a primary that is to lead no more hands over while others still copy, where somebody could take over', () => {
+test('L1 S3 a primary that becomes unelectable steps down during initial syncs if a secondary is electable', () => {
   const play = new Play(desired());
   play.config = withRow(play, 2, { votes: 0, priority: 0 });
   play.state = withMember(play.state, 'orders-2', { stage: 'syncing' });
@@ -157,13 +157,13 @@ test('L1 S3 a primary that is to lead no more hands over while others still copy
   expect(play.pass()).toBe('stepDown orders-0');
 });
 
-test('A6.3 S1 a vote is given only to one that was seen caught up before, and is well now', () => {
+test('A6.3 S1 a vote goes only to a member that was caught up before and is healthy now', () => {
   const gets = (caughtUpSince: number | null, state: 'SECONDARY' | 'RECOVERING'): boolean => {
     const play = new Play(desired());
     play.config = withRow(play, 2, { votes: 0, priority: 0 });
     play.states = ['PRIMARY', 'SECONDARY', state];
     const record = withMember(play.state, 'orders-2', { stage: 'syncing', caughtUpSince });
-    // As it was when the record was read: nothing is learnt in between.
+    // The state as it was read, without an update in between.
     const { act } = plan(play.reading(), play.desired, record, 5000);
     return act?.detail.includes('make orders-2 a voting member') === true;
   };

@@ -1,4 +1,4 @@
-/** Where new members go, and whose the services are that lie there already. */
+/** The placement of new members, and the ownership of existing services. */
 import { expect, test } from 'vitest';
 import { desired, host, markerOf, observed, serviceOf } from '../../../../../test/support/plan/fixtures.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
@@ -22,7 +22,7 @@ const marker = (change: Partial<OwnerMarker> = {}): OwnerMarker => ({
 });
 const service = (change: Partial<ServiceFacts> = {}): ServiceFacts => serviceOf(marker(), change);
 
-/** A record whose imports were begun at these places, and of which the platform knows nothing any more. */
+/** A state whose provisioning began on these hosts, and whose operations the platform has forgotten. */
 function forgotten(spec: Desired, places: Readonly<Record<string, string>>): State {
   const begun = Object.entries(places).reduce(
     (record, [member, name]) => {
@@ -35,7 +35,7 @@ function forgotten(spec: Desired, places: Readonly<Record<string, string>>): Sta
   return advance(begun, spec, observed({ operations }), 1000);
 }
 
-test('A4.6 A3.4 S10 what a forgotten import made on another host than the one chosen is found there, with its address and port; nothing is made twice', () => {
+test('A4.6 A3.4 S10 a forgotten provisioning is found on another host, with its address and port, and not repeated', () => {
   const record = forgotten(want, { 'orders-0': 'db1', 'orders-1': 'db2' });
   expect(record.pending).toEqual([]);
   const volume = service({ id: 'v-1', kind: 'volume', host: 'db3', port: null });
@@ -45,7 +45,7 @@ test('A4.6 A3.4 S10 what a forgotten import made on another host than the one ch
   expect(step).toEqual({ kind: 'adopt', member: 'orders-0', serviceId: 's-1', volumeId: 'v-1', placement });
   if (step === undefined) throw new Error('it is taken over');
   expect(guard(step, observation, want, record, 1000)).toBeNull();
-  // Where it was before, as after a suspension, is not where it was found.
+  // The member's previous host, as after a suspension, is not the one where it was found.
   const moved = withMember(record, 'orders-0', { host: 'db1' });
   expect(plan(observation, want, moved, 1000).act?.steps[0]).toEqual(step);
   const known = applyOutcome(
@@ -67,7 +67,7 @@ test('A4.6 A3.4 S10 what a forgotten import made on another host than the one ch
   expect(next.filter((s) => s.kind === 'import')).toMatchObject([{ member: 'orders-1' }]);
 });
 
-test('A4.3 A4.5 S4 a service of ours is taken over for the member its marker names, and for no other', () => {
+test('A4.3 A4.5 S4 an owned service is reused only for the member that its marker names', () => {
   const ours = decided({ services: [service(), service({ id: 'v-1', kind: 'volume', port: null })] });
   expect(ours.act?.steps).toMatchObject([
     { kind: 'adopt', member: 'orders-0', serviceId: 's-1', volumeId: 'v-1' },
@@ -86,7 +86,7 @@ const placesOn = (hosts: readonly ObservedHost[], spec: Desired): readonly strin
     step.kind === 'import' ? [`${step.placement?.host}:${step.placement?.port}`] : [],
   );
 
-test('A15.1 members of a set go to hosts of their own, to the emptiest first, and by name where all else is equal', () => {
+test('A15.1 members of a set go to separate hosts, the emptiest first, then by name', () => {
   const loaded = [host('db1', { memberCount: 5 }), host('db2', { memberCount: 1 }), host('db3')];
   expect(placesOn(loaded, desired({}, 1))).toEqual(['db3:27017']);
   expect(placesOn(loaded, desired({}, 2))).toEqual(['db3:27017', 'db2:27017']);
@@ -94,7 +94,7 @@ test('A15.1 members of a set go to hosts of their own, to the emptiest first, an
   expect(placesOn([host('b'), host('a')], desired({}, 1))).toEqual(['a:27017']);
 });
 
-test('A10.1 several members on one host get ports of their own, from the host’s first or the spec’s on', () => {
+test("A10.1 members on one host get separate ports, starting at the host's or the spec's first port", () => {
   const one = [host('db1', { firstPort: 30_000 })];
   expect(placesOn(one, desired({}, 3))).toEqual(['db1:30000', 'db1:30001', 'db1:30002']);
   expect(placesOn(one, desired({ port: 28_000 }, 3))).toEqual(['db1:28000', 'db1:28001', 'db1:28002']);
@@ -102,18 +102,18 @@ test('A10.1 several members on one host get ports of their own, from the host’
   expect(placesOn(taken, desired({}, 2))).toEqual(['db1:27017', 'db1:27019']);
 });
 
-test('A13.7 a host that takes no members, or that the spec does not name, gets none', () => {
+test('A13.7 an unschedulable host, or one that the spec excludes, gets no member', () => {
   const hosts = [host('db1', { schedulable: false }), host('db2'), host('db3')];
   expect(placesOn(hosts, desired({}, 1))).toEqual(['db2:27017']);
   expect(placesOn(hosts, desired({ hosts: ['db1', 'db3'] }, 1))).toEqual(['db3:27017']);
   expect(decided({ hosts }, desired({ hosts: ['db1'] }, 1)).act).toBeNull();
 });
 
-test('C3.2 A15.1 L3 a host that a person works on gets no new member: another as good is taken, and without one it is waited for', () => {
+test('C3.2 A15.1 L3 a host in maintenance gets no new member: an equally good one is used, or placement waits', () => {
   const maintenance = { task: 'disks', owner: 'eve', until: Date.UTC(2026, 10, 30, 12) };
   const hosts = [host('db1', { maintenance }), host('db2'), host('db3')];
   expect(placesOn(hosts, desired({}, 2))).toEqual(['db2:27017', 'db3:27017']);
-  // Two of a set on one host would stay there after the task.
+  // Two members on one host would stay there after the maintenance.
   const waits = (of: readonly ObservedHost[], spec: Desired) => {
     const { act, waits, blocks } = decided({ hosts: of }, spec);
     expect([act, blocks]).toEqual([null, []]);
@@ -134,7 +134,7 @@ test('C3.2 A15.1 L3 a host that a person works on gets no new member: another as
   expect([seen.steps.map((s) => s.verb), seen.converges]).toEqual([['ensureCredentials'], false]);
 });
 
-test('A4.8 A14.2 a port that somebody took while nothing ran there is chosen anew, unless a set knows its member by it', () => {
+test('A4.8 A14.2 a port that was taken while the member was stopped is replaced, unless its set uses it', () => {
   const taken = {
     action: 'import',
     member: 'orders-1',
@@ -159,7 +159,7 @@ test('A4.8 A14.2 a port that somebody took while nothing ran there is chosen ane
   expect(placesIn({ ...before, replicaSets: known })).toEqual(['db1:27018', 'db2:27018']);
 });
 
-test('A4.3 no port above the last one is given: the block says which host has none left, and what to do', () => {
+test('A4.3 when a host has no port left, the block names the host and a fix', () => {
   const hosts = [host('db1', { address: 'localhost' })];
   const last = decided({ hosts }, desired({ port: 65_534 }, 2));
   const placements = (last.act?.steps ?? []).flatMap((s) => (s.kind === 'import' ? [s.placement?.port] : []));
@@ -177,7 +177,7 @@ test('A4.3 no port above the last one is given: the block says which host has no
   ]);
 });
 
-test('C6.4 A14.3 a host that somebody works on is waited for also while its agent is away', () => {
+test('C6.4 A14.3 a host in maintenance is waited for even while its agent is disconnected', () => {
   const held = { task: 'reboot', owner: 'eve', until: null };
   const away = [host('db1'), host('db2', { connected: false, maintenance: held })];
   const { act, waits } = decided({ hosts: away });
@@ -189,7 +189,7 @@ test('C6.4 A14.3 a host that somebody works on is waited for also while its agen
   });
 });
 
-test('A4.3 L3 a host that takes no new members is named as what stands in the way; one that nobody knows is not', () => {
+test('A4.3 L3 an unschedulable host is named as the obstacle, and an unknown host is not', () => {
   const closed = [host('db1', { schedulable: false })];
   const { blocks } = decided({ hosts: closed });
   expect(blocks).toMatchObject([
@@ -203,7 +203,7 @@ test('A4.3 L3 a host that takes no new members is named as what stands in the wa
   expect(elsewhere).toMatchObject([{ by: 'NoHosts', detail: 'no host matches spec.placement (db9)' }]);
 });
 
-test('A4.6 S4 a member of whose forgotten import only the volume is left is made where that lies', () => {
+test('A4.6 S4 if a forgotten provisioning left only a volume, the member is created on its host', () => {
   const record = forgotten(want, { 'orders-0': 'db3', 'orders-1': 'db2' });
   const volume = service({ id: 'v-1', kind: 'volume', host: 'db3', port: null });
   const places = (services: readonly ServiceFacts[]): readonly string[] =>
@@ -212,7 +212,7 @@ test('A4.6 S4 a member of whose forgotten import only the volume is left is made
     );
   expect(places([])).toEqual(['orders-0 db1', 'orders-1 db2']);
   expect(places([volume])).toContain('orders-0 db3');
-  // One with another's marker is not taken for it.
+  // A volume with another owner's marker is not reused.
   const other = { ...volume, owner: markerOf(state.uid, 'orders-7'), hostname: 'orders-7' };
   expect(places([other])).toEqual(['orders-0 db1', 'orders-1 db2']);
 });

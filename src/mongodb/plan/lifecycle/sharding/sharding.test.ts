@@ -1,4 +1,4 @@
-/** Shards and balancer where readings are late, answers are lost, and people do things meanwhile. */
+/** Shards and the balancer under stale observations, lost responses and concurrent changes by users. */
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../../test/support/plan/fixtures.ts';
 import type { RouterFacts } from '../../../../protocol/facts.ts';
@@ -23,7 +23,7 @@ const newer = { generation: 2, version: '8.0.32-14' };
 const STOP = { kind: 'stopBalancer', via: 'events-mongos-0', wasEnabled: true } as const;
 const answered = (balancerWas: boolean): StepOutcome => ({ kind: 'done', result: { balancerWas } });
 
-test('S14 what the balancer was right before counts, not what a router told some seconds ago', () => {
+test("S14 the balancer's mode at the stop is remembered, not an earlier report", () => {
   const { state } = made(sharded());
   const sent = startStep(state, STOP, 's1', 1_000);
   expect(applyOutcome(sent, STOP, 's1', answered(false), 1_000).balancer).toMatchObject({
@@ -34,7 +34,7 @@ test('S14 what the balancer was right before counts, not what a router told some
   });
 });
 
-test('S1 L3 what a cluster has one of is said with the count that gives another', () => {
+test('S1 L3 refusing to restart an only member or router names the count to raise', () => {
   const cases = [
     [{ routers: 1 }, 'events-mongos-0 is the only router', 'spec.mongosCount'],
     [{ config: 1 }, 'events-cfg-0 is the only member', 'spec.configServerCount'],
@@ -49,7 +49,7 @@ test('S1 L3 what a cluster has one of is said with the count that gives another'
   }
 });
 
-test('S14 after a lost answer the balancer may be off because of us: what was remembered first stays', () => {
+test('S14 after a lost response to the stop, the first remembered mode is kept', () => {
   const { state } = made(sharded());
   const lost = applyOutcome(
     startStep(state, STOP, 's1', 1_000),
@@ -65,7 +65,7 @@ test('S14 after a lost answer the balancer may be off because of us: what was re
   });
 });
 
-test('S14 one that was off and runs before a repeated stop was switched on by somebody: that is brought back', () => {
+test('S14 a balancer that a user started before a repeated stop is started again afterwards', () => {
   const { state } = made(sharded());
   const step = { ...STOP, wasEnabled: false } as const;
   const lost = { kind: 'unknown', message: '' } as const;
@@ -78,7 +78,7 @@ test('S14 one that was off and runs before a repeated stop was switched on by so
   });
 });
 
-test('A8.3 S14 after a start that got no answer the balancer may run: it is stopped again before anybody is worked on', () => {
+test('A8.3 S14 after an unanswered start, the balancer is stopped again before any disruption', () => {
   const { state: made0, observed: seen } = made(sharded(OLDER));
   const rested = applyOutcome(startStep(made0, STOP, 's1', 1_000), STOP, 's1', answered(true), 1_000);
   const start = { kind: 'startBalancer', via: 'events-mongos-0', enable: true } as const;
@@ -89,7 +89,7 @@ test('A8.3 S14 after a start that got no answer the balancer may run: it is stop
   const decided = plan(off, want, advance(lost, want, off, 3_000), 3_000);
   const [step] = decided.act?.steps ?? [];
   expect(step).toMatchObject({ kind: 'stopBalancer', wasEnabled: true });
-  // What it was right before may be what that start made it.
+  // That start may have set the previous mode.
   const again = startStep({ ...lost, balancer: { ...lost.balancer!, autoMerge: false } }, STOP, 's3', 4_000);
   const result = { balancerWas: true, autoMergeWas: true };
   const told = applyOutcome(again, STOP, 's3', { kind: 'done', result }, 4_000).balancer;
@@ -97,7 +97,7 @@ test('A8.3 S14 after a start that got no answer the balancer may run: it is stop
   expect(told?.waking).toBeUndefined();
 });
 
-test('A8.3 S14 an AutoMerger that a person had switched off is off after a rest, whoever brings the balancer back', () => {
+test('A8.3 S14 an AutoMerger that a user disabled stays disabled when the balancer starts again', () => {
   const before = sharded(OLDER);
   const { state, observed: seen } = made(before);
   const want = sharded(newer);
@@ -107,7 +107,7 @@ test('A8.3 S14 an AutoMerger that a person had switched off is off after a rest,
   if (step === undefined) return;
   const sent = startStep(state, step, 's1', 1_000);
   expect(sent.balancer).toMatchObject({ autoMerge: false, confirmed: false });
-  // The server stops it along: what is asked again says nothing of before.
+  // The server stops it with the balancer, so a repeated request does not show its earlier state.
   const again = startStep(sent, step, 's2', 2_000);
   const result = { balancerWas: false, autoMergeWas: true };
   const rests = applyOutcome(again, step, 's2', { kind: 'done', result }, 2_000);
@@ -122,7 +122,7 @@ test('A8.3 S14 an AutoMerger that a person had switched off is off after a rest,
   });
 });
 
-test('A8.3 C3.2 the balancer rests only when the member it rests for may be taken, and asks for that one', () => {
+test('A8.3 C3.2 the balancer stops only when the next member can be locked, and requests that lock', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const record = advance(state, want, seen, 1_000);
@@ -133,15 +133,15 @@ test('A8.3 C3.2 the balancer rests only when the member it rests for may be take
   const asked = disruptionsOf(step, record, seen, want);
   expect(asked).toHaveLength(1);
   expect(asked).toEqual(disruptionsOf(step.before, record, seen, want));
-  // The same member is worked on as soon as it rests: what was granted is used.
+  // That member is changed once the balancer has stopped, so the lock is used.
   const rests = applyOutcome(startStep(record, step, 's1', 1_000), step, 's1', answered(true), 1_000);
   const still = routersTell(seen, { balancer: 'off' });
   expect(plan(still, want, advance(rests, want, still, 2_000), 2_000).act?.steps).toEqual([step.before]);
-  // One that may rest already, and must for who is under way, asks nobody.
+  // A stop for a disruption in progress requests no lock.
   expect(disruptionsOf(STOP, record, seen, want)).toEqual([]);
 });
 
-test('A7.4 S14 while Belay holds the balancer off the status says what it was before', () => {
+test('A7.4 S14 the status shows the previous mode while Belay keeps the balancer stopped', () => {
   const want = sharded();
   const { state, observed: seen } = made(want);
   const told = (record: State): unknown => {
@@ -163,7 +163,7 @@ test('A7.4 S14 while Belay holds the balancer off the status says what it was be
   expect(told({ ...state, balancer: { wasEnabled: false, confirmed: true } })).toEqual(['off', 'off']);
 });
 
-test('S14 the AutoMerger is what it was right before, and nothing is made of it where nobody says what that was', () => {
+test("S14 the AutoMerger's previous state is restored, and left alone if it is unknown", () => {
   const { state, observed: seen } = made(sharded());
   const over = routersTell(seen, { balancer: 'off', autoMerge: false });
   const wakes = (result: object, wasEnabled = true) => {
@@ -180,7 +180,7 @@ test('S14 the AutoMerger is what it was right before, and nothing is made of it 
   expect(wakes({ autoMergeWas: false }, false)).toEqual([{ ...wake, enable: false }]);
 });
 
-test('S14 whoever switches the balancer on while it rests gets the AutoMerger along, unless that alone was off before', () => {
+test('S14 starting a stopped balancer also starts the AutoMerger, unless only that was off', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const woken = routersTell(seen, { balancer: 'full', autoMerge: true });
@@ -194,7 +194,7 @@ test('S14 whoever switches the balancer on while it rests gets the AutoMerger al
   expect(stops(false)).not.toHaveProperty('autoMerge');
 });
 
-test('S14 routers that tell of the rest that is over do not make the AutoMerger one that was off', () => {
+test('S14 stale reports of an earlier stop do not mark the AutoMerger as disabled', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const late = routersTell(seen, { balancer: 'off', autoMerge: false });
@@ -228,7 +228,7 @@ const routersTell = (seen: Observed, change: Partial<RouterFacts>): Observed => 
   ),
 });
 
-test('A13.1 S14 a person’s switch is carried out though a late reading says it is done already', () => {
+test("A13.1 S14 a user's balancer operation runs even if a stale observation shows it as done", () => {
   const want = sharded();
   const { state, observed: seen } = made(want);
   const late = { ...balancerTold(seen, 'off'), requests: [asked('StopBalancer')] };
@@ -240,7 +240,7 @@ test('A13.1 S14 a person’s switch is carried out though a late reading says it
   expect(advance(told, want, late, 1_000).ended).toMatchObject([{ uid: 'op-1', state: 'Succeeded' }]);
 });
 
-test('A13.1 S14 a person’s switch waits while the balancer rests, which would undo it', () => {
+test("A13.1 S14 a user's balancer operation waits while Belay has stopped the balancer", () => {
   const want = sharded();
   const { state, observed: seen } = made(want);
   const rests: State = { ...state, balancer: { wasEnabled: true, confirmed: true } };
@@ -250,7 +250,7 @@ test('A13.1 S14 a person’s switch waits while the balancer rests, which would 
   expect(plan(late, want, record, 1_000).act?.steps).toMatchObject([{ kind: 'startBalancer', enable: true }]);
 });
 
-test('A8.3 C7.1 the balancer does not rest for what waits for a maintenance window, and wakes when it closes', () => {
+test('A8.3 C7.1 the balancer runs while a change waits for a maintenance window', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const windows = [
     { cron: '0 3 * * 0', timeZone: 'UTC', durationMillis: 3_600_000, text: 'sun 03:00 for 1h' },
@@ -267,7 +267,7 @@ test('A8.3 C7.1 the balancer does not rest for what waits for a maintenance wind
   ]);
 });
 
-test('A8.3 the balancer does not rest for what a person has to allow first', () => {
+test("A8.3 the balancer runs while a change needs a user's permission", () => {
   const lone = {
     members: [{ votes: 1, priority: 1, hidden: false, secondaryDelaySecs: 0, tags: {} }],
   } as const;
@@ -287,7 +287,7 @@ test('A8.3 the balancer does not rest for what a person has to allow first', () 
   expect([decided.act, decided.blocks.map((b) => b.by)]).toEqual([null, ['WouldInterrupt']]);
 });
 
-/** Members of this role as they would be if their processes had ended. */
+/** Marks the processes of this role as exited. */
 const ended = (seen: Observed, state: State, role: string): Observed => ({
   ...seen,
   members: seen.members.map((m) => {
@@ -305,7 +305,7 @@ const ended = (seen: Observed, state: State, role: string): Observed => ({
   }),
 });
 
-test('A8.3 nobody is worked on before the stop of the balancer was answered, also when no router works any more', () => {
+test('A8.3 no member is disrupted until the balancer stop is answered, even without a working router', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const asking: State = { ...state, balancer: { wasEnabled: true, confirmed: false } };
@@ -316,7 +316,7 @@ test('A8.3 nobody is worked on before the stop of the balancer was answered, als
   expect(decided.waits.map((w) => w.on)).toContain('WaitingForRouter');
 });
 
-test('A8.3 A13.1 nobody is worked on while a person’s switch of the balancer waits for a router', () => {
+test("A8.3 A13.1 no member is disrupted while a user's balancer operation waits for a router", () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const silent = { ...ended(seen, state, 'router'), requests: [asked('StartBalancer')] };
@@ -329,7 +329,7 @@ test('A8.3 A13.1 nobody is worked on while a person’s switch of the balancer w
   ]);
 });
 
-test('A9.2 A8.3 where no router works, one that is down gets what may be its cure before the others get theirs', () => {
+test('A9.2 A8.3 without a working router, a down router gets its change before the other members', () => {
   const before = sharded(OLDER);
   const { state, observed: seen } = made(before);
   const silent = ended(seen, state, 'router');
@@ -340,7 +340,7 @@ test('A9.2 A8.3 where no router works, one that is down gets what may be its cur
   ]);
 });
 
-test('A9.2 S1 one that is down gets what may be its cure before those that run, of whatever group, and with the binary it has', () => {
+test('A9.2 S1 a down member gets a possible fix before running members of any group, on its current binary', () => {
   const before = sharded(OLDER);
   const { state, observed: seen } = made(before);
   const down = ended(seen, state, 'shardServer');
@@ -349,7 +349,7 @@ test('A9.2 S1 one that is down gets what may be its cure before those that run, 
   expect(first).toMatchObject([{ kind: 'reload', member: 'events-s0-0' }]);
 });
 
-/** It runs, and has not opened its port. */
+/** The process runs but has not opened its port. */
 const silent = (seen: Observed, name: string): Observed => ({
   ...seen,
   members: seen.members.map((m) =>
@@ -359,13 +359,13 @@ const silent = (seen: Observed, name: string): Observed => ({
   ),
 });
 
-test('A9.2 STK-07 a router that runs and answers nothing gets what it lacks first, of its group and before others', () => {
+test('A9.2 STK-07 a running but unresponsive router gets its change first', () => {
   const routers = 3;
   const before = sharded(OLDER, { routers });
   const { state, observed: seen } = made(before);
   const stuck = silent(seen, 'events-mongos-0');
   const next = (want: Desired) => plan(stuck, want, advance(state, want, stuck, 1_000), 1_000).act?.steps;
-  // Only routers are behind: the one with the highest index would wait for the silent one.
+  // Only routers are outdated. In index order, the highest would wait for the unresponsive one.
   const { sharded: parts } = before;
   const router = {
     ...(parts?.router as DesiredComponent),
@@ -373,7 +373,7 @@ test('A9.2 STK-07 a router that runs and answers nothing gets what it lacks firs
   };
   const settings = { ...before, generation: 2, sharded: { ...(parts as NonNullable<typeof parts>), router } };
   expect(next(settings)).toMatchObject([{ kind: 'reload', member: 'events-mongos-0' }]);
-  // Everybody is behind, config servers first but for it.
+  // All members are outdated. Without this router, the config servers would go first.
   const all = sharded({ ...OLDER, generation: 2, tlsMode: 'preferTLS' }, { routers });
   expect(next(all)).toMatchObject([{ kind: 'reload', member: 'events-mongos-0' }]);
 });
@@ -423,7 +423,7 @@ test('A8.2 shards do not get a binary before a config server that is being repla
   expect(decided.waits.map((w) => w.detail).join()).toContain('after events-cfg-0 is replaced');
 });
 
-test('A8.3 L3 a balancer that rests and still moves a chunk is waited for', () => {
+test('A8.3 L3 a stopped balancer that is still moving a chunk is waited for', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const moving: Observed = {
@@ -440,7 +440,7 @@ test('A8.3 L3 a balancer that rests and still moves a chunk is waited for', () =
   expect([decided.act, decided.waits.map((w) => w.on)]).toEqual([null, ['BalancerFinishing']]);
 });
 
-test('A5.3 S14 what goes through a router is held back when that one does not reach the config servers any more', () => {
+test('A5.3 S14 a step through a router is refused once that router loses the config servers', () => {
   const want = sharded();
   const { state, observed: seen } = made(want);
   const silent = ended(seen, state, 'router');
@@ -449,12 +449,12 @@ test('A5.3 S14 what goes through a router is held back when that one does not re
   for (const step of [{ kind: 'addShard', replicaSet: set, via, shard: `${set}/db1:27018` } as const, STOP]) {
     expect(guard(step, seen, want, state, 1_000)).toBeNull();
     expect(guard(step, silent, want, state, 1_000)?.reason).toBe('RouterNotReady');
-    // A member of a set is no router, however well it is.
+    // A healthy replica set member cannot act as a router.
     expect(guard({ ...step, via: 'events-s0-0' }, seen, want, state, 1_000)?.reason).toBe('RouterNotReady');
   }
 });
 
-test('S14 what was just done to the balancer counts more than routers that tell of it later', () => {
+test("S14 a recent balancer step outranks the routers' stale reports", () => {
   const before = sharded(OLDER);
   const { state, observed: seen } = made(before);
   const want = sharded(newer);
@@ -476,7 +476,7 @@ test('S14 what was just done to the balancer counts more than routers that tell 
   });
 });
 
-test('A8.3 S14 a balancer that somebody switched on while it rested stops again before the next member, and then stays on', () => {
+test('A8.3 S14 a balancer that a user started mid-rollout stops for the next member, then stays on', () => {
   const before = sharded(OLDER);
   const { state, observed: seen } = made(before);
   const want = sharded(newer);
@@ -495,7 +495,7 @@ test('A8.3 S14 a balancer that somebody switched on while it rested stops again 
   });
 });
 
-test('A6.4 S4 a set does not shrink while a suspension that was taken back has left members without runtimes', () => {
+test('A6.4 S4 a set does not shrink while a reverted suspension has left members without runtimes', () => {
   const { state, observed: seen } = made(sharded());
   const fewer = sharded({ generation: 3 });
   const shards = fewer.sharded;
@@ -532,7 +532,7 @@ test('A8.2 a shard’s member that is coming back does not get a new binary befo
   expect(decided.waits.map((w) => w.on)).toContain('DisruptionInProgress');
 });
 
-test('A8.3 what has begun while the balancer rests goes on when no router works any more', () => {
+test('A8.3 a disruption that began with the balancer stopped continues without a working router', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const silent = ended(seen, state, 'router');
@@ -542,7 +542,7 @@ test('A8.3 what has begun while the balancer rests goes on when no router works 
   expect(decided.waits.map((w) => w.on)).toContain('WaitingForRouter');
 });
 
-test('A8.3 S14 the balancer rests before a primary of a set hands over too', () => {
+test('A8.3 S14 the balancer also stops before a step-down', () => {
   const want = sharded();
   const { state, observed: seen } = made(want);
   const leads = (m: Observed['members'][number]): boolean =>
@@ -562,7 +562,7 @@ test('A8.3 S14 the balancer rests before a primary of a set hands over too', () 
   ]);
 });
 
-test('A8.3 S14 the balancer rests until a binary on its way is there, whatever the spec wants by now', () => {
+test('A8.3 S14 the balancer stays stopped until a pending upgrade ends, even if the spec has changed', () => {
   const want = sharded(OLDER);
   const { state, observed: seen } = made(want);
   const upgrade = {
@@ -580,7 +580,7 @@ test('A8.3 S14 the balancer rests until a binary on its way is there, whatever t
   expect(woken({ ...rests, pending: [upgrade] })).toBeUndefined();
 });
 
-test('A8.3 S14 UPG-06 of a rest that began no one knows when, a balancer that runs was switched on by somebody', () => {
+test('A8.3 S14 UPG-06 if the time of the stop is unknown, a running balancer was started by a user', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const woken = balancerTold(seen, 'full');
@@ -590,7 +590,7 @@ test('A8.3 S14 UPG-06 of a rest that began no one knows when, a balancer that ru
   ]);
 });
 
-test('S14 what was done to the balancer is not called just done for ever where the clock has gone back', () => {
+test('S14 a balancer step does not stay recent indefinitely after the clock is set back', () => {
   const { state, observed: seen } = made(sharded(OLDER));
   const want = sharded(newer);
   const runs = balancerTold(seen, 'full');

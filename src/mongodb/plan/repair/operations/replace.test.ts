@@ -47,7 +47,7 @@ function play(request: OperationRequest, want: Desired = desired(), hosts = host
   return set;
 }
 
-/** Passes until nothing is done any more for a while; what was done, waits left out. */
+/** Reconciles until the cluster is idle, and returns the steps without the waits. */
 function run(set: Play, passes = 60): string[] {
   return Array.from({ length: passes }, () => set.pass()).filter(
     (line) => !/^(wait|blocked|converged)/.test(line),
@@ -56,7 +56,7 @@ function run(set: Play, passes = 60): string[] {
 
 const rows = (set: Play): unknown[] => set.config.members.map((r) => [r.host, r.votes, r.priority]);
 
-test('A13.3 S5 a secondary is replaced: new index, no vote while it copies, the old one out, then its vote', () => {
+test('A13.3 S5 a new secondary has a new index, syncs without a vote, and gets it after the old one leaves', () => {
   const set = play(replace('orders-1'));
   expect(run(set)).toEqual([
     'import orders-3',
@@ -85,7 +85,7 @@ test('A13.3 S5 a secondary is replaced: new index, no vote while it copies, the 
   expect(set.state.nextMemberIndex['orders']).toBe(4);
 });
 
-test('A13.3 S3 a primary hands over to a caught-up member before it leaves', () => {
+test('A13.3 S3 a primary steps down for a caught-up member before it leaves', () => {
   const lines = run(play(replace('orders-0')));
   expect(lines.slice(3, 6)).toEqual([
     'orders-3 join without vote and priority',
@@ -94,7 +94,7 @@ test('A13.3 S3 a primary hands over to a caught-up member before it leaves', () 
   ]);
 });
 
-test('A13.3 the only member: its substitute votes first, then takes over, and only then it leaves', () => {
+test('A13.3 the only member leaves after its replacement has a vote and has become primary', () => {
   const set = play(replace('orders-0'), desired({}, 1));
   expect(run(set).slice(3)).toEqual([
     'orders-1 join without vote and priority',
@@ -108,7 +108,7 @@ test('A13.3 the only member: its substitute votes first, then takes over, and on
   expect(set.primary()?.name).toBe('orders-1');
 });
 
-test('A13.3 S5 SCL-07 of seven voters one is replaced by an eighth member that does not vote before there are six', () => {
+test('A13.3 S5 SCL-07 with seven voters, the replacement votes only after the old member has lost its vote', () => {
   const set = play(replace('orders-3'), desired({}, 7), hostsUpTo(8));
   const voters: number[] = [];
   for (let pass = 0; pass < 40; pass++) {
@@ -120,14 +120,14 @@ test('A13.3 S5 SCL-07 of seven voters one is replaced by an eighth member that d
   expect(set.state.ended[0]?.state).toBe('Succeeded');
 });
 
-test('A13.3 MBR-03 a member that is down for good is replaced while a majority of the others is well', () => {
+test('A13.3 MBR-03 a permanently down member is replaced while the others are a healthy majority', () => {
   const set = play(replace('orders-2'));
   set.crash(2);
   expect(run(set)).toContain('remove orders-2 from the replica set: votes 3 → 2, majority 2 → 2');
   expect(set.state.ended[0]?.state).toBe('Succeeded');
 });
 
-test('A13.3 A13.7 a member on a host that never comes back is replaced; what it left waits in nobody’s way', () => {
+test('A13.3 A13.7 a member on a lost host is replaced, and its leftovers block nothing', () => {
   const set = play(replace('orders-2'));
   set.lose('db3');
   const lines = run(set);
@@ -142,7 +142,7 @@ test('A13.3 A13.7 a member on a host that never comes back is replaced; what it 
   expect(set.state.retired).toBeUndefined();
 });
 
-test('A13.3 S4 what lies in the place of the old volume without our marker is left there, and the operation ends with a word of it', () => {
+test('A13.3 S4 a volume without the owner marker is not deleted, and the result says so', () => {
   const set = play(replace('orders-2'));
   const { reading: observation } = set;
   const strange: ServiceFacts = {
@@ -176,7 +176,7 @@ test('A13.3 S4 what lies in the place of the old volume without our marker is le
   expect(set.state.retired).toBeUndefined();
 });
 
-test('A13.3 L1 of five two hosts are lost: both members are replaced, one after the other, and other operations go on', () => {
+test('A13.3 L1 two of five members on lost hosts are replaced in turn, and other operations continue', () => {
   const set = play(replace('orders-3'), desired({}, 5), hostsUpTo(8));
   set.lose('db4');
   set.lose('db5');
@@ -198,7 +198,7 @@ test('A13.3 L1 of five two hosts are lost: both members are replaced, one after 
   expect(set.pass()).toBe('converged');
 });
 
-test('A13.3 S4 a host whose document was deleted never comes back: what was left there is forgotten, not deleted', () => {
+test('A13.3 S4 the leftovers on a deleted Host are forgotten, not deleted', () => {
   const set = play(replace('orders-2'));
   set.lose('db3');
   run(set);
@@ -207,7 +207,7 @@ test('A13.3 S4 a host whose document was deleted never comes back: what was left
   expect(set.state.retired).toBeUndefined();
 });
 
-test('A13.3 MBR-03 it does not begin where the others alone would be no majority, and says so', () => {
+test('A13.3 MBR-03 it does not start unless the other members are a majority, and says so', () => {
   const set = play(replace('orders-2'));
   set.crash(1);
   expect(run(set, 5)).toEqual([]);
@@ -224,7 +224,7 @@ test('A13.3 MBR-03 it does not begin where the others alone would be no majority
   });
 });
 
-test('A13.3 the place in spec.memberConfig goes over: settings stay with the place, not with the index', () => {
+test('A13.3 the replacement inherits the position in spec.memberConfig, with its settings', () => {
   const base = desired({}, 3);
   const hidden = {
     votes: 0 as const,
@@ -247,7 +247,7 @@ test('A13.3 the place in spec.memberConfig goes over: settings stay with the pla
   ]);
 });
 
-test('A6.4 A13.3 after a replacement the last place still leaves first', () => {
+test('A6.4 A13.3 after a replacement, scaling down still removes the last position first', () => {
   const set = play(replace('orders-0'), desired({}, 3));
   run(set);
   set.requests = [];
@@ -256,7 +256,7 @@ test('A6.4 A13.3 after a replacement the last place still leaves first', () => {
   expect(set.state.members.map((m) => [m.name, m.place])).toEqual([['orders-3', 0]]);
 });
 
-test('A13.3 A13.7 one whose way to a place was given up in a suspension has no claim to it when the set is back', () => {
+test('A13.3 A13.7 a replacement abandoned in a suspension has no claim to the position after the resume', () => {
   const set = play(replace('orders-0'));
   while (!set.pass().startsWith('orders-3 join'));
   set.requests = [replace('orders-0', { cancelRequested: true })];
@@ -271,7 +271,7 @@ test('A13.3 A13.7 one whose way to a place was given up in a suspension has no c
   expect(set.config.members.map((m) => [m._id, m.votes])).toEqual([0, 1, 2].map((id) => [id, 1]));
 });
 
-test('A13.6 a change of scale and of settings waits for the end; a changed configuration reaches the new member at once', () => {
+test('A13.6 scaling and member settings wait for the end; a config change reaches the new member at once', () => {
   const set = play(replace('orders-1'));
   while (!set.pass().startsWith('orders-3 join'));
   set.desired = desired({ generation: 2, mongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } } }, 5);
@@ -286,7 +286,7 @@ test('A13.6 a change of scale and of settings waits for the end; a changed confi
   expect(set.config.members).toHaveLength(5);
 });
 
-test('A13.3 S2 who is being replaced is not restarted for a change any more; after a cancellation it is', () => {
+test('A13.3 S2 a member that is being replaced is not restarted for a change, unless that is cancelled', () => {
   const set = play(replace('orders-1'));
   while (!set.pass().startsWith('orders-3 join'));
   set.desired = desired({ generation: 2, mongodConfig: { operationProfiling: { slowOpThresholdMs: 1 } } });
@@ -300,7 +300,7 @@ test('A13.3 S2 who is being replaced is not restarted for a change any more; aft
   expect(run(left)).toContain('reload orders-1');
 });
 
-test('A13.3 its plan is what then happens: a secondary, a primary, an only member, one of seven, one on a lost host', () => {
+test('A13.3 the plan matches the steps: a secondary, a primary, the only member, one of seven, a lost host', () => {
   const cases = [
     ['orders-1', 3, null],
     ['orders-0', 3, null],
@@ -318,7 +318,7 @@ test('A13.3 its plan is what then happens: a secondary, a primary, an only membe
   }
 });
 
-test('A13.7 cancelled before the old one left, only the new one goes; afterwards it is refused and says why', () => {
+test('A13.7 cancelling removes the new member, and is refused once the old one has left', () => {
   const set = play(replace('orders-1'));
   while (!set.pass().startsWith('orders-3 join'));
   set.requests = [replace('orders-1', { cancelRequested: true })];
@@ -350,7 +350,7 @@ test('A13.7 cancelled before the old one left, only the new one goes; afterwards
   expect(late.state.ended).toMatchObject([{ state: 'Succeeded' }]);
 });
 
-test('A13.1 its progress is that of the copy: percent, current member, cancellable', () => {
+test('A13.1 its progress is that of the initial sync: percent, current member, cancellable', () => {
   const set = play(replace('orders-1'));
   set.syncPasses = 9;
   const seen: (number | undefined)[] = [];
@@ -364,7 +364,7 @@ test('A13.1 its progress is that of the copy: percent, current member, cancellab
       plan: plan(o, set.desired, set.state, set.now),
       now: set.now,
     });
-    // Once it has the place, what is left to be done is done to the old one.
+    // Once the replacement has the position, the remaining steps concern the old member.
     const current = told.progressPercent === 95 ? 'orders-1' : 'orders-3';
     if (told.state === 'Running') expect(told.currentMember).toBe(current);
     seen.push(told.progressPercent);
@@ -374,7 +374,7 @@ test('A13.1 its progress is that of the copy: percent, current member, cancellab
   expect(seen.at(-1)).toBe(100);
 });
 
-test('A13.3 A13.1 it has succeeded when nothing is left of the old one, not a moment before', () => {
+test('A13.3 A13.1 it succeeds only when the old member is completely removed', () => {
   for (const asked of [replace('orders-1'), move('orders-1')]) {
     const set = play(asked);
     const lines: string[] = [];
@@ -385,7 +385,7 @@ test('A13.3 A13.1 it has succeeded when nothing is left of the old one, not a mo
   }
 });
 
-test('A13.3 A3.6 it holds up nobody where the old one cannot be taken down now: it says what is left', () => {
+test('A13.3 A3.6 if the old member cannot be removed now, it names the leftovers and blocks nothing', () => {
   const arrived = (): Play => {
     const set = play(replace('orders-1'));
     while (set.state.retired === undefined || set.state.members.some((m) => m.replacement)) set.pass();
@@ -414,7 +414,7 @@ test('A13.3 A3.6 it holds up nobody where the old one cannot be taken down now: 
   );
 });
 
-test('A13.7 a move comes to the host that is named, or to none that is to be avoided, whatever the spec says later', () => {
+test('A13.7 a move honours its target host and avoided hosts, even if the spec changes later', () => {
   const to = play(move('orders-1', { host: 'db6' }), desired(), hostsUpTo(6));
   run(to);
   expect(to.state.members.map((m) => m.host)).toEqual(['db1', 'db3', 'db6']);
@@ -423,7 +423,7 @@ test('A13.7 a move comes to the host that is named, or to none that is to be avo
   expect(off.state.members.map((m) => m.host)).toEqual(['db1', 'db3', 'db6']);
 });
 
-test('A13.7 a place that is refused for good fails the operation before anything is done to the old member', () => {
+test('A13.7 a permanently refused placement fails the operation before the old member is touched', () => {
   const cases: readonly [OperationRequest, Desired, ObservedHost[], RegExp][] = [
     [move('orders-1', { host: 'db9' }), desired(), hostsUpTo(4), /host db9 does not exist/],
     [move('orders-1', { host: 'db2' }), desired(), hostsUpTo(4), /orders-1 is already on host db2/],
@@ -456,7 +456,7 @@ test('A13.7 a place that is refused for good fails the operation before anything
   }
 });
 
-test('A13.7 a host that says no after it began fails it too: the new one retires, its index is not used again', () => {
+test("A13.7 a host's later refusal fails it too: the new member retires and its index is not reused", () => {
   const set = play(move('orders-1', { host: 'db4' }));
   set.state = advance(set.state, set.desired, set.reading(), set.now);
   expect(set.state.operation?.members).toEqual(['orders-1']);
@@ -470,7 +470,7 @@ test('A13.7 a host that says no after it began fails it too: the new one retires
   expect(set.state.nextMemberIndex['orders']).toBe(4);
 });
 
-test('A13.3 the new one prefers a host without members; without one the old host is as good as any', () => {
+test('A13.3 the replacement prefers a host without members, and otherwise may use the old host', () => {
   const free = play(replace('orders-1'), desired(), hostsUpTo(4));
   run(free);
   expect(free.state.members.map((m) => m.host)).toEqual(['db1', 'db3', 'db4']);
@@ -479,7 +479,7 @@ test('A13.3 the new one prefers a host without members; without one the old host
   expect(full.state.members.map((m) => m.host)).toEqual(['db1', 'db3', 'db2']);
 });
 
-test('A13.3 S6 a member whose data folder is lost waits for it under its name for ever; replaced, it is over', () => {
+test('A13.3 S6 a member with a lost data directory waits for it indefinitely, until it is replaced', () => {
   const set = play(replace('orders-1'));
   const lost = { stage: 'planned', serviceId: null, activated: null, deployedVersion: null } as const;
   const [request] = set.requests;
@@ -499,13 +499,13 @@ test('A13.3 S6 a member whose data folder is lost waits for it under its name fo
   expect(set.state.retries).toEqual([]);
 });
 
-test('A13.3 S5 S4 a configuration that is lost with its primary takes the old member back in: it leaves again, and nothing of it goes before', () => {
+test('A13.3 S5 S4 if a failover loses the removal, the old member is removed again before anything is deleted', () => {
   const set = play(replace('orders-1'), desired({}, 7), hostsUpTo(8));
   let before = set.config;
   while (!set.pass().startsWith('remove orders-1 from the replica set')) before = set.config;
   set.pass();
   expect(set.state.retired).toHaveLength(1);
-  // The new primary never had it. Its own version is newer all the same.
+  // The new primary never had that configuration, but its own version is newer.
   set.config = { ...before, version: set.config.version + 1 };
   const lines: string[] = [];
   for (let pass = 0; pass < 12; pass++) {
@@ -524,7 +524,7 @@ test('A13.3 S5 S4 a configuration that is lost with its primary takes the old me
   expect(set.state.ended).toMatchObject([{ state: 'Succeeded' }]);
 });
 
-test('A6.2 A13.3 routers hear of a config server that takes another’s place once: when the place is free', () => {
+test('A6.2 A13.3 routers learn of a replaced config server once, when its position is free', () => {
   const set = new Play(desired());
   const members = set.state.members.map((m) => ({ ...m, role: 'configServer' as const }));
   const [first, old] = members as [MemberState, MemberState];
@@ -536,7 +536,7 @@ test('A6.2 A13.3 routers hear of a config server that takes another’s place on
   );
   const before = 'orders/db1:27017,db2:27017,db3:27017';
   expect(lists).toEqual([before, before, before]);
-  // Nor of one whose runtime is made anew: it is a member all the while.
+  // Recreating a runtime does not change the list, because the member stays in its set.
   const anew = members.map((m) => (m === old ? { ...m, stage: 'planned' as const, serviceId: null } : m));
   expect(configServerList({ members: anew })).toBe(before);
   const without = members.filter((m) => m !== old);
