@@ -83,17 +83,19 @@ export function summarize(database: Database): Summary {
   const label = labelOf(database);
   const blocks = blocksOf(status).map(({ message }) => message);
   const problems = (status.health?.problems ?? []).flatMap((one) => (one.expected ? [] : one.message));
-  const message =
-    label === 'Reconciling' && status.phase === 'Ready'
-      ? 'the latest change has not been reconciled yet'
-      : ((label === 'Blocked' ? blocks[0] : undefined) ??
-        status.message ??
-        'waiting for the first reconcile');
+  const message = messageOf(label, status, blocks[0]);
   const details = [...new Set([...problems, ...blocks])].filter(
     (text, _, all) =>
       ![message, ...all.filter((other) => other !== text)].some((said) => said.includes(text)),
   );
   return { label, message, details, warnings: warningsOf(status) };
+}
+
+function messageOf(label: StatusLabel, { phase, message }: Partial<MongoDBStatus>, block = ''): string {
+  if (label === 'Reconciling' && phase === 'Ready') return 'the latest change has not been reconciled yet';
+  // The message of an earlier release describes the wait, also once that is a block.
+  if (label === 'Blocked' && !message?.includes(block)) return block;
+  return message ?? 'waiting for the first reconcile';
 }
 
 /** Backups are not expected to work until the database is Ready. */
