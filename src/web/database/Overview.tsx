@@ -8,7 +8,7 @@ import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
 import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';
 import { Charts } from './Charts.tsx';
 import type { DatabaseProps } from './rights.ts';
-import { NextSteps } from './Status.tsx';
+import { Findings, NextSteps } from './Status.tsx';
 import { Topology } from './Topology.tsx';
 
 function toneOf(condition: Condition): Tone {
@@ -17,34 +17,31 @@ function toneOf(condition: Condition): Tone {
   return condition.type === 'Ready' ? 'warn' : 'neutral';
 }
 
-const lines = (texts: readonly string[]): ReactNode => texts.map((text) => <div key={text}>{text}</div>);
-
 export function Overview({ database }: DatabaseProps): ReactNode {
   const { conditions = [] } = database.status ?? {};
   const summary = summarize(database);
   const { label, message, details, warnings } = summary;
   const urgent = needsAttention(label);
-  const warningNotice = warnings.length > 0 && (
-    <Notice tone="warn" title="Warnings">
-      {lines(warnings)}
-    </Notice>
-  );
+  const warningList = <Findings title="Warnings" tone="warn" texts={warnings} />;
   return (
     <>
       {label !== 'Ready' && (
-        <Notice
-          tone={labelTone(label)}
-          title={label}
-          actions={<Link href={databaseUrl(database.metadata, 'activity')}>See what Belay is doing</Link>}
-        >
-          {lines([message, ...details])}
-        </Notice>
+        <div className="headline">
+          <Notice
+            tone={labelTone(label)}
+            title={label}
+            actions={<Link href={databaseUrl(database.metadata, 'activity')}>See what Belay is doing</Link>}
+          >
+            {message}
+          </Notice>
+        </div>
       )}
-      {!urgent && warningNotice}
+      {!urgent && warningList}
       <NextSteps steps={nextSteps(database)} />
+      <Findings title="Details" tone={labelTone(label)} texts={details} />
       <Adoption database={database} />
       <Topology database={database} />
-      {urgent && warningNotice}
+      {urgent && warningList}
       {!isWatched(database) && <Charts database={database} />}
       <Card title="Conditions">
         <Table

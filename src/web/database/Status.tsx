@@ -3,7 +3,7 @@ import { Group } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { formatCount } from '../../base/units.ts';
 import type { NextStep, StatusLabel } from '../../model/summary.ts';
-import { capitalize, labelTone } from '../ui/format.ts';
+import { capitalize, labelTone, type Tone } from '../ui/format.ts';
 import { Card, Copyable, Pill } from '../ui/parts.tsx';
 
 export const StatusBadge = ({ label, warnings }: { label: StatusLabel; warnings: number }): ReactNode => (
@@ -26,6 +26,26 @@ export const NextSteps = ({ steps }: { steps: readonly NextStep[] }): ReactNode 
             </div>
             {command && <Copyable text={command} />}
           </li>
+        ))}
+      </ul>
+    </Card>
+  );
+
+/** Plainer than a notice, so that only the status stands out. */
+export const Findings = ({
+  title,
+  tone,
+  texts,
+}: {
+  title: string;
+  tone: Tone;
+  texts: readonly string[];
+}): ReactNode =>
+  texts.length > 0 && (
+    <Card title={title}>
+      <ul className="findings" data-tone={tone}>
+        {texts.map((text) => (
+          <li key={text}>{text}</li>
         ))}
       </ul>
     </Card>
