@@ -3,8 +3,6 @@ import type { MongoDB, MongoDBType } from './kinds/mongodb.ts';
 import type { Phase } from './meta.ts';
 import { isUnhealthy, type StatusLabel, type Summary, summarize } from './summary.ts';
 
-export { isProblem } from './summary.ts';
-
 /** Most urgent first. */
 export const HEALTH_LEVELS = ['unhealthy', 'warning', 'changing', 'healthy', 'suspended'] as const;
 export type HealthLevel = (typeof HEALTH_LEVELS)[number];

@@ -4,12 +4,16 @@ import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import { BelayError } from '../../base/error.ts';
-import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
+import type { NewObject, ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import type { Operation } from '../../model/index.ts';
 import { isDnsName, validate } from '../../model/index.ts';
 import { isMap } from '../../model/paths.ts';
-import { OPERATION_TARGET_LABEL } from '../../mongodb/effects/core/names.ts';
+import {
+  OPERATION_FINALIZER,
+  OPERATION_TARGET_LABEL,
+  REQUESTED_BY_ANNOTATION,
+} from '../../mongodb/effects/core/names.ts';
 import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
 import {
   desiredFrom,
@@ -21,6 +25,7 @@ import {
 import type { ApiDeps } from '../deps.ts';
 import { OPERATIONS_KEPT, OPERATIONS_OPEN } from '../limits.ts';
 import { invalid } from './admission.ts';
+import { annotationsOf } from './annotations.ts';
 import { existingNames } from './existingNames.ts';
 import { refuseWatched } from './watched.ts';
 
@@ -84,6 +89,35 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
   if (never !== null)
     throw new BelayError('Refused', `${operation.spec.type} of ${key.name}: ${never}`, { retry: 'never' });
   return { operation, cluster };
+}
+
+export function newOperation(
+  { operation, cluster }: AdmittedOperation,
+  who: string,
+): NewObject & Pick<Operation, 'spec'> {
+  const { metadata, spec, kind } = operation;
+  const { annotations } = annotationsOf(operation, [], null);
+  const status: NonNullable<Operation['status']> = {
+    observedGeneration: 1,
+    conditions: [],
+    warnings: [],
+    state: 'Waiting',
+    message: 'starts at the next reconcile',
+    completedMembers: [],
+    cancellable: true,
+    cancelRequested: false,
+    requestedBy: who,
+  };
+  return {
+    kind,
+    namespace: metadata.namespace,
+    name: metadata.name,
+    spec,
+    labels: { ...metadata.labels, [OPERATION_TARGET_LABEL]: cluster.metadata.name },
+    annotations: { ...annotations, [REQUESTED_BY_ANNOTATION]: who },
+    finalizers: [OPERATION_FINALIZER],
+    status,
+  };
 }
 
 const asStored = ({ kind, metadata, spec }: Operation): StoredObject<'Operation'> => ({

@@ -9,11 +9,10 @@ import { knownStatus } from '../../mongodb/plan/index.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, notFound, parse } from './errors.ts';
-import { databaseOf } from './objects.ts';
+import { databaseOf, memberOf } from './objects.ts';
 import { deploymentName, type Project } from './projects.ts';
 import { derivedId } from './records.ts';
 import { type ProjectCall, type ProjectRoute, page } from './route.ts';
-import { memberOf } from './status.ts';
 
 export type Entity = Json & { readonly id: string };
 

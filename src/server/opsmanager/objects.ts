@@ -3,9 +3,11 @@
 import type { Problem } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
+import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { knownStatus } from '../../mongodb/plan/index.ts';
 import { managerOf } from '../admission/managed.ts';
-import type { Project } from './projects.ts';
+import type { ProcessAddress, Project } from './projects.ts';
 
 /** For selecting. Only the manager annotation proves ownership. */
 export const PROJECT_LABEL = 'belay.dev/project';
@@ -39,6 +41,12 @@ export const databaseOf = (
   store: Pick<Store, 'get'>,
   project: Project,
 ): Promise<StoredObject<'MongoDB'> | null> => ownObject(store, project, 'MongoDB', project.database);
+
+export const memberOf = (
+  database: StoredObject | null,
+  { hostname, port }: ProcessAddress,
+): MemberStatus | undefined =>
+  knownStatus(database?.status)?.members.find((member) => member.host === hostname && member.port === port);
 
 export async function ownObjects<Kind extends string>(
   store: Store,

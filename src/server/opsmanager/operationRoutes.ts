@@ -9,8 +9,7 @@ import { hasEnded, isAbout } from '../../mongodb/effects/core/operationObjects.t
 import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { isUnfinished } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { changeObject, deleteObject } from '../admission/objects.ts';
-import { admitOperation, completed, pruneOperations } from '../admission/operationDocuments.ts';
-import { newOperation } from '../rest/operationHandlers.ts';
+import { admitOperation, completed, newOperation, pruneOperations } from '../admission/operationDocuments.ts';
 import { presentObject } from '../rest/present.ts';
 import type { Json } from '../rest/routes.ts';
 import { ApiError, invalidRequest, notFound, parse } from './errors.ts';

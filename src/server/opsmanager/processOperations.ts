@@ -12,13 +12,13 @@ import {
   admitOperation,
   completed,
   deletionOf,
+  newOperation,
   pruneOperations,
   sceneOf,
 } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ignoring } from '../drills/objects.ts';
-import { newOperation } from '../rest/operationHandlers.ts';
-import { databaseOf, managerFor, metadataFor } from './objects.ts';
+import { databaseOf, managerFor, memberOf, metadataFor } from './objects.ts';
 import {
   describeRequests,
   operationsOf,
@@ -29,7 +29,6 @@ import {
 } from './processRequests.ts';
 import type { ProcessAddress, ProcessRequest, Project, ProjectStatus } from './projects.ts';
 import { derivedId } from './records.ts';
-import { memberOf } from './status.ts';
 
 /** One Operation and the requests that it fulfils. */
 interface Job {

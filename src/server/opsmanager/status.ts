@@ -3,14 +3,14 @@ import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import type { Health } from '../../model/kinds/health.ts';
-import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
 import { activityOf, blocksOf, isUnhealthy, nextStepText, summarize } from '../../model/summary.ts';
 import { userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
-import { databaseOf, ownObject } from './objects.ts';
+import { databaseOf, memberOf, ownObject } from './objects.ts';
 import { describeRequests, operationsOf, pendingRequests } from './processRequests.ts';
 import type { ProcessAddress, Project } from './projects.ts';
 import { isSuspendedOutsideConfig } from './suspension.ts';
@@ -111,12 +111,6 @@ const isObserved = ({ metadata, status }: StoredObject): boolean =>
   numberAt(status, 'observedGeneration') === metadata.generation;
 const isStopped = (database: StoredObject | null): boolean =>
   database === null || (database.spec as MongoDBSpec).suspend;
-
-export const memberOf = (
-  database: StoredObject | null,
-  { hostname, port }: ProcessAddress,
-): MemberStatus | undefined =>
-  knownStatus(database?.status)?.members.find((member) => member.host === hostname && member.port === port);
 
 export function automationStatus(observation: ProjectObservation): AutomationStatus {
   const { project, database, suspendedOutsideConfig } = observation;

@@ -1,24 +1,19 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
-import type { NewObject, StoredObject } from '../../engine/store.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type MongoDBSpec, type Operation } from '../../model/index.ts';
 import { remedyText } from '../../model/remedy.ts';
-import {
-  CANCEL_ANNOTATION,
-  OPERATION_FINALIZER,
-  OPERATION_TARGET_LABEL,
-  REQUESTED_BY_ANNOTATION,
-} from '../../mongodb/effects/core/names.ts';
+import { CANCEL_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../mongodb/plan/index.ts';
-import { annotationsOf } from '../admission/annotations.ts';
 import { authorizeDocument, authorizeTarget } from '../admission/namespaceAccess.ts';
 import { changeObject } from '../admission/objects.ts';
 import {
   type AdmittedOperation,
   admitOperation,
   completed,
+  newOperation,
   pruneOperations,
 } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -71,35 +66,6 @@ function refuseKeyChange(document: unknown, namespace: string): void {
     retry: 'never',
     fix: `send an Operation of namespace ${namespace}, or omit kind and namespace`,
   });
-}
-
-export function newOperation(
-  { operation, cluster }: AdmittedOperation,
-  who: string,
-): NewObject & Pick<Operation, 'spec'> {
-  const { metadata, spec, kind } = operation;
-  const { annotations } = annotationsOf(operation, [], null);
-  const status: NonNullable<Operation['status']> = {
-    observedGeneration: 1,
-    conditions: [],
-    warnings: [],
-    state: 'Waiting',
-    message: 'starts at the next reconcile',
-    completedMembers: [],
-    cancellable: true,
-    cancelRequested: false,
-    requestedBy: who,
-  };
-  return {
-    kind,
-    namespace: metadata.namespace,
-    name: metadata.name,
-    spec,
-    labels: { ...metadata.labels, [OPERATION_TARGET_LABEL]: cluster.metadata.name },
-    annotations: { ...annotations, [REQUESTED_BY_ANNOTATION]: who },
-    finalizers: [OPERATION_FINALIZER],
-    status,
-  };
 }
 
 /** Idempotent. Throws `Refused` if the operation has finished. */
