@@ -82,7 +82,11 @@ export function summarize(database: Database): Summary {
   const { status = {} } = database;
   const label = labelOf(database);
   const blocks = blocksOf(status).map(({ message }) => message);
-  const problems = (status.health?.problems ?? []).flatMap((one) => (one.expected ? [] : one.message));
+  // A block about a replica set says more than its outage.
+  const blockedSets = blocksOf(status).flatMap(({ replicaSet }) => replicaSet ?? []);
+  const problems = (status.health?.problems ?? [])
+    .filter(({ expected, replicaSet = '' }) => !expected && !blockedSets.includes(replicaSet))
+    .map(({ message }) => message);
   const message = messageOf(label, status, blocks[0]);
   const details = [...new Set([...problems, ...blocks])].filter(
     (text, _, all) =>

@@ -108,13 +108,18 @@ function Impact({ steps }: { steps: readonly PlanStep[] }): ReactNode {
   );
 }
 
-export const Votes = ({ voters, healthyVoters, needed }: VotesRow): ReactNode => (
+export const Votes = ({
+  voters,
+  healthyVoters,
+  needed,
+  state = 'up',
+}: VotesRow & { state?: 'up' | 'healthy' }): ReactNode => (
   <span className="votes small" data-tone={healthyVoters < needed ? 'bad' : 'good'}>
     {[...Array(voters).keys()].map((vote) => (
       <i key={vote} data-up={vote < healthyVoters} />
     ))}
     <span className="muted">
-      {healthyVoters} of {voters} voters up, majority {needed}
+      {healthyVoters} of {voters} voters {state}, majority {needed}
     </span>
   </span>
 );

@@ -3,6 +3,7 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { formatDuration } from '../../base/units.ts';
 import type { MemberStatus } from '../../model/index.ts';
+import type { Health } from '../../model/kinds/health.ts';
 import { memberNote, summarize } from '../../model/summary.ts';
 import { Votes } from '../change/PlanView.tsx';
 import { type Job, JobDialog } from '../change/Review.tsx';
@@ -18,6 +19,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
     members = [],
     replicaSets = [],
     balancer,
+    health,
     featureCompatibilityVersion: fcv,
   } = database.status ?? {};
   const { operate, edit } = useRights(database);
@@ -48,6 +50,7 @@ export function Topology({ database }: DatabaseProps): ReactNode {
     <ul className="members">
       {group.map((member) => (
         <Member
+          tone={toneOf(member, health)}
           key={member.name}
           member={member}
           note={memberNote(database, summary, member)}
@@ -83,7 +86,9 @@ export function Topology({ database }: DatabaseProps): ReactNode {
             <h3>
               {ROLES[role]} <span className="muted">{name}</span>
             </h3>
-            {voters > 0 && <Votes voters={voters} healthyVoters={healthyVoters} needed={majority} />}
+            {voters > 0 && (
+              <Votes voters={voters} healthyVoters={healthyVoters} needed={majority} state="healthy" />
+            )}
           </div>
           {cards(members.filter((member) => member.replicaSet === name && member.role !== 'router'))}
         </div>
@@ -95,18 +100,25 @@ export function Topology({ database }: DatabaseProps): ReactNode {
 
 const STAGES: Readonly<Record<string, string>> = { imported: 'provisioned', reloading: 'restarting' };
 
-function toneOf({ health, stage, state, maintenance }: MemberStatus): Tone {
+function toneOf(
+  { name, health, stage, state, maintenance }: MemberStatus,
+  overall: Health | undefined,
+): Tone {
   if (stage === 'suspended' || stage === 'planned') return 'neutral';
   if (health === 'healthy') return state === 'PRIMARY' ? 'info' : 'good';
-  return stage === 'active' && maintenance === undefined ? 'bad' : 'warn';
+  // A survivor of a lost majority is unhealthy, but has no fault of its own.
+  const isFaulty = overall?.problems.some(({ expected, members }) => !expected && members.includes(name));
+  return (isFaulty ?? (stage === 'active' && maintenance === undefined)) ? 'bad' : 'warn';
 }
 
 function Member({
   member,
+  tone,
   note,
   menu,
 }: {
   member: MemberStatus;
+  tone: Tone;
   note: string | undefined;
   menu: ReactNode;
 }): ReactNode {
@@ -132,13 +144,13 @@ function Member({
     member.health === 'unhealthy' && stage === 'active' && 'unhealthy',
   ];
   return (
-    <li data-tone={toneOf(member)} aria-label={name}>
+    <li data-tone={tone} aria-label={name}>
       <div className="spread">
         <strong>{name}</strong>
         {menu}
       </div>
       <div className="spread">
-        <Pill tone={toneOf(member)}>
+        <Pill tone={tone}>
           {state ?? (stage === 'active' ? member.health : (STAGES[stage ?? ''] ?? stage))?.toUpperCase()}
         </Pill>
         {state === 'SECONDARY' && (

@@ -44,7 +44,8 @@ test.skipIf(postgresMissing() !== undefined)(
 
     // The lease epochs of the dump are current, so only the agent's mark shows the loss.
     await restart(restore);
-    expect(await db.blocked('StoreRolledBack')).toContain('belay state adopt');
+    await db.blocked('StoreRolledBack');
+    expect((await db.status()).remedies?.[0]?.description).toContain('belay state adopt');
     expect(await readyz()).toMatchObject({ status: 'ok', rolledBack: true, leases: 0 });
     expect(await stack.run(...adopt)).toContain('paused mongodb default/orders');
     await db.blocked('Paused');
@@ -54,7 +55,8 @@ test.skipIf(postgresMissing() !== undefined)(
 
     // The same dump again, under the running control plane.
     restore();
-    expect(await db.blocked('StoreRolledBack')).toContain('restart');
+    await db.blocked('StoreRolledBack');
+    expect((await db.status()).remedies?.[0]?.description).toContain('restart');
     expect(await readyz()).toMatchObject({ status: 'not ready', store: 'StoreRolledBack' });
     await stack.run(...adopt);
     await restart();
