@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type MemberItem, makeSigningRequest } from '../src/channel/index.ts';
-import type { Store, StoredObject } from '../src/engine/store.ts';
+import type { Store } from '../src/engine/store.ts';
 import { DEFAULT_VERSION, type MongoDBSpec, validate } from '../src/model/index.ts';
 import { UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
@@ -175,7 +175,7 @@ async function fillUser(
   want: Desired,
   state: State,
 ): Promise<State['users'][number]> {
-  const object: StoredObject = await store.create({
+  const object = await store.create({
     kind: 'MongoDBUser',
     namespace: 'default',
     name: `${clusterName(index)}-app`,

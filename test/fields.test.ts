@@ -23,7 +23,6 @@ import {
   type MongoDBStatus,
   type Topology,
 } from '../src/model/index.ts';
-import type { Restore } from '../src/model/kinds/backup.ts';
 import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
 import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
@@ -55,7 +54,7 @@ interface Subject {
   readonly kind: string;
   readonly spec: Loose;
   /** What the code that acts on the object derives from it. */
-  readonly effect: (object: StoredObject) => unknown;
+  effect(object: StoredObject): unknown;
   readonly warns?: readonly string[];
   /** A path stands for all fields below it. */
   readonly refused?: readonly string[];
@@ -166,7 +165,7 @@ beforeAll(async () => {
 afterAll(() => api.close());
 
 /** Per-member settings count only where the planner reads them: in the member groups. */
-function databaseEffect(object: StoredObject): unknown {
+function databaseEffect(object: StoredObject<'MongoDB'>): unknown {
   const { metadata, spec } = object;
   const desired = desiredFrom({ metadata, spec: spec as MongoDBSpec });
   const perMember = {
@@ -189,7 +188,7 @@ function databaseEffect(object: StoredObject): unknown {
     lockLimits: limits,
     watch: valueAt(spec, ['watch']),
     groups: groupsOf(desired),
-    drill: scheduledDrill(object as StoredObject<'MongoDB'>),
+    drill: scheduledDrill(object),
     restore,
   };
 }
@@ -201,8 +200,12 @@ async function hostEffect({ spec }: StoredObject): Promise<unknown> {
   const { store } = api.deps;
   await ((await store.get(key)) === null ? store.create({ ...key, spec }) : store.update(key, { spec }));
   await expect.poll(() => api.control.engine.informer.get(key)?.spec).toEqual(spec);
-  const object = stored('MongoDB', { type: 'ReplicaSet', members: 3, version: '8.0.32-14' });
-  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
+  const object = stored('MongoDB', {
+    type: 'ReplicaSet',
+    members: 3,
+    version: '8.0.32-14',
+  }) as StoredObject as StoredObject<'MongoDB'>;
+  const desired = desiredFrom(object);
   const state = initialState(desired);
   const observed = await api.deps.provider.look({ object, desired, state });
   return placeAll({ observed, desired, state, now: 0 }, state.members);
@@ -304,7 +307,7 @@ const SUBJECTS: readonly Subject[] = [
       passwordSecretKeyRef: { name: 'app' },
       roles: [{ name: 'read', db: 'shop' }],
     },
-    effect: async (user) => [
+    effect: async (user: StoredObject<'MongoDBUser'>) => [
       clusterKeyOf(user),
       await new UserSecrets(api.control.secrets).desired(user, true),
     ],
@@ -320,7 +323,7 @@ const SUBJECTS: readonly Subject[] = [
       encryption: { passwordSecretKeyRef: { name: 'password' } },
     },
     variants: [{ type: 'Filesystem', path: '/mnt/backups' }],
-    effect: (storage) => [
+    effect: (storage: StoredObject<'BackupStorage'>) => [
       folderOf(
         { prefix: '', path: '/', ...(storage.spec as object) } as unknown as BackupStorage['spec'],
         'db',
@@ -333,15 +336,15 @@ const SUBJECTS: readonly Subject[] = [
     title: 'Backup',
     kind: 'Backup',
     spec: { mongodbResourceRef: { name: 'orders' } },
-    effect: (backup) => [databaseKeyOf(backup), backupEffect(backup.spec)],
+    effect: (backup: StoredObject<'Backup'>) => [databaseKeyOf(backup), backupEffect(backup.spec)],
     refused: ['mongodbResourceRef.namespace'],
   },
   {
     title: 'Restore',
     kind: 'Restore',
     spec: { mongodbResourceRef: { name: 'orders' }, backup: 'nightly' },
-    effect: (restore) => [
-      restoreTarget(restore.metadata.namespace, restore.spec as Restore['spec']),
+    effect: (restore: StoredObject<'Restore'>) => [
+      restoreTarget(restore.metadata.namespace, restore.spec),
       observeRestores({ get: () => null } as unknown as Informer, restore, [restore]),
     ],
   },

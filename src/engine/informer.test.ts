@@ -27,6 +27,8 @@ test('existing and new objects are found by key and by uid', async () => {
   await settle();
   expect(informer.get(key('early'))?.metadata.name).toBe('early');
   expect(informer.byUid(late.metadata.uid)?.metadata.name).toBe('late');
+  expect(informer.byUid(late.metadata.uid, 'Toy')?.metadata.name).toBe('late');
+  expect(informer.byUid(late.metadata.uid, 'Host')).toBeNull();
   await store.update(key('early'), { spec: { n: 2 } });
   await settle();
   expect(informer.get(key('early'))?.spec).toEqual({ n: 2 });

@@ -27,8 +27,8 @@ export interface AnyPlan<Step extends AnyStep> {
   readonly retryAt?: Millis;
 }
 
-export interface Subject<Desired, State> {
-  readonly object: StoredObject;
+export interface Subject<Desired, State, Kind extends string = string> {
+  readonly object: StoredObject<Kind>;
   readonly desired: Desired;
   readonly state: State;
 }
@@ -55,25 +55,32 @@ export interface Report {
   readonly secretPrefixesToDelete: readonly string[];
 }
 
-export interface Provider<Desired, State, Observed, Step extends AnyStep, Result> {
-  readonly kind: string;
+export interface Provider<
+  Desired,
+  State,
+  Observed,
+  Step extends AnyStep,
+  Result,
+  Kind extends string = string,
+> {
+  readonly kind: Kind;
   /** Added to each object before its first effect. */
   readonly finalizer: string;
-  desired(object: StoredObject): Desired;
-  initialState(object: StoredObject, desired: Desired): Promise<State>;
+  desired(object: StoredObject<Kind>): Desired;
+  initialState(object: StoredObject<Kind>, desired: Desired): Promise<State>;
   /** Converts persisted state, possibly from an earlier release, to the current shape. */
   migrateState?(value: unknown): State;
   /** Overrides REQUEUE_PENDING and REQUEUE_CONVERGED. */
   intervals?(desired: Desired): { readonly pendingInterval: Millis; readonly convergedInterval: Millis };
   /** Defers reconciling, for example while agents reconnect after startup. */
-  deferUntil?(subject: Subject<Desired, State>): Millis | null;
+  deferUntil?(subject: Subject<Desired, State, Kind>): Millis | null;
   /** The cached inputs of `observe`, compared by reference to skip an unchanged reconcile. Null: do not skip. */
-  cachedInputs?(subject: Subject<Desired, State>): readonly unknown[] | null;
+  cachedInputs?(subject: Subject<Desired, State, Kind>): readonly unknown[] | null;
   /** `fresh` precedes an effect and bypasses caches. Each source needs its own timeout. */
-  observe(subject: Subject<Desired, State>, fresh: boolean): Promise<Observed>;
+  observe(subject: Subject<Desired, State, Kind>, fresh: boolean): Promise<Observed>;
   /** Updates the state from an observation. Returns the same object if nothing changed. */
-  advance(subject: Subject<Desired, State>, observed: Observed, now: Millis): State;
-  plan(subject: Subject<Desired, State>, observed: Observed, now: Millis): AnyPlan<Step>;
+  advance(subject: Subject<Desired, State, Kind>, observed: Observed, now: Millis): State;
+  plan(subject: Subject<Desired, State, Kind>, observed: Observed, now: Millis): AnyPlan<Step>;
   /** With the kind, identifies the step in the journal. */
   target(step: Step): string;
   /** By default, every step is retried under its original id. */
@@ -88,24 +95,28 @@ export interface Provider<Desired, State, Observed, Step extends AnyStep, Result
   guard(
     step: Step,
     observed: Observed,
-    subject: Subject<Desired, State>,
+    subject: Subject<Desired, State, Kind>,
     stepId: string,
     now: Millis,
   ): { readonly reason: string; readonly detail: string } | null;
   /** The maintenance locks that the step needs. */
-  disruptions?(step: Step, observed: Observed, subject: Subject<Desired, State>): readonly LockRequest[];
+  disruptions?(
+    step: Step,
+    observed: Observed,
+    subject: Subject<Desired, State, Kind>,
+  ): readonly LockRequest[];
   /** Ids of disruptions in progress; their locks stay held. */
-  locksInUse?(subject: Subject<Desired, State>): readonly string[];
+  locksInUse?(subject: Subject<Desired, State, Kind>): readonly string[];
   /** Must be idempotent or deduplicated by step id. May throw BelayError. */
   perform(
     step: Step,
-    subject: Subject<Desired, State>,
+    subject: Subject<Desired, State, Kind>,
     context: { readonly stepId: string; readonly fence: Fence; readonly observed: Observed },
   ): Promise<Performed<Result>>;
   applyOutcome(state: State, step: Step, stepId: string, outcome: Outcome<Result>, now: Millis): State;
   /** The only source of status and events. */
   report(
-    subject: Subject<Desired, State>,
+    subject: Subject<Desired, State, Kind>,
     observed: Observed,
     plan: AnyPlan<Step>,
     before: unknown,

@@ -1,5 +1,7 @@
 import type { z } from 'zod';
 import type { Problem } from '../base/error.ts';
+// A module can be augmented only if it is part of the program.
+import '../base/objectTypes.ts';
 import {
   type Backup,
   type BackupStorage,

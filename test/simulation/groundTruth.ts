@@ -181,10 +181,10 @@ function quorumNow(sim: Simulation, set: Part): TrueQuorum | null {
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** All objects of a kind as they are in the store now. */
-export const objectsOf = (sim: Simulation, kind: string): readonly StoredObject[] =>
+export const objectsOf = <Kind extends string>(sim: Simulation, kind: Kind): readonly StoredObject<Kind>[] =>
   once(sim.queryCache?.objects, kind, () =>
     [...sim.installation.disk.objects.values()].filter((object) => object.kind === kind),
-  );
+  ) as readonly StoredObject<Kind>[];
 
 export const clusterNamed = (sim: Simulation, name: string): StoredObject | null =>
   objectsOf(sim, 'MongoDB').find((object) => object.metadata.name === name) ?? null;

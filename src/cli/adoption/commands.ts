@@ -1,10 +1,11 @@
 /** Ends or resumes an adoption. */
+
 import { belay } from '../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
 import { confirm } from '../backup/confirm.ts';
 import { remove } from '../commands/delete.ts';
 import { type OperationOptions, requestOperation } from '../commands/operations.ts';
-import { type ApiObject, objectPath } from '../connection/client.ts';
+import { getObject } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { inLine, table } from '../display/output.ts';
 
@@ -12,8 +13,8 @@ type Options = OperationOptions & { readonly yes: boolean };
 type Adoption = NonNullable<MongoDBStatus['adoption']>;
 
 export async function finish(context: Context, name: string, options: Options): Promise<void> {
-  const object = await context.client.get<ApiObject>(objectPath('mongodb', context.namespace, name));
-  const { adoption, connectionString } = (object.status ?? {}) as Partial<MongoDBStatus>;
+  const object = await getObject(context.client, 'mongodb', context.namespace, name);
+  const { adoption, connectionString } = object.status ?? {};
   if (adoption?.stage === 'AwaitingFinish') {
     if (!context.quiet) context.terminal.err(clientsText(adoption));
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;

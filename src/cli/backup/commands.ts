@@ -5,14 +5,21 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import { API_VERSION } from '../../model/meta.ts';
-import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import type { Loose } from '../../model/paths.ts';
 import { type Candidate, selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
 import { selectSnapshot } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { untilReady } from '../commands/apply.ts';
 import { print } from '../commands/get.ts';
 import { showPlans } from '../commands/plan.ts';
-import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
+import {
+  type ApiList,
+  type ApiObject,
+  getObject,
+  listAll,
+  type ObjectOf,
+  objectPath,
+} from '../connection/client.ts';
 import { type Context, kindOf } from '../context.ts';
 import { type Action, flag, type Options, text } from '../definitions/options.ts';
 import { inLine } from '../display/output.ts';
@@ -48,11 +55,16 @@ async function runJob(context: Context, document: Loose, options: Options): Prom
   return flag(options, 'wait') ? finishJob(context, job, timeoutOf(options)) : show(context, job, 'created');
 }
 
-const read = ({ client, namespace }: Context, plural: string, name: string): Promise<ApiObject> =>
-  client.get(objectPath(plural, namespace, name));
+type Job = ApiObject<'Backup' | 'Restore'>;
+
+const read = <Plural extends string>(
+  { client, namespace }: Context,
+  plural: Plural,
+  name: string,
+): Promise<ObjectOf<Plural>> => getObject(client, plural, namespace, name);
 
 /** Backups can outlive their database. */
-const findDatabase = (context: Context, name: string): Promise<ApiObject | null> =>
+const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoDB'> | null> =>
   read(context, 'mongodb', name).catch((error: unknown) => {
     if (error instanceof BelayError && error.code === 'NotFound') return null;
     throw error;
@@ -60,7 +72,7 @@ const findDatabase = (context: Context, name: string): Promise<ApiObject | null>
 
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
   const time = text(options, 'time');
-  const backups = await listAll(context.client, objectPath('backups', context.namespace));
+  const backups = await listAll(context.client, 'backups', context.namespace);
   const source = await findDatabase(context, database);
   const candidates = backups.map(({ metadata, status = {} }): Candidate => ({ name: metadata.name, status }));
   // The server looks for the files of a Missing backup again.
@@ -122,7 +134,7 @@ async function drill(context: Context, options: Options, [database = '']: readon
   if (collection === undefined && (filter ?? minCount) !== undefined)
     throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
   await chooseBackup(context, database, options);
-  const { cron: _, ...defaults } = mapAt(await findDatabase(context, database), 'spec', 'backup', 'drill');
+  const { cron: _, ...defaults } = (await findDatabase(context, database))?.spec.backup?.drill ?? {};
   const query = collection === undefined ? undefined : { collection, filter, minCount };
   const given = Object.entries({ backup, query, hosts, memory, timeLimit }).filter(
     ([, value]) => value !== undefined,
@@ -165,7 +177,7 @@ async function undoRestore(
   [undo = '']: readonly string[],
 ): Promise<void> {
   const { spec } = await read(context, 'restores', undo);
-  await runRestore(context, textAt(spec, 'mongodbResourceRef', 'name') ?? '', options, { undo });
+  await runRestore(context, spec.mongodbResourceRef.name, options, { undo });
 }
 
 async function runRestore(context: Context, database: string, options: Options, spec: Loose): Promise<void> {
@@ -190,7 +202,7 @@ async function clone(
   [source = '', name = '']: readonly string[],
 ): Promise<void> {
   const backup = await chooseBackup(context, source, options);
-  const type = textAt((await read(context, 'backups', backup.name)).spec, 'type');
+  const { type } = (await read(context, 'backups', backup.name)).spec;
   const spec = specForBackup(
     { type, status: backup.status },
     options['members'] as number | undefined,
@@ -207,11 +219,11 @@ async function clone(
   });
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
-  const restores = await listAll(context.client, objectPath('restores', context.namespace));
+  const restores = await listAll(context.client, 'restores', context.namespace);
   const result = restores.find(
     ({ metadata }) => metadata.name === `${name}-clone-${database.metadata.uid?.slice(0, 8)}`,
   );
-  if (!context.quiet && result !== undefined) context.terminal.err(textAt(result.status, 'message') ?? '');
+  if (!context.quiet && result !== undefined) context.terminal.err(result.status?.message ?? '');
   await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
 }
 
@@ -221,19 +233,24 @@ async function scan(
   storage: string,
   action: string,
   query: Readonly<Record<string, string>> = {},
-): Promise<readonly ApiObject[]> {
+): Promise<readonly ApiObject<'Backup'>[]> {
   const path = `${objectPath('backupstorages', namespace, storage)}/${action}`;
-  return (await client.request<ApiList>(method, path, { query, signal: AbortSignal.timeout(SCAN_TIMEOUT) }))
-    .items;
+  return (
+    await client.request<ApiList<ApiObject<'Backup'>>>(method, path, {
+      query,
+      signal: AbortSignal.timeout(SCAN_TIMEOUT),
+    })
+  ).items;
 }
 
-const sourceOf = ({ status }: ApiObject): string | undefined => textAt(status, 'prefix');
+const sourceOf = ({ kind, status }: Job): string | undefined =>
+  kind === 'Backup' ? status?.prefix : undefined;
 
 /** The directories of databases that share a name, as those of two installations on one storage can. */
-function ambiguousSources(backups: readonly ApiObject[]): readonly string[] {
+function ambiguousSources(backups: readonly Job[]): readonly string[] {
   const byName = Map.groupBy(
     backups,
-    ({ metadata, spec }) => `${metadata.namespace}/${textAt(spec, 'mongodbResourceRef', 'name')}`,
+    ({ metadata, spec }) => `${metadata.namespace}/${spec.mongodbResourceRef.name}`,
   );
   return [...byName.values()]
     .map((group) => [...new Set(group.flatMap((backup) => sourceOf(backup) ?? []))])
@@ -244,12 +261,11 @@ function ambiguousSources(backups: readonly ApiObject[]): readonly string[] {
 async function printJobs(
   context: Context,
   plural: string,
-  jobs: readonly ApiObject[],
+  jobs: readonly Job[],
   allNamespaces: boolean,
   none?: string,
 ): Promise<void> {
-  const timeOf = (job: ApiObject): number =>
-    Date.parse(textAt(job.status, 'startedAt') ?? job.metadata.creationTimestamp);
+  const timeOf = (job: Job): number => Date.parse(job.status?.startedAt ?? job.metadata.creationTimestamp);
   const objects = jobs.toSorted((a, b) => timeOf(a) - timeOf(b));
   const sources = plural === 'backups' ? ambiguousSources(jobs) : [];
   if (sources.length > 0 && !context.quiet)
@@ -268,19 +284,19 @@ async function printJobs(
 
 async function list(
   context: Context,
-  plural: string,
+  plural: 'backups' | 'restores',
   options: Options,
   database: string | undefined,
 ): Promise<void> {
   const storage = text(options, 'storage');
   const allNamespaces = flag(options, 'allNamespaces');
-  const all = await (storage === undefined
-    ? listAll(context.client, objectPath(plural, allNamespaces ? null : context.namespace))
+  const all: readonly Job[] = await (storage === undefined
+    ? listAll(context.client, plural, allNamespaces ? null : context.namespace)
     : scan(context, 'GET', storage, 'contents'));
   const source = text(options, 'source');
   const jobs = all
     .filter((job) => source === undefined || sourceOf(job) === source)
-    .filter(({ spec }) => database === undefined || textAt(spec, 'mongodbResourceRef', 'name') === database);
+    .filter(({ spec }) => database === undefined || spec.mongodbResourceRef.name === database);
   const none = `no ${plural}${database ? ` of ${database}` : ''} found${storage ? ` on ${storage}` : ''}`;
   await printJobs(context, plural, jobs, allNamespaces, none);
   const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;

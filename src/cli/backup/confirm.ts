@@ -2,10 +2,9 @@
 
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
-import { listAt, textAt } from '../../model/paths.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
 import { lossText, planText } from '../commands/plan.ts';
-import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
+import { type ApiObject, hasKind, listAll } from '../connection/client.ts';
 import type { Context } from '../context.ts';
 import { inLine, table } from '../display/output.ts';
 import { rowsOf } from '../display/rows.ts';
@@ -37,11 +36,9 @@ export async function confirmBackupDeletion(
   yes: boolean,
 ): Promise<void> {
   const owned: string[] = [];
-  for (const { metadata, spec } of objects.filter(({ kind }) => kind === 'Backup')) {
-    if (listAt(metadata, 'finalizers').length > 0)
-      owned.push(
-        `${metadata.namespace}/${metadata.name} of database ${textAt(spec, 'mongodbResourceRef', 'name')}`,
-      );
+  for (const { metadata, spec } of objects.filter((object) => hasKind(object, 'Backup'))) {
+    if (metadata.finalizers?.length)
+      owned.push(`${metadata.namespace}/${metadata.name} of database ${spec.mongodbResourceRef.name}`);
     else if (!context.quiet)
       context.terminal.err(`backup ${metadata.name} was imported, so its files stay on the storage`);
   }
@@ -58,8 +55,8 @@ export async function listAffectedBackups(context: Context, objects: readonly Ap
   const databases = objects.filter(({ kind }) => kind === 'MongoDB').map(({ metadata }) => metadata);
   const backups: ApiObject[] = [];
   for (const namespace of new Set(databases.map((database) => database.namespace)))
-    for (const backup of await listAll(context.client, objectPath('backups', namespace)))
-      if (databases.some(({ uid }) => uid === textAt(backup.status, 'source', 'uid'))) backups.push(backup);
+    for (const backup of await listAll(context.client, 'backups', namespace))
+      if (databases.some(({ uid }) => uid === backup.status?.source?.uid)) backups.push(backup);
   if (backups.length === 0 || context.quiet) return backups.length;
   const { headings, rows } = rowsOf('Backup', backups.slice(-MAX_LISTED), false, false, context.now());
   context.terminal.err(

@@ -9,19 +9,16 @@ import {
   SECOND,
 } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
-import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { rangeNote } from '../../mongodb/plan/protection/backup/selection.ts';
 import type { ApiObject } from '../connection/client.ts';
+import { hasKind } from '../connection/client.ts';
+import type { Column, ColumnsByKind } from '../display/columns.ts';
 import { age } from '../display/output.ts';
 
-type Read = (object: ApiObject, now: Millis) => string | undefined;
-type Pair = readonly [label: string, value: string];
+type Job = 'Backup' | 'Restore' | 'RestoreDrill';
 
-interface Column {
-  readonly title: string;
-  readonly wide: boolean;
-  readonly value: (object: ApiObject, now: Millis) => string;
-}
+type Pair = readonly [label: string, value: string];
+type Field = readonly [label: string, value: string | undefined];
 
 const moment = (time: string): string => formatMoment(Date.parse(time));
 const ago = (time: string, now: Millis): string => `${moment(time)} (${age(time, now)} ago)`;
@@ -29,159 +26,154 @@ const ago = (time: string, now: Millis): string => `${moment(time)} (${age(time,
 const range = (from: string, to: string): string =>
   `${formatMoment(Date.parse(from) + SECOND)} to ${moment(to)}`;
 
-/** A field of the status or, failing that, of the spec. */
-const field =
-  (name: string, format: (text: string, now: Millis) => string = String): Read =>
-  ({ status, spec }, now) => {
-    const value = textAt(status, name) ?? textAt(spec, name);
-    return value && format(value, now);
-  };
-const amount =
-  (name: string, format: (value: number) => string = String): Read =>
-  ({ status }) => {
-    const value = numberAt(status, name);
-    return value === undefined ? undefined : format(value);
-  };
-const ofSnapshot =
-  (name: string, format: (value: number) => string): Read =>
-  (object, now) =>
-    amount(name, format)({ ...object, status: mapAt(object.status, 'snapshot') }, now);
-const between =
-  (first: string, last: string, format: (from: string, to: string) => string): Read =>
-  ({ status }) => {
-    const [from, to] = [textAt(status, first), textAt(status, last)];
-    return from && to && format(from, to);
-  };
+const shown = <Value>(
+  value: Value | undefined,
+  format: (value: Value) => string = String,
+): string | undefined => (value === undefined ? undefined : format(value));
 
-const duration = between('startedAt', 'finishedAt', (from, to) =>
-  formatDuration(Date.parse(to) - Date.parse(from)),
-);
-const size = amount('sizeBytes', formatBytes);
-const recovery = amount('recoveryMillis', formatDuration);
-const state: Read = ({ metadata, status }) =>
-  metadata.deletionTimestamp === undefined
-    ? (textAt(status, 'problem', 'reason') ?? textAt(status, 'state') ?? 'Waiting')
-    : 'Deleting';
-/** An unusable backup has no range, even if the oplog after it is stored. */
-const restorable: Read = (object, now) =>
-  state(object, now) === 'Succeeded'
-    ? between('restoreTo', 'restorableUntil', range)(object, now)
-    : undefined;
-const location: Read = ({ spec }) =>
-  textAt(spec, 'path') ?? ['s3:/', spec['bucket'], spec['prefix']].filter(Boolean).join('/');
+function duration({ status }: ApiObject<Job>): string | undefined {
+  const { startedAt, finishedAt } = status ?? {};
+  return startedAt && finishedAt && formatDuration(Date.parse(finishedAt) - Date.parse(startedAt));
+}
 
-const column = (title: string, read: Read, wide = false): Column => ({
+function state({ kind, metadata, status }: ApiObject<Job>): string {
+  if (metadata.deletionTimestamp !== undefined) return 'Deleting';
+  return (kind === 'Backup' ? status?.problem?.reason : undefined) ?? status?.state ?? 'Waiting';
+}
+
+const location = ({ spec }: ApiObject<'BackupStorage'>): string =>
+  spec.type === 'Filesystem' ? spec.path : ['s3:/', spec.bucket, spec.prefix].filter(Boolean).join('/');
+
+const column = <Item>(
+  title: string,
+  read: (object: Item, now: Millis) => string | undefined,
+  wide = false,
+): Column<Item> => ({
   title,
   wide,
   value: (object, now) => read(object, now) || '–',
 });
-const wide = (title: string, read: Read): Column => column(title, read, true);
-const columns = (...own: readonly Column[]): readonly Column[] => [
-  column('NAME', ({ metadata }) => metadata.name),
-  ...own,
-  column('AGE', ({ metadata, status }, now) =>
-    age(textAt(status, 'startedAt') ?? metadata.creationTimestamp, now),
-  ),
-  wide('MESSAGE', field('message')),
-];
-const JOB: readonly Column[] = [
-  column('MONGODB', ({ spec }) => textAt(spec, 'mongodbResourceRef', 'name')),
+const wide = <Item>(title: string, read: (object: Item, now: Millis) => string | undefined): Column<Item> =>
+  column(title, read, true);
+
+const NAME = column('NAME', ({ metadata }: ApiObject) => metadata.name);
+const MESSAGE = wide('MESSAGE', ({ status }: ApiObject<Job | 'BackupStorage'>) => status?.message);
+const JOB_START: readonly Column<ApiObject<Job>>[] = [
+  NAME,
+  column('MONGODB', ({ spec }) => spec.mongodbResourceRef.name),
   column('STATE', state),
 ];
+const JOB_END: readonly Column<ApiObject<Job>>[] = [
+  column('AGE', ({ metadata, status }, now) => age(status?.startedAt ?? metadata.creationTimestamp, now)),
+  MESSAGE,
+];
 
-export const BACKUP_COLUMNS: Readonly<Record<string, readonly Column[]>> = {
-  BackupStorage: columns(
-    column('TYPE', field('type')),
+export const BACKUP_COLUMNS: ColumnsByKind = {
+  BackupStorage: [
+    NAME,
+    column('TYPE', ({ spec }) => spec.type),
     column('LOCATION', location),
-    wide('ENDPOINT', field('endpointUrl')),
-    column('PHASE', ({ status }) => textAt(status, 'phase') ?? 'Pending'),
-    column('BACKUPS', amount('backups')),
-  ),
-  Backup: columns(
-    ...JOB,
-    column('SIZE', size),
-    column('DATA AS OF', field('restoreTo', moment)),
-    wide('OPLOG UNTIL', field('restorableUntil', moment)),
-    wide('TYPE', field('type')),
-    wide('VERSION', field('mongodbVersion')),
-    wide('SCHEDULE', field('schedule')),
-    column('STORAGE', field('storage')),
-    wide('SOURCE', field('prefix')),
-  ),
-  Restore: columns(
-    ...JOB,
-    column('BACKUP', ({ spec }) => textAt(spec, 'backup') ?? textAt(spec, 'undo')?.replace(/^/, 'undo:')),
-    wide('UNDO UNTIL', field('undoUntil', moment)),
-    column('POINT IN TIME', field('pointInTime', moment)),
-    wide('COLLECTIONS', ({ spec }) => listAt(spec, 'namespaces').join(',') || 'all'),
+    wide('ENDPOINT', ({ spec }) => (spec.type === 'S3' ? spec.endpointUrl : undefined)),
+    column('PHASE', ({ status }) => status?.phase ?? 'Pending'),
+    column('BACKUPS', ({ status }) => shown(status?.backups)),
+    column('AGE', ({ metadata }, now) => age(metadata.creationTimestamp, now)),
+    MESSAGE,
+  ],
+  Backup: [
+    ...JOB_START,
+    column('SIZE', ({ status }) => shown(status?.sizeBytes, formatBytes)),
+    column('DATA AS OF', ({ status }) => shown(status?.restoreTo, moment)),
+    wide('OPLOG UNTIL', ({ status }) => shown(status?.restorableUntil, moment)),
+    wide('TYPE', ({ spec }) => spec.type),
+    wide('VERSION', ({ status }) => status?.mongodbVersion),
+    wide('SCHEDULE', ({ spec }) => spec.schedule),
+    column('STORAGE', ({ spec, status }) => status?.storage ?? spec.storage),
+    wide('SOURCE', ({ status }) => status?.prefix),
+    ...JOB_END,
+  ],
+  Restore: [
+    ...JOB_START,
+    column('BACKUP', ({ spec }) => spec.backup ?? spec.undo?.replace(/^/, 'undo:')),
+    wide('UNDO UNTIL', ({ status }) => shown(status?.undoUntil, moment)),
+    column('POINT IN TIME', ({ spec }) => shown(spec.pointInTime, moment)),
+    wide('COLLECTIONS', ({ spec }) => spec.namespaces.join(',') || 'all'),
     column('DURATION', duration),
-  ),
-  RestoreDrill: columns(
-    ...JOB,
-    column('BACKUP', field('backup')),
-    column('RECOVERY', recovery),
-    wide('COLLECTIONS', amount('collections')),
-    wide('DOCUMENTS', amount('documents')),
-  ),
+    ...JOB_END,
+  ],
+  RestoreDrill: [
+    ...JOB_START,
+    column('BACKUP', ({ spec, status }) => status?.backup ?? spec.backup),
+    column('RECOVERY', ({ status }) => shown(status?.recoveryMillis, formatDuration)),
+    wide('COLLECTIONS', ({ status }) => shown(status?.collections)),
+    wide('DOCUMENTS', ({ status }) => shown(status?.documents)),
+    ...JOB_END,
+  ],
 };
 
-const PROGRESS: Readonly<Record<string, Read>> = {
-  State: state,
-  Stage: field('stage'),
-  Started: field('startedAt', ago),
-  Duration: duration,
-};
+export const backupFields = (object: ApiObject, now: Millis): readonly Pair[] =>
+  fieldsOf(object, now).filter((pair): pair is Pair => Boolean(pair[1]));
 
-const FIELDS: Readonly<Record<string, Readonly<Record<string, Read>>>> = {
-  BackupStorage: { Location: location, Backups: amount('backups'), Checked: field('lastChecked', ago) },
-  Backup: {
-    ...PROGRESS,
-    'Data as of': field('restoreTo', ago),
-    Restorable: restorable,
-    'Range ended': field('rangeEndReason'),
-    Size: size,
-    'Full size': ofSnapshot('restoredBytes', formatBytes),
-    Member: ({ status }) => textAt(status, 'snapshot', 'member'),
-    'Under lock': ofSnapshot('lockedMillis', formatDuration),
-    Version: field('mongodbVersion'),
-    FCV: field('featureCompatibilityVersion'),
-    'Replica sets': ({ status }) => listAt(status, 'replicaSets').join(', '),
-    Location: field('destination'),
-    'PBM name': (object, now) =>
-      object.spec['type'] === 'snapshot' ? undefined : field('pbmName')(object, now),
-    'restic ID': ({ status }) => textAt(status, 'snapshot', 'id'),
-  },
-  Restore: {
-    ...PROGRESS,
-    'Undo until': field('undoUntil', moment),
-    'Safety backup': field('safetyBackup'),
-    'PBM name': field('pbmName'),
-  },
-  RestoreDrill: {
-    ...PROGRESS,
-    Backup: field('backup'),
-    'Oplog until': field('pointInTime', moment),
-    Scratch: field('scratch'),
-    Recovery: recovery,
-    Collections: amount('collections'),
-    Documents: amount('documents'),
-    Matched: amount('matched'),
-    Failure: field('failure'),
-  },
-};
-
-export function backupFields(object: ApiObject, now: Millis): readonly Pair[] {
-  const pairs =
-    object.kind === 'MongoDB'
-      ? databaseFields(object.status ?? {}, now)
-      : Object.entries(FIELDS[object.kind] ?? {}).map(([label, read]) => [label, read(object, now)] as const);
-  return pairs.filter((pair): pair is Pair => Boolean(pair[1]));
+function fieldsOf(object: ApiObject, now: Millis): readonly Field[] {
+  if (hasKind(object, 'MongoDB')) return databaseFields(object.status ?? {}, now);
+  if (hasKind(object, 'BackupStorage')) return storageFields(object, now);
+  if (hasKind(object, 'Backup')) return [...progressFields(object, now), ...contentFields(object, now)];
+  if (hasKind(object, 'Restore')) return [...progressFields(object, now), ...restoreFields(object)];
+  return hasKind(object, 'RestoreDrill') ? [...progressFields(object, now), ...drillFields(object)] : [];
 }
 
-function databaseFields(
-  { backup, drills = {} }: Partial<MongoDBStatus>,
-  now: Millis,
-): readonly (readonly [string, string | undefined])[] {
+const storageFields = (storage: ApiObject<'BackupStorage'>, now: Millis): readonly Field[] => [
+  ['Location', location(storage)],
+  ['Backups', shown(storage.status?.backups)],
+  ['Checked', shown(storage.status?.lastChecked, (time) => ago(time, now))],
+];
+
+const progressFields = (job: ApiObject<Job>, now: Millis): readonly Field[] => [
+  ['State', state(job)],
+  ['Stage', job.kind === 'Backup' ? undefined : job.status?.stage],
+  ['Started', shown(job.status?.startedAt, (time) => ago(time, now))],
+  ['Duration', duration(job)],
+];
+
+function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field[] {
+  const { spec, status = {} } = backup;
+  const { restoreTo, restorableUntil, snapshot } = status;
+  // An unusable backup has no range, even if the oplog after it is stored.
+  const hasRange = state(backup) === 'Succeeded' && restoreTo && restorableUntil;
+  return [
+    ['Data as of', shown(restoreTo, (time) => ago(time, now))],
+    ['Restorable', hasRange ? range(restoreTo, restorableUntil) : undefined],
+    ['Range ended', status.rangeEndReason],
+    ['Size', shown(status.sizeBytes, formatBytes)],
+    ['Full size', shown(snapshot?.restoredBytes, formatBytes)],
+    ['Member', snapshot?.member],
+    ['Under lock', shown(snapshot?.lockedMillis, formatDuration)],
+    ['Version', status.mongodbVersion],
+    ['FCV', status.featureCompatibilityVersion],
+    ['Replica sets', status.replicaSets?.join(', ')],
+    ['Location', status.destination],
+    ['PBM name', spec.type === 'snapshot' ? undefined : status.pbmName],
+    ['restic ID', snapshot?.id],
+  ];
+}
+
+const restoreFields = ({ status = {} }: ApiObject<'Restore'>): readonly Field[] => [
+  ['Undo until', shown(status.undoUntil, moment)],
+  ['Safety backup', status.safetyBackup],
+  ['PBM name', status.pbmName],
+];
+
+const drillFields = ({ spec, status = {} }: ApiObject<'RestoreDrill'>): readonly Field[] => [
+  ['Backup', status.backup ?? spec.backup],
+  ['Oplog until', shown(status.pointInTime, moment)],
+  ['Scratch', status.scratch],
+  ['Recovery', shown(status.recoveryMillis, formatDuration)],
+  ['Collections', shown(status.collections)],
+  ['Documents', shown(status.documents)],
+  ['Matched', shown(status.matched)],
+  ['Failure', status.failure],
+];
+
+function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Millis): readonly Field[] {
   if (backup === undefined) return [];
   const { lastSuccessful: last, restorable, schedules } = backup;
   const { lastProven: proven, lastFailed: failed } = drills;

@@ -3,9 +3,9 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { textAt } from '../../model/paths.ts';
 import { nextSteps, nextStepText } from '../../model/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
+import { hasKind } from '../connection/client.ts';
 import { type ApiKind, type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 import { follow } from '../display/progress.ts';
@@ -20,7 +20,7 @@ const STATES: Readonly<Record<string, readonly string[]>> = {
 
 export const isJob = (kind: string): boolean => kind in STATES;
 export const stateOf = (job: ApiObject): string =>
-  textAt(job.status, 'problem', 'reason') ?? statusOf(job).state ?? 'Waiting';
+  (hasKind(job, 'Backup') ? job.status?.problem?.reason : undefined) ?? statusOf(job).state ?? 'Waiting';
 
 type JobRef = Pick<ApiObject, 'kind'> & {
   readonly metadata: Pick<ApiObject['metadata'], 'namespace' | 'name'>;

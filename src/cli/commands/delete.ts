@@ -2,10 +2,11 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { textAt } from '../../model/paths.ts';
 import { confirmBackupDeletion, listAffectedBackups } from '../backup/confirm.ts';
-import { type ApiObject, objectPath } from '../connection/client.ts';
-import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../context.ts';
+import type { ApiObject } from '../connection/client.ts';
+import { hasKind, objectPath } from '../connection/client.ts';
+import type { ApiKind, Context } from '../context.ts';
+import { kindOf, namespaceFor, targetsOf } from '../context.ts';
 import { follow } from '../display/progress.ts';
 import { report, syntaxReports } from '../display/reports.ts';
 import { statusOf } from '../display/rows.ts';
@@ -58,7 +59,7 @@ function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): rea
   if (!objects.some(({ kind }) => kind === 'MongoDB')) return [];
   if (options.keepVolumes) return objects.filter(({ kind }) => kind !== 'MongoDB');
   if (!options.keepBackups) return [];
-  const storages = objects.filter(({ kind }) => kind === 'BackupStorage');
+  const storages = objects.filter((object) => hasKind(object, 'BackupStorage'));
   const credentials = objects.filter(
     ({ kind, metadata }) =>
       kind === 'Secret' &&
@@ -66,8 +67,8 @@ function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): rea
         (storage) =>
           storage.metadata.namespace === metadata.namespace &&
           [
-            textAt(storage.spec, 'credentialsSecretRef', 'name'),
-            textAt(storage.spec, 'encryption', 'passwordSecretKeyRef', 'name'),
+            storage.spec.type === 'S3' ? storage.spec.credentialsSecretRef?.name : undefined,
+            storage.spec.encryption?.passwordSecretKeyRef.name,
           ].includes(metadata.name),
       ),
   );

@@ -308,7 +308,7 @@ async function cleanUp(local: Local | null, scratch: string, terminal: Terminal,
 
 async function deleteAll(context: Context): Promise<void> {
   const kind = await kindOf('mongodb');
-  for (const { metadata } of await listAll(context.client, objectPath(kind.plural, null))) {
+  for (const { metadata } of await listAll(context.client, kind.plural, null)) {
     const { namespace, name } = metadata;
     await context.client.request('DELETE', objectPath(kind.plural, namespace, name));
     const reached = (o: ApiObject | null): boolean => o === null;

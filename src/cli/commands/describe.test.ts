@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { mongodbSpecSchema } from '../../model/index.ts';
 import { describeText } from './describe.ts';
 
 const described = (kind: string, status: object): Promise<string> =>
@@ -7,7 +8,7 @@ const described = (kind: string, status: object): Promise<string> =>
     {
       kind,
       metadata: { name: 'cart', namespace: 'shop', creationTimestamp: '1970-01-01T00:00:00Z' },
-      spec: {},
+      spec: mongodbSpecSchema.parse({ type: 'ReplicaSet', members: 3 }),
       status,
     } as never,
     [],

@@ -4,6 +4,7 @@ import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { seriesOf } from '../../model/series.ts';
+import type { Summary } from '../../model/summary.ts';
 import {
   activityOf,
   isSummarized,
@@ -12,15 +13,18 @@ import {
   needsAttention,
   nextSteps,
   nextStepText,
-  type Summary,
   summarize,
 } from '../../model/summary.ts';
 import { backupFields } from '../backup/display.ts';
-import { type ApiList, type ApiObject, objectPath } from '../connection/client.ts';
-import { type Context, namespaceFor, structured, targetOf } from '../context.ts';
+import type { ApiList, ApiObject } from '../connection/client.ts';
+import { hasKind, objectPath } from '../connection/client.ts';
+import type { Context } from '../context.ts';
+import { namespaceFor, structured, targetOf } from '../context.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../display/output.ts';
-import { lag, type MemberRow, rowsOf, type StatusRow, statusOf } from '../display/rows.ts';
-import { type HostRow, inMaintenance, type NodeRow } from './taskText.ts';
+import type { MemberRow, StatusRow } from '../display/rows.ts';
+import { lag, rowsOf, statusOf } from '../display/rows.ts';
+import type { HostRow, NodeRow } from './taskText.ts';
+import { inMaintenance } from './taskText.ts';
 
 /** Events shown with a description. */
 const EVENTS = '15';
@@ -108,7 +112,7 @@ export async function describeText(
     ...(await specLines(kind, object)),
     ...conditionLines(status, summary),
     ...(summary === null ? [] : [...setLines(status), ...memberLines(object, summary, now, memberLocks)]),
-    ...hostLines(kind, object),
+    ...hostLines(object),
     ...(kind === 'Host'
       ? [...memberLocks].map(([member, text]) => pair('Maintenance', `${member}: ${text}`))
       : []),
@@ -126,7 +130,7 @@ export async function describeText(
 const pair = (name: string, value: string): string => `${name.padEnd(12)} ${inLine(value)}`;
 
 function headLines(kind: string, object: ApiObject, status: StatusRow, now: number): readonly string[] {
-  const { metadata, spec } = object;
+  const { metadata } = object;
   const lines = [pair('Name', metadata.name), pair('Namespace', metadata.namespace), pair('Kind', kind)];
   if (metadata.creationTimestamp === undefined) return lines;
   const labels = Object.entries(metadata.labels ?? {});
@@ -142,7 +146,7 @@ function headLines(kind: string, object: ApiObject, status: StatusRow, now: numb
     lines.push(
       pair('Deleting', `since ${metadata.deletionTimestamp} (${age(metadata.deletionTimestamp, now)} ago)`),
     );
-  if (kind === 'MongoDB') lines.push(pair('Type', `${spec['type']}, ${spec['version']}${tlsText(spec)}`));
+  if (hasKind(object, 'MongoDB')) lines.push(pair('Type', typeText(object)));
   return lines;
 }
 
@@ -220,10 +224,9 @@ function operationLines(object: ApiObject, status: StatusRow, now: number): read
 const canceller = ({ metadata }: ApiObject): string =>
   metadata.annotations?.['belay.dev/cancel-requested'] ?? 'deletion of the operation';
 
-function tlsText(spec: Readonly<Record<string, unknown>>): string {
-  if (isWatched({ spec })) return ', watched only';
-  const mode = (spec['security'] as { tls?: { mode?: string } } | undefined)?.tls?.mode;
-  return mode === undefined ? '' : `, TLS ${mode}`;
+function typeText({ spec }: ApiObject<'MongoDB'>): string {
+  const detail = isWatched({ spec }) ? 'watched only' : `TLS ${spec.security.tls.mode}`;
+  return `${spec.type}, ${spec.version}, ${detail}`;
 }
 
 /** A database's spec is too long; `belay get -o yaml` shows it. */
@@ -318,24 +321,9 @@ function votesText({ votes, hidden, secondaryDelaySecs = 0, tags = {} }: MemberR
   ].join(', ');
 }
 
-interface HostStatus {
-  readonly address?: string;
-  readonly connected?: boolean;
-  readonly lastSeen?: string;
-  readonly agentVersion?: string;
-  readonly os?: string;
-  readonly cpus?: number;
-  readonly memoryBytes?: number;
-  readonly diskTotalBytes?: number;
-  readonly diskFreeBytes?: number;
-  readonly fingerprint?: string;
-  readonly executables?: Readonly<Record<string, readonly string[]>>;
-  readonly members?: readonly string[];
-}
-
-function hostLines(kind: string, object: ApiObject): readonly string[] {
-  if (kind !== 'Host') return [];
-  const s = (object.status ?? {}) as HostStatus;
+function hostLines(object: ApiObject): readonly string[] {
+  if (!hasKind(object, 'Host')) return [];
+  const s = object.status ?? {};
   const size = (bytes: number | undefined): string => (bytes === undefined ? '–' : formatBytes(bytes));
   const executables = Object.entries(s.executables ?? {}).map(
     ([name, versions]) => `${name} ${versions.join(', ')}`,
@@ -363,7 +351,7 @@ function adviceLines(
 ): readonly string[] {
   const { namespace, name } = object.metadata;
   const advice = kind === 'MongoDB' ? [...remedyLines(object)] : [];
-  if (kind === 'Host' && !isHostLocked && (object.status as HostStatus | undefined)?.connected !== true)
+  if (hasKind(object, 'Host') && !isHostLocked && object.status?.connected !== true)
     advice.push(`  start the agent on the host, or create a join token:   belay host token ${name}`);
   if (kind === 'Operation' && status.finishedAt === undefined) {
     advice.push(`  wait:   ${belay(namespace, 'wait', 'operation', name)}`);

@@ -6,7 +6,8 @@ import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../base/units.ts';
 import { mongodbInstaller } from '../../install/mongodb.ts';
 import { resolveVersion } from '../../model/index.ts';
-import { type ApiList, listAll, objectPath } from '../connection/client.ts';
+import type { ApiObject } from '../connection/client.ts';
+import { type ApiList, listAll } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
@@ -134,10 +135,8 @@ async function disconnectedHostFindings(
 
 async function server(context: Context): Promise<readonly Finding[]> {
   try {
-    const hosts = await context.client.get<ApiList>('/api/v1/hosts');
-    const disconnected = hosts.items.filter(
-      (h) => h.spec['lost'] !== true && (h.status as { connected?: boolean } | undefined)?.connected !== true,
-    );
+    const hosts = await context.client.get<ApiList<ApiObject<'Host'>>>('/api/v1/hosts');
+    const disconnected = hosts.items.filter((h) => h.spec.lost !== true && h.status?.connected !== true);
     const findings: Finding[] = [
       {
         level: 'ok',
@@ -164,7 +163,7 @@ async function server(context: Context): Promise<readonly Finding[]> {
       ...findings,
       ...hostFindings(hosts),
       // A token that cannot list all databases still gets the other findings.
-      ...databaseFindings(await listAll(context.client, objectPath('mongodb', null)).catch(() => [])),
+      ...databaseFindings(await listAll(context.client, 'mongodb', null).catch(() => [])),
       ...taskFindings(await tasksOf(context), context.now()),
       ...(await disconnectedHostFindings(
         context,

@@ -2,10 +2,10 @@
 
 import { BelayError } from '../../base/error.ts';
 import { formatCount, type Millis } from '../../base/units.ts';
-import { booleanAt, listAt, textAt } from '../../model/paths.ts';
+import type { OperationSpec } from '../../model/index.ts';
 import type { PlanAnswer } from '../../protocol/responses.ts';
 import { confirm } from '../backup/confirm.ts';
-import { type ApiObject, listAll, objectPath } from '../connection/client.ts';
+import { type ApiObject, getObject, listAll, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 import { statusOf } from '../display/rows.ts';
@@ -37,7 +37,7 @@ export async function drain(
   name: string,
   options: { readonly plan: boolean; readonly yes: boolean; readonly timeoutMillis: Millis },
 ): Promise<void> {
-  const host = await context.client.get(hostPath(name));
+  const host = await getObject(context.client, 'hosts', 'default', name);
   const plans: Report[] = [];
   for (const resident of await residentsOf(context, host))
     plans.push(await reported(resident, preview(context, host, resident)));
@@ -65,8 +65,8 @@ async function moveAll(context: Context, name: string, timeoutMillis: Millis): P
   const reports: Report[] = [];
   let queue: Resident[] = [];
   for (;;) {
-    const host = await context.client.get(hostPath(name));
-    if (booleanAt(host.spec, 'unschedulable') !== true)
+    const host = await getObject(context.client, 'hosts', 'default', name);
+    if (!host.spec.unschedulable)
       throw new BelayError('Refused', `the drain has stopped because host ${name} is schedulable again`, {
         retry: 'never',
       });
@@ -81,24 +81,29 @@ async function moveAll(context: Context, name: string, timeoutMillis: Millis): P
   }
 }
 
-async function residentsOf(context: Context, host: ApiObject): Promise<readonly Resident[]> {
+async function residentsOf(context: Context, host: ApiObject<'Host'>): Promise<readonly Resident[]> {
   const residents = new Map<string, Resident>();
   const add = (namespace: string, database = '', member = ''): unknown =>
     residents.set(`${namespace}/${member}`, { namespace, database, member });
   // A member leaves the status before its move has finished.
   for (const { metadata, spec } of await unfinishedMoves(context, host))
-    add(metadata.namespace, textAt(spec, 'mongodbResourceRef', 'name'), textAt(spec, 'member'));
-  const namespaces = listAt(host.status, 'members').map((member) => String(member).replace(/\/.*/, ''));
+    add(metadata.namespace, spec.mongodbResourceRef.name, memberOf(spec));
+  const namespaces = (host.status?.members ?? []).map((member) => member.replace(/\/.*/, ''));
   for (const namespace of new Set(namespaces))
-    for (const { metadata, status } of await listAll(context.client, objectPath('mongodb', namespace)))
-      for (const member of listAt(status, 'members'))
-        if (textAt(member, 'hostName') === host.metadata.name && !booleanAt(member, 'external'))
-          add(namespace, metadata.name, textAt(member, 'name'));
+    for (const { metadata, status } of await listAll(context.client, 'mongodb', namespace))
+      for (const member of status?.members ?? [])
+        if (member.hostName === host.metadata.name && !member.external)
+          add(namespace, metadata.name, member.name);
   return [...residents.values()];
 }
 
-async function unfinishedMoves({ client }: Context, host: ApiObject): Promise<readonly ApiObject[]> {
-  const moves = await listAll(client, '/api/v1/operations', `${DRAIN_LABEL}=${host.metadata.uid}`);
+const memberOf = (spec: OperationSpec): string | undefined => ('member' in spec ? spec.member : undefined);
+
+async function unfinishedMoves(
+  { client }: Context,
+  host: ApiObject,
+): Promise<readonly ApiObject<'Operation'>[]> {
+  const moves = await listAll(client, 'operations', null, `${DRAIN_LABEL}=${host.metadata.uid}`);
   return moves.filter((operation) => !hasEnded(operation));
 }
 
@@ -108,7 +113,7 @@ const unfinishedMove = async (
   { namespace, member }: Resident,
 ): Promise<ApiObject | undefined> =>
   (await unfinishedMoves(context, host)).find(
-    ({ metadata, spec }) => metadata.namespace === namespace && textAt(spec, 'member') === member,
+    ({ metadata, spec }) => metadata.namespace === namespace && memberOf(spec) === member,
   );
 
 async function requestMove<T>(
@@ -117,9 +122,9 @@ async function requestMove<T>(
   { namespace, database, member }: Resident,
   dryRun?: 'plan',
 ): Promise<T> {
-  const { spec } = await client.get(objectPath('mongodb', namespace, database));
+  const { spec } = await getObject(client, 'mongodb', namespace, database);
   // The move would wait indefinitely and hold up the other members.
-  const stopped = ['suspend', 'paused'].find((field) => booleanAt(spec, field) === true);
+  const stopped = (['suspend', 'paused'] as const).find((field) => spec[field]);
   if (stopped !== undefined)
     throw new BelayError('Refused', `spec.${stopped} of ${database} is true`, { retry: 'never' });
   const body = {

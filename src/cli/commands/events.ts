@@ -62,11 +62,10 @@ async function itemsOf(
   } catch (failure) {
     if (!(failure instanceof BelayError) || failure.code !== 'NotFound' || words.length === 0) throw failure;
     const { kind, name } = await targetOf(words);
-    const all = await listAll(client, objectPath('events', kind.namespaced ? namespace : 'default'));
-    const about = all.filter(({ spec }) => {
-      const regarding = spec['regarding'] as { kind?: string; name?: string } | undefined;
-      return regarding?.kind === kind.kind && regarding.name === name;
-    });
+    const all = await listAll(client, 'events', kind.namespaced ? namespace : 'default');
+    const about = all.filter(
+      ({ spec: { regarding } }) => regarding.kind === kind.kind && regarding.name === name,
+    );
     if (about.length === 0) throw failure;
     return about.slice(-limit);
   }

@@ -1,7 +1,10 @@
 import { BelayError } from '../../base/error.ts';
-import { type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
-import { type ApiKind, type Context, kindOf, namespaceFor, structured, targetsOf } from '../context.ts';
-import { asText, painter, table, type Widths } from '../display/output.ts';
+import type { ApiList, ApiObject } from '../connection/client.ts';
+import { listAll, objectPath } from '../connection/client.ts';
+import type { ApiKind, Context } from '../context.ts';
+import { kindOf, namespaceFor, structured, targetsOf } from '../context.ts';
+import type { Widths } from '../display/output.ts';
+import { asText, painter, table } from '../display/output.ts';
 import { rowsOf } from '../display/rows.ts';
 
 export interface GetOptions {
@@ -47,10 +50,11 @@ export async function get(context: Context, words: readonly string[], options: G
 }
 
 async function listObjects(context: Context, kind: ApiKind, options: GetOptions): Promise<Found> {
-  const path = objectPath(kind.plural, options.allNamespaces ? null : namespaceFor(context, kind));
+  const namespace = options.allNamespaces ? null : namespaceFor(context, kind);
   // The list of secrets has no pages or labels.
-  if (kind.kind === 'Secret') return { kind, objects: (await context.client.get<ApiList>(path)).items };
-  const objects = await listAll(context.client, path, options.selector);
+  if (kind.kind === 'Secret')
+    return { kind, objects: (await context.client.get<ApiList>(objectPath(kind.plural, namespace))).items };
+  const objects = await listAll(context.client, kind.plural, namespace, options.selector);
   return { kind, objects: kind.kind === 'Operation' ? objects.toSorted(byAge) : objects };
 }
 

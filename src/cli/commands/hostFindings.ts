@@ -1,13 +1,12 @@
-import type { Host } from '../../model/index.ts';
-import type { ApiList } from '../connection/client.ts';
+import type { ApiList, ApiObject } from '../connection/client.ts';
 import type { Finding } from './taskFindings.ts';
 
 const NAMED_HOSTS = 5;
 
 /** One finding for each distinct warning of the connected hosts. */
-export function hostFindings({ items }: ApiList): readonly Finding[] {
+export function hostFindings({ items }: ApiList<ApiObject<'Host'>>): readonly Finding[] {
   const warnings = items.flatMap(({ metadata, status }) => {
-    const { connected, findings = [] } = (status ?? {}) as Partial<NonNullable<Host['status']>>;
+    const { connected, findings = [] } = status ?? {};
     return connected ? findings.map((warning) => ({ ...warning, host: metadata.name })) : [];
   });
   return [...Map.groupBy(warnings, ({ message }) => message).values()].flatMap((same) => {

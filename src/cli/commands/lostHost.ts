@@ -1,7 +1,7 @@
 /** `belay host lost` sets the Host's `spec.lost`. */
-import { listAt } from '../../model/paths.ts';
+
 import { confirm } from '../backup/confirm.ts';
-import { type ApiObject, objectPath } from '../connection/client.ts';
+import { type ApiObject, getObject, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 
@@ -12,7 +12,7 @@ export async function declareLost(
 ): Promise<void> {
   const { client, terminal } = context;
   const path = objectPath('hosts', 'default', name);
-  const members = listAt((await client.get(path)).status, 'members').join(', ');
+  const members = (await getObject(client, 'hosts', 'default', name)).status?.members?.join(', ') ?? '';
   if (!undo && !yes && members !== '')
     await confirm(
       context,

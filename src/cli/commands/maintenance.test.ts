@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { CliRig } from '../../../test/support/cli/rig.ts';
 import { makeTopologyCli, TOPOLOGY } from '../../../test/support/cli/topology.ts';
+import { mongodbSpecSchema } from '../../model/index.ts';
 
 let cli: CliRig;
 beforeEach(async () => {
@@ -407,7 +408,7 @@ test('A14.1 describe shows the remedies of the status in their order', async () 
   const object = {
     kind: 'MongoDB',
     metadata: { name: 'events', namespace: 'default', creationTimestamp: '1970-01-01T00:00:00Z' },
-    spec: {},
+    spec: mongodbSpecSchema.parse({ type: 'ReplicaSet', members: 3 }),
     status: { phase: 'Degraded', remedies },
   };
   expect(await describeText('MongoDB', object as never, [], 0)).toContain(

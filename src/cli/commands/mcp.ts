@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { tokenCommand } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
-import type { DataAccess } from '../../model/index.ts';
-import { type ApiObject, objectPath } from '../connection/client.ts';
+import { getObject, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
 
@@ -18,7 +17,7 @@ export async function printConfig(
   const { client, namespace, terminal } = context;
   const name = given.replace(/^(mongodb|mdb)\//i, '');
   const path = objectPath('mongodb', namespace, name);
-  const access = (await client.get<ApiObject>(path)).spec['dataAccess'] as DataAccess | undefined;
+  const access = (await getObject(client, 'mongodb', namespace, name)).spec.dataAccess;
   if (!access?.enabled || (write && !access.readWrite))
     throw new BelayError('Refused', `${write ? 'read-write ' : ''}data access is not enabled for ${name}`, {
       retry: 'never',

@@ -152,7 +152,7 @@ export async function operations(
   const target = name === undefined ? undefined : withoutKind(name, /^(mongodbs?|mdb)\//i);
   const selector = target === undefined ? undefined : `belay.dev/mongodb=${target}`;
   if (target !== undefined && !options.watch && !options.allNamespaces) {
-    const found = await listAll(context.client, objectPath('operations', context.namespace), selector);
+    const found = await listAll(context.client, 'operations', context.namespace, selector);
     // Throws `NotFound` if the database does not exist.
     if (found.length === 0) await context.client.get(objectPath('mongodb', context.namespace, target));
   }

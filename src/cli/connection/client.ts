@@ -1,13 +1,15 @@
 import { EventSourceParserStream } from 'eventsource-parser/stream';
 import { backoff } from '../../base/backoff.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
+import type { SpecOf, StatusOf } from '../../base/objectTypes.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import type { BelayObject } from '../../model/index.ts';
 import { sleep } from '../io.ts';
 
-export interface ApiObject {
+interface Envelope<Kind, Spec, Status> {
   readonly apiVersion: string;
-  readonly kind: string;
+  readonly kind: Kind;
   readonly metadata: {
     readonly name: string;
     readonly namespace: string;
@@ -18,12 +20,38 @@ export interface ApiObject {
     readonly deletionTimestamp?: string;
     readonly labels?: Readonly<Record<string, string>>;
     readonly annotations?: Readonly<Record<string, string>>;
+    readonly finalizers?: readonly string[];
   };
-  readonly spec: Readonly<Record<string, unknown>>;
-  readonly status?: Readonly<Record<string, unknown>>;
+  readonly spec: Spec;
+  readonly status?: Status;
 }
-export interface ApiList {
-  readonly items: readonly ApiObject[];
+type Fields = Readonly<Record<string, unknown>>;
+
+/** An object as the API returns it, typed if its kind is known. An older server may omit any field of the status. */
+export type ApiObject<Kind extends string = string> = Kind extends BelayObject['kind']
+  ? Envelope<Kind, SpecOf<Kind>, StatusOf<Kind>>
+  : Envelope<string, Fields, Fields>;
+
+export const hasKind = <Kind extends BelayObject['kind']>(
+  object: ApiObject,
+  kind: Kind,
+): object is ApiObject<Kind> => object.kind === kind;
+
+/** The kinds that commands read by their plural. */
+interface Plurals {
+  mongodb: 'MongoDB';
+  backups: 'Backup';
+  restores: 'Restore';
+  operations: 'Operation';
+  hosts: 'Host';
+  events: 'Event';
+}
+export type ObjectOf<Plural extends string> = ApiObject<
+  Plural extends keyof Plurals ? Plurals[Plural] : string
+>;
+
+export interface ApiList<Item = ApiObject> {
+  readonly items: readonly Item[];
   readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
 }
 /** `LISTED` follows the `ADDED` events of the initial list. */
@@ -284,17 +312,30 @@ export const objectPath = (plural: string, namespace: string | null, name?: stri
 };
 
 /** Reads all pages of a list. */
-export async function listAll(
+export async function listAll<Plural extends string>(
   client: ApiClient,
-  path: string,
+  plural: Plural,
+  namespace: string | null,
   labelSelector?: string,
-): Promise<readonly ApiObject[]> {
-  const items: ApiObject[] = [];
+): Promise<readonly ObjectOf<Plural>[]> {
+  const path = objectPath(plural, namespace);
+  const items: ObjectOf<Plural>[] = [];
   let next: string | undefined;
   do {
-    const page: ApiList = await client.get<ApiList>(path, { limit: '500', continue: next, labelSelector });
+    const page: ApiList<ObjectOf<Plural>> = await client.get(path, {
+      limit: '500',
+      continue: next,
+      labelSelector,
+    });
     items.push(...page.items);
     next = page.metadata.continue;
   } while (next !== undefined);
   return items;
 }
+
+export const getObject = <Plural extends string>(
+  client: ApiClient,
+  plural: Plural,
+  namespace: string,
+  name: string,
+): Promise<ObjectOf<Plural>> => client.get(objectPath(plural, namespace, name));

@@ -1,10 +1,12 @@
 /** The table columns of each kind. `–` marks an empty cell. */
+
 import { formatDuration } from '../../base/units.ts';
 import type { Condition } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { labelText, type NextStep, summarize } from '../../model/summary.ts';
 import { BACKUP_COLUMNS } from '../backup/display.ts';
 import type { ApiObject } from '../connection/client.ts';
+import type { Column, ColumnsByKind } from './columns.ts';
 import { age } from './output.ts';
 
 /** One member, as the status has it. */
@@ -103,12 +105,6 @@ export interface StatusRow {
 /** An object's status, or an empty one. */
 export const statusOf = (object: ApiObject): StatusRow => (object.status ?? {}) as StatusRow;
 
-interface Column {
-  readonly title: string;
-  readonly wide?: boolean;
-  readonly value: (object: ApiObject, now: number) => string;
-}
-
 const dash = (value: unknown): string =>
   value === undefined || value === null || value === '' ? '–' : String(value);
 const condition = (object: ApiObject, type: string): string =>
@@ -132,34 +128,32 @@ const progress = (o: ApiObject): string => {
   return progressPercent === undefined ? '–' : `${Math.round(progressPercent)} %`;
 };
 
-interface TaskStatus {
-  readonly owner?: string;
-  readonly actions?: readonly { readonly state: string; readonly deadline?: string }[];
-}
-const actionsOf = (o: ApiObject) => (o.status as TaskStatus | undefined)?.actions ?? [];
-const heldOf = (o: ApiObject) => actionsOf(o).filter((a) => a.state !== 'pending');
+const actionsOf = (o: ApiObject<'MaintenanceTask'>) => o.status?.actions ?? [];
+const heldOf = (o: ApiObject<'MaintenanceTask'>) => actionsOf(o).filter((a) => a.state !== 'pending');
+
+type Database = ApiObject<'MongoDB'>;
 
 /** The desired version, preceded by the running versions that differ from it. */
-function versions(o: ApiObject): string {
-  const wanted = dash(o.spec['version']);
+function versions(o: Database): string {
+  const wanted = dash(o.spec.version);
   const running = (statusOf(o).members ?? []).flatMap((m) => (m.version === undefined ? [] : [m.version]));
   const others = [...new Set(running)].filter((version) => version !== wanted).sort();
   if (others.length === 0) return wanted;
   return isWatched(o) ? [...new Set(running)].sort().join(', ') : `${others.join(', ')} → ${wanted}`;
 }
 
-const isSharded = (o: ApiObject): boolean => o.spec['type'] === 'ShardedCluster';
-const count = (o: ApiObject, field: string): string => dash(o.spec[field]);
+const desiredMembers = ({ spec }: Database): number | null =>
+  spec.type === 'ReplicaSet' ? spec.members : spec.type === 'Standalone' ? 1 : null;
 
 /** Registered and desired shards. */
-const shards = (o: ApiObject): string => {
+const shards = (o: ApiObject<'MongoDB'>): string => {
   const registered = (statusOf(o).replicaSets ?? []).filter((s) => s.registered === true).length;
-  return isSharded(o) ? `${registered}/${count(o, 'shardCount')}` : '–';
+  return o.spec.type === 'ShardedCluster' ? `${registered}/${o.spec.shardCount}` : '–';
 };
 /** Healthy and desired routers. */
-const routers = (o: ApiObject): string => {
+const routers = (o: ApiObject<'MongoDB'>): string => {
   const healthy = (statusOf(o).members ?? []).filter((m) => m.role === 'router' && m.health === 'healthy');
-  return isSharded(o) ? `${healthy.length}/${count(o, 'mongosCount')}` : '–';
+  return o.spec.type === 'ShardedCluster' ? `${healthy.length}/${o.spec.mongosCount}` : '–';
 };
 /** Distinguishes a balancer that Belay stopped from one that a user stopped. */
 const balancer = (o: ApiObject): string => {
@@ -167,8 +161,8 @@ const balancer = (o: ApiObject): string => {
   return is === 'off' && balancerBefore === 'on' ? 'off (Belay)' : dash(is);
 };
 /** Healthy voters of each set, by its name without that of the cluster. */
-const sets = (o: ApiObject): string =>
-  !isSharded(o)
+const sets = (o: ApiObject<'MongoDB'>): string =>
+  o.spec.type !== 'ShardedCluster'
     ? '–'
     : dash(
         (statusOf(o).replicaSets ?? [])
@@ -179,16 +173,15 @@ const sets = (o: ApiObject): string =>
           .join(', '),
       );
 
-const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
+const COLUMNS: ColumnsByKind & { readonly Secret: readonly Column[] } = {
   ...BACKUP_COLUMNS,
   MongoDB: [
     name,
-    { title: 'TYPE', value: (o) => dash(o.spec['type']) },
+    { title: 'TYPE', value: (o) => dash(o.spec.type) },
     { title: 'VERSION', value: versions },
     {
       title: 'MEMBERS',
-      value: (o) =>
-        `${statusOf(o).readyMembers ?? 0}/${statusOf(o).totalMembers ?? dash(isSharded(o) ? null : (o.spec['members'] ?? 1))}`,
+      value: (o) => `${statusOf(o).readyMembers ?? 0}/${statusOf(o).totalMembers ?? dash(desiredMembers(o))}`,
     },
     phase,
     { title: 'READY', wide: true, value: (o) => condition(o, 'Ready') },
@@ -210,11 +203,11 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ],
   MongoDBUser: [
     name,
-    { title: 'USERNAME', value: (o) => dash(o.spec['username']) },
-    { title: 'DB', value: (o) => dash(o.spec['db']) },
+    { title: 'USERNAME', value: (o) => dash(o.spec.username) },
+    { title: 'DB', value: (o) => dash(o.spec.db) },
     {
       title: 'MONGODB',
-      value: (o) => dash((o.spec['mongodbResourceRef'] as { name?: string } | undefined)?.name),
+      value: (o) => dash(o.spec.mongodbResourceRef.name),
     },
     phase,
     { title: 'MESSAGE', wide: true, value: (o) => dash(statusOf(o).message) },
@@ -222,10 +215,10 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ],
   Operation: [
     name,
-    { title: 'TYPE', value: (o) => dash(o.spec['type']) },
+    { title: 'TYPE', value: (o) => dash(o.spec.type) },
     {
       title: 'MONGODB',
-      value: (o) => dash((o.spec['mongodbResourceRef'] as { name?: string } | undefined)?.name),
+      value: (o) => dash(o.spec.mongodbResourceRef.name),
     },
     { title: 'STATE', value: (o) => dash(statusOf(o).state ?? 'Waiting') },
     { title: 'PROGRESS', value: progress },
@@ -236,8 +229,8 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ],
   MaintenanceTask: [
     name,
-    { title: 'OWNER', value: (o) => dash((o.status as TaskStatus | undefined)?.owner ?? o.spec['owner']) },
-    { title: 'MODE', value: (o) => dash(o.spec['mode']) },
+    { title: 'OWNER', value: (o) => dash(o.status?.owner ?? o.spec.owner) },
+    { title: 'MODE', value: (o) => dash(o.spec.mode) },
     { title: 'GRANTED', value: (o) => `${heldOf(o).length}/${actionsOf(o).length}` },
     {
       title: 'UNTIL',
@@ -250,14 +243,14 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
         ),
     },
     phase,
-    { title: 'REASON', wide: true, value: (o) => dash(o.spec['reason']) },
+    { title: 'REASON', wide: true, value: (o) => dash(o.spec.reason) },
     ageColumn,
   ],
   Topology: [
     name,
     {
       title: 'NODES',
-      value: (o) => String((o.spec['nodes'] as readonly unknown[] | undefined)?.length ?? 0),
+      value: (o) => String(o.spec.nodes.length),
     },
     phase,
     { title: 'REPORTED', value: (o) => condition(o, 'HealthReported') },
@@ -271,48 +264,45 @@ const COLUMNS: Readonly<Record<string, readonly Column[]>> = {
   ],
   Host: [
     name,
-    { title: 'ADDRESS', value: (o) => dash((o.status as { address?: string } | undefined)?.address) },
-    { title: 'CONNECTED', value: (o) => dash((o.status as { connected?: boolean } | undefined)?.connected) },
+    { title: 'ADDRESS', value: (o) => dash(o.status?.address) },
+    { title: 'CONNECTED', value: (o) => dash(o.status?.connected) },
     {
       title: 'MEMBERS',
-      value: (o) => String((o.status as { members?: readonly string[] } | undefined)?.members?.length ?? 0),
+      value: (o) => String(o.status?.members?.length ?? 0),
     },
     {
       title: 'AGENT',
       wide: true,
-      value: (o) => dash((o.status as { agentVersion?: string } | undefined)?.agentVersion),
+      value: (o) => dash(o.status?.agentVersion),
     },
-    { title: 'UNSCHEDULABLE', wide: true, value: (o) => dash(o.spec['unschedulable'] ?? false) },
+    { title: 'UNSCHEDULABLE', wide: true, value: (o) => dash(o.spec.unschedulable ?? false) },
     { title: 'EXECUTABLES', wide: true, value: (o) => dash(executables(o)) },
     ageColumn,
-    { title: 'MAINTENANCE', value: (o) => (o.spec['lost'] === true ? 'lost' : dash(heldBy(o))) },
+    { title: 'MAINTENANCE', value: (o) => (o.spec.lost === true ? 'lost' : dash(heldBy(o))) },
   ],
   Event: [
     {
       title: 'LAST SEEN',
-      value: (o, now) => age((o.spec['lastTimestamp'] ?? o.metadata.creationTimestamp) as string, now),
+      value: (o, now) => age(o.spec.lastTimestamp ?? o.metadata.creationTimestamp, now),
     },
-    { title: 'TYPE', value: (o) => dash(o.spec['type']) },
-    { title: 'REASON', value: (o) => dash(o.spec['reason']) },
+    { title: 'TYPE', value: (o) => dash(o.spec.type) },
+    { title: 'REASON', value: (o) => dash(o.spec.reason) },
     { title: 'OBJECT', value: (o) => regarding(o) },
-    { title: 'COUNT', wide: true, value: (o) => dash(o.spec['count']) },
-    { title: 'MESSAGE', value: (o) => dash(o.spec['message']) },
+    { title: 'COUNT', wide: true, value: (o) => dash(o.spec.count) },
+    { title: 'MESSAGE', value: (o) => dash(o.spec.message) },
   ],
 };
 
-const regarding = (o: ApiObject): string => {
-  const r = o.spec['regarding'] as { kind?: string; name?: string } | undefined;
-  return r === undefined ? '–' : `${r.kind?.toLowerCase()}/${r.name}`;
-};
-const executables = (o: ApiObject): string =>
-  Object.entries((o.status as { executables?: Record<string, string[]> } | undefined)?.executables ?? {})
+const regarding = ({ spec }: ApiObject<'Event'>): string =>
+  `${spec.regarding.kind.toLowerCase()}/${spec.regarding.name}`;
+const executables = (o: ApiObject<'Host'>): string =>
+  Object.entries(o.status?.executables ?? {})
     .map(([product, versions]) => `${product} ${versions.join(' ')}`)
     .join(', ');
 
 /** The maintenance task that has locked a host. */
-function heldBy(o: ApiObject): string | undefined {
-  const held = (o.status as { maintenance?: { task: string; owner: string; until?: string } } | undefined)
-    ?.maintenance;
+function heldBy(o: ApiObject<'Host'>): string | undefined {
+  const held = o.status?.maintenance;
   if (held === undefined) return undefined;
   return `${held.task} (${held.owner})${held.until === undefined ? '' : ` until ${held.until}`}`;
 }
@@ -327,7 +317,8 @@ export function rowsOf(
   withNamespace: boolean,
   now: number,
 ): { headings: string[]; rows: string[][] } {
-  const columns = (COLUMNS[kind] ?? FALLBACK).filter((c) => wide || c.wide !== true);
+  const byKind: Readonly<Record<string, readonly Column[]>> = COLUMNS;
+  const columns = (byKind[kind] ?? FALLBACK).filter((c) => wide || c.wide !== true);
   const all = withNamespace
     ? [{ title: 'NAMESPACE', value: (o: ApiObject) => o.metadata.namespace }, ...columns]
     : columns;

@@ -172,10 +172,10 @@ describe('suspension by an operation', () => {
   test('A14.2 the document says so afterwards, and again when it wakes; a mark of a deletion goes with it', async () => {
     const s = await scene();
     await s.run(asleep);
-    const suspended = (await spec(s)) as StoredObject;
+    const suspended = (await spec(s)) as StoredObject<'MongoDB'>;
     expect(suspended.spec).toMatchObject({ suspend: true, members: 3 });
     const marks = { annotations: { 'belay.dev/kept-by-delete': 'true', team: 'shop' } };
-    const kept = (await s.store.update(clusterKey('orders'), marks)) as StoredObject;
+    const kept = (await s.store.update(clusterKey('orders'), marks)) as StoredObject<'MongoDB'>;
     await s.run({ kind: 'setSuspend', suspend: false }, { object: kept });
     expect(await spec(s)).toMatchObject({
       spec: { suspend: false },

@@ -46,7 +46,7 @@ const EFFECTS: EffectTable<Step> = {
 export function perform(
   deps: EffectDeps,
   step: Step,
-  subject: Subject<Desired, State>,
+  subject: Subject<Desired, State, 'MongoDB'>,
   context: { readonly stepId: string; readonly fence: Fence; readonly observed: Observation },
 ): Promise<Effect> {
   const { observed, stepId, fence } = context;

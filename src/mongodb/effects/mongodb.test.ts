@@ -11,7 +11,7 @@ import type { Observation } from './observe.ts';
 const metadata = { uid: 'u1', namespace: 'default', name: 'orders', generation: 1, deletionTimestamp: null };
 const spec = admitted('MongoDB', 'orders', replicaSet()) as MongoDBSpec;
 const desired = desiredFrom({ metadata, spec });
-const object = { kind: 'MongoDB', metadata, spec, status: null } as unknown as StoredObject;
+const object = { kind: 'MongoDB', metadata, spec, status: null } as unknown as StoredObject<'MongoDB'>;
 const provider = (change: Partial<MongoDBDeps> = {}) => mongodbProvider(change as MongoDBDeps, () => {});
 
 const deploy = (member: string): Step => ({ kind: 'deploy', member, version: '8.0.32-14' });

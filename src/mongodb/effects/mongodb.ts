@@ -6,7 +6,6 @@ import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import {
@@ -49,7 +48,7 @@ import { perform } from './effects.ts';
 import { cachedInputs, type Observation, type ObserveDeps, observe, reconnectDeadline } from './observe.ts';
 import { restoreStatuses } from './protection/restore/objects.ts';
 
-export interface MongoDBProvider extends Provider<Desired, State, Observation, Step, StepResult> {
+export interface MongoDBProvider extends Provider<Desired, State, Observation, Step, StepResult, 'MongoDB'> {
   /** An observation for previews and admission, which includes hosts without members. */
   readonly look: (cluster: Cluster, pending?: Secrets) => Promise<Observation>;
   /** The maintenance lock request for a disruption. */
@@ -65,7 +64,7 @@ export const lockPriority = (wanted: number | undefined, own: number): number =>
 const LOCK_DURATION: Millis = 15 * MINUTE;
 
 export type MongoDBDeps = ObserveDeps & EffectDeps & { readonly maintenancePriority?: number };
-type Cluster = Subject<Desired, State>;
+type Cluster = Subject<Desired, State, 'MongoDB'>;
 
 /** `seen` receives the cluster on every reconcile, so that events can be routed to it. */
 export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => void): MongoDBProvider {
@@ -123,10 +122,10 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
 }
 
 /** Memoized, because stored objects are immutable. */
-function desiredOf(object: StoredObject): Desired {
+function desiredOf(object: StoredObject<'MongoDB'>): Desired {
   const known = translated.get(object);
   if (known !== undefined) return known;
-  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
+  const desired = desiredFrom(object);
   translated.set(object, desired);
   return desired;
 }

@@ -45,8 +45,8 @@ import { isDeclaredLost } from './repair/lostHosts.ts';
 export interface Observation extends Observed {
   readonly userObjects: readonly UserObject[];
   /** Documents behind `requests`. */
-  readonly operationObjects: readonly StoredObject[];
-  readonly restoreObjects?: readonly StoredObject[];
+  readonly operationObjects: readonly StoredObject<'Operation'>[];
+  readonly restoreObjects?: readonly StoredObject<'Restore'>[];
 }
 
 export interface ObserveDeps extends PlatformDeps, BackupDeps {
@@ -58,7 +58,7 @@ export interface ObserveDeps extends PlatformDeps, BackupDeps {
   readonly returning: ReconnectGrace;
 }
 
-type Cluster = Subject<Desired, State>;
+type Cluster = Subject<Desired, State, 'MongoDB'>;
 
 /** `fresh` bypasses the caches, for guards. `everywhere` includes hosts without members, for previews. */
 export async function observe(
@@ -182,7 +182,7 @@ function certificateInputs({ credentials, clock }: ObserveDeps, state: State): r
   return [trust, issuer, left * DAY <= timingOf(state).certificateRenewBefore ? left : null];
 }
 
-const hostKey = (name: string) => ({ kind: 'Host', namespace: 'default', name });
+const hostKey = (name: string) => ({ kind: 'Host', namespace: 'default', name }) as const;
 
 export function readMember(agents: Agents, member: MemberState): ObservedMember {
   const { name, host, serviceId } = member;
@@ -197,8 +197,8 @@ export function readMember(agents: Agents, member: MemberState): ObservedMember 
 }
 
 /** These operations check placement before they start. */
-const needsPlacement = ({ spec }: StoredObject): boolean =>
-  ['Replace', 'Move'].includes((spec as { readonly type?: string }).type ?? '');
+const needsPlacement = ({ spec }: StoredObject<'Operation'>): boolean =>
+  spec.type === 'Replace' || spec.type === 'Move';
 
 /** Members of lost and absent hosts are replaced without an operation. */
 const mayReplace = ({ agents, informer }: ObserveDeps, { desired, state }: Cluster): boolean =>

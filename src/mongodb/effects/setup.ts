@@ -8,9 +8,10 @@ import type { Engine } from '../../engine/engine.ts';
 import { Executor } from '../../engine/executor.ts';
 import type { Gate } from '../../engine/gate.ts';
 import type { ObjectChanged } from '../../engine/informer.ts';
-import { needsReconcile } from '../../engine/informer.ts';
+import { isChangeOf, needsReconcile } from '../../engine/informer.ts';
 import type { Subject } from '../../engine/provider.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
 import type { TaskView } from '../../maintenance/service/ports.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import type { Platforms } from '../../platforms/platform.ts';
@@ -179,8 +180,10 @@ export function addProvider(options: ProviderOptions): RunningProvider {
 function watchLostHosts(options: ProviderOptions, places: PlacementIndex): () => void {
   const { engine, agents } = options;
   engine.add(lostHostReconciler(options, engine));
-  engine.informer.onChange(({ before, after }) => {
-    if (after?.kind !== 'Host' || isDeclaredLost(before) === isDeclaredLost(after)) return;
+  engine.informer.onChange((change) => {
+    if (!isChangeOf(change, 'Host')) return;
+    const { before, after } = change;
+    if (after === null || isDeclaredLost(before) === isDeclaredLost(after)) return;
     for (const uid of places.touchedBy(after.metadata.name)) engine.wake('MongoDB', uid);
   });
   return agents.onChange(({ kind, host: name }) => {
@@ -197,7 +200,7 @@ function clustersOf(change: AgentChange, places: PlacementIndex): Iterable<strin
 /** Requeues the cluster when a user changes, and the users when their cluster is created or deleted. */
 function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChanged): void {
   const object = change.after ?? change.before;
-  if (object?.kind === 'MongoDBUser' && needsReconcile(change)) wakeCluster(engine, object);
+  if (isKind(object, 'MongoDBUser') && needsReconcile(change)) wakeCluster(engine, object);
   if (object?.kind !== 'MongoDB' || (change.before !== null && change.after !== null)) return;
   for (const user of userIndex.of(object.metadata)) engine.wake('MongoDBUser', user.metadata.uid);
 }
@@ -205,12 +208,12 @@ function wakeForUsers(engine: Engine, userIndex: UserIndex, change: ObjectChange
 /** Requeues the cluster when an operation is created or cancelled. */
 function wakeForOperations(engine: Engine, change: ObjectChanged): void {
   const object = change.after ?? change.before;
-  if (object?.kind !== 'Operation' || !needsReconcile(change)) return;
+  if (!isKind(object, 'Operation') || !needsReconcile(change)) return;
   const cluster = engine.informer.get(operationTarget(object));
   if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
 }
 
-function wakeCluster(engine: Engine, user: Parameters<typeof clusterKeyOf>[0]): void {
+function wakeCluster(engine: Engine, user: StoredObject<'MongoDBUser'>): void {
   const cluster = engine.informer.get(clusterKeyOf(user));
   if (cluster !== null) engine.wake('MongoDB', cluster.metadata.uid);
 }

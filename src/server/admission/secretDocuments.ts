@@ -1,7 +1,6 @@
 /** `v1` Secrets. Each value is encrypted separately; the API returns only names and keys. */
 import { BelayError, type Problem } from '../../base/error.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
-import { userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -136,7 +135,7 @@ async function refuseOwned(
   const uid = (await deps.secrets.get(namedSecret(namespace, name, OWNER_KEY)))?.reveal();
   const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
   const owner = items.find((user) => user.metadata.uid === uid);
-  if (owner === undefined || userSpec(owner).passwordSecretKeyRef?.name === name) return;
+  if (owner === undefined || owner.spec.passwordSecretKeyRef?.name === name) return;
   throw new BelayError(
     'Refused',
     `secret ${namespace}/${name} is managed for MongoDBUser ${owner.metadata.name} and cannot be ${what}`,

@@ -9,10 +9,14 @@ import {
   type HealthLevel,
 } from '../../model/fleet.ts';
 import type { MongoDB } from '../../model/index.ts';
-import { listAt, textAt } from '../../model/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 
 export const RELATED_KINDS = ['MongoDBUser', 'Operation', 'Backup', 'Restore', 'RestoreDrill'] as const;
+
+type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
+
+const isRelated = (object: StoredObject | null): object is Related =>
+  RELATED_KINDS.some((kind) => kind === object?.kind);
 
 interface FleetQuery {
   readonly search: string;
@@ -88,21 +92,21 @@ export class FleetIndex {
       if (after === null || known === undefined) this.#sorted = null;
       if (after === null) this.#entries.delete(uid);
       else this.#entries.set(uid, Object.assign(known ?? {}, entryOf(after)));
-    } else if (RELATED_KINDS.some((kind) => kind === object.kind)) {
-      if (before !== null) {
+    } else if (isRelated(object)) {
+      if (isRelated(before)) {
         const siblings = this.#related.get(referenceOf(before));
         if (siblings?.delete(uid) && siblings.size === 0) this.#related.delete(referenceOf(before));
       }
       if (after === null) return;
-      const key = referenceOf(after);
+      const key = referenceOf(object);
       this.#related.set(key, (this.#related.get(key) ?? new Map()).set(uid, after));
     }
   }
 }
 
-function referenceOf({ kind, metadata, spec }: StoredObject): string {
-  const namespace = textAt(spec, 'mongodbResourceRef', 'namespace') || metadata.namespace;
-  return `${kind}/${namespace}/${textAt(spec, 'mongodbResourceRef', 'name')}`;
+function referenceOf({ kind, metadata, spec }: Related): string {
+  const { name, namespace } = { namespace: undefined, ...spec.mongodbResourceRef };
+  return `${kind}/${namespace || metadata.namespace}/${name}`;
 }
 
 function entryOf(object: StoredObject): Entry {
@@ -113,7 +117,7 @@ function entryOf(object: StoredObject): Entry {
     `${row.namespace}/${row.name}`,
     row.version,
     ...Object.entries(object.metadata.labels).map(([name, value]) => `${name}=${value}`),
-    ...listAt(status, 'members').map((member) => textAt(member, 'hostName')),
+    ...(status?.members ?? []).map((member) => member.hostName),
   ];
   return { key: `${row.name} ${row.namespace}`, row, searchText: words.join(' ').toLowerCase() };
 }

@@ -6,7 +6,7 @@ import { SECOND } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Informer } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
@@ -44,9 +44,6 @@ interface Deps {
   readonly clock: Clock;
   readonly watcher?: Pick<Watcher, 'metrics'>;
 }
-
-const statusOf = ({ status }: StoredObject): Partial<MongoDBStatus> =>
-  (status ?? {}) as Partial<MongoDBStatus>;
 
 export class DatabaseMetrics {
   readonly #deps: Deps;
@@ -90,13 +87,13 @@ export class DatabaseMetrics {
   }
 
   #row(
-    object: StoredObject,
+    object: StoredObject<'MongoDB'>,
     byHost: ReadonlyMap<string, HostStatistics>,
     watched?: WatchedMembers,
   ): DatabaseRow {
     const { agents } = this.#deps;
     const database = labels({ namespace: object.metadata.namespace, database: object.metadata.name });
-    const members = (statusOf(object).members ?? []).map((status): MemberRow => {
+    const members = (object.status?.members ?? []).map((status): MemberRow => {
       const { hostName: host = '', serviceId = '' } = status;
       const facts = agents.host(host)?.connected ? agents.member({ host, serviceId })?.facts : undefined;
       const statistics = facts?.database?.kind === 'reachable' ? byHost.get(host)?.get(serviceId) : undefined;
@@ -109,12 +106,12 @@ export class DatabaseMetrics {
         direct,
       };
     });
-    return { labels: database, status: statusOf(object), members };
+    return { labels: database, status: object.status ?? {}, members };
   }
 
   async #watched(
     databases: readonly StoredObject<'MongoDB'>[],
-  ): Promise<ReadonlyMap<StoredObject, WatchedMembers | undefined>> {
+  ): Promise<ReadonlyMap<StoredObject<'MongoDB'>, WatchedMembers | undefined>> {
     const asked = databases
       .filter(isWatched)
       .map(async (one) => [one, await this.#deps.watcher?.metrics(one)] as const);
@@ -122,7 +119,9 @@ export class DatabaseMetrics {
   }
 
   /** Asks the hosts in parallel, so that unresponsive ones cost one timeout together. */
-  async #statistics(databases: readonly StoredObject[]): Promise<ReadonlyMap<string, HostStatistics>> {
+  async #statistics(
+    databases: readonly StoredObject<'MongoDB'>[],
+  ): Promise<ReadonlyMap<string, HostStatistics>> {
     const { agents, clock } = this.#deps;
     if (Math.abs(clock.now() - this.#cachedAt) >= CACHE_TIME) {
       this.#cache.clear();
@@ -130,7 +129,7 @@ export class DatabaseMetrics {
     }
     const asked = new Map<string, Promise<HostStatistics>>();
     for await (const batch of batches(databases))
-      for (const { hostName: host = '' } of batch.flatMap((object) => statusOf(object).members ?? []))
+      for (const { hostName: host = '' } of batch.flatMap((object) => object.status?.members ?? []))
         if (!asked.has(host) && agents.host(host)?.connected) asked.set(host, this.#ask(host));
     const byHost = new Map<string, HostStatistics>();
     for (const [host, answer] of asked) byHost.set(host, await answer);

@@ -32,7 +32,12 @@ function found(status: unknown, spec = {}, annotations = {}): readonly string[] 
     labels: {},
     deletionTimestamp: null,
   };
-  const object = { kind: 'MongoDB', metadata, spec: specWith(spec), status } as unknown as StoredObject;
+  const object = {
+    kind: 'MongoDB',
+    metadata,
+    spec: specWith(spec),
+    status,
+  } as unknown as StoredObject<'MongoDB'>;
   const findings = databaseFindings(object, NOW).found;
   for (const { remedies } of findings) expect(remedies.some(({ command }) => command)).toBe(true);
   return findings.map(({ type, after }) => `${type} ${after / MINUTE}`);

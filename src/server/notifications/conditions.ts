@@ -46,7 +46,7 @@ export const NOTHING: Findings = { found: [], undecided: [] };
 export const UNKNOWN: Findings = { found: [], undecided: ALERT_TYPES };
 
 interface Database {
-  readonly object: StoredObject;
+  readonly object: StoredObject<'MongoDB'>;
   readonly spec: MongoDBSpec;
   readonly status: MongoDBStatus;
   readonly now: Millis;
@@ -55,10 +55,10 @@ interface Database {
 /** A type alone is undecided. */
 type Rule = (database: Database) => readonly (Finding | AlertType)[];
 
-export function databaseFindings(object: StoredObject, now: Millis): Findings {
+export function databaseFindings(object: StoredObject<'MongoDB'>, now: Millis): Findings {
   const status = knownStatus(object.status);
   if (status === null || status.phase === 'Suspended' || isScratch(object)) return NOTHING;
-  const database = { object, spec: object.spec as MongoDBSpec, status, now };
+  const database = { object, spec: object.spec, status, now };
   const rules: readonly Rule[] =
     status.phase === 'Deleting'
       ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
@@ -72,8 +72,8 @@ export function databaseFindings(object: StoredObject, now: Millis): Findings {
 }
 
 /** A drill reports the failure of its scratch database as its own. */
-function isScratch({ metadata, spec }: StoredObject): boolean {
-  const { kubernetes, dataSource } = spec as MongoDBSpec;
+function isScratch({ metadata, spec }: StoredObject<'MongoDB'>): boolean {
+  const { kubernetes, dataSource } = spec;
   return kubernetes === undefined
     ? metadata.annotations['belay.dev/drill-uid'] !== undefined
     : dataSource !== undefined && /^drill-[0-9a-z]{1,7}$/.test(metadata.name);

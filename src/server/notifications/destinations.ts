@@ -24,18 +24,24 @@ interface DestinationSpec extends Omit<Destination, 'name' | 'status'> {
   readonly urlSecret: string;
 }
 
-export const specOf = ({ spec }: StoredObject): DestinationSpec => spec as DestinationSpec;
+declare module '../../base/objectTypes.ts' {
+  interface ObjectTypes {
+    [DESTINATION_KIND]: { spec: DestinationSpec; status: DeliveryStatus };
+  }
+}
 
-function present(object: StoredObject): Destination {
-  const { urlSecret: _, ...spec } = specOf(object);
-  const status = (object.status as DeliveryStatus | null) ?? statusOf(EMPTY_OUTBOX);
+export type StoredDestination = StoredObject<typeof DESTINATION_KIND>;
+
+function present(object: StoredDestination): Destination {
+  const { urlSecret: _, ...spec } = object.spec;
+  const status = { ...statusOf(EMPTY_OUTBOX), ...object.status };
   return { name: object.metadata.name, ...spec, status };
 }
 
 export const listDestinations = async ({ store }: Deps): Promise<readonly Destination[]> =>
   (await listAll(store, DESTINATION_KIND)).map(present);
 
-async function find({ store }: Deps, name: string): Promise<StoredObject> {
+async function find({ store }: Deps, name: string): Promise<StoredDestination> {
   const object = await store.get(recordKey(DESTINATION_KIND, name));
   if (object !== null) return object;
   throw new BelayError('NotFound', `destination ${name} does not exist`, {
@@ -66,22 +72,22 @@ export async function setDestination(
   await secrets.put(spec.urlSecret, url);
   if (old === undefined) return present(await store.create({ ...key, spec }));
   await store.update(key, { spec });
-  await secrets.delete(specOf(old).urlSecret);
+  await secrets.delete(old.spec.urlSecret);
   return present({ ...old, spec });
 }
 
 export async function removeDestination(deps: Deps, name: string): Promise<void> {
   const object = await find(deps, name);
   await deps.store.update(keyOf(object), { delete: true });
-  await deps.secrets.delete(specOf(object).urlSecret);
+  await deps.secrets.delete(object.spec.urlSecret);
 }
 
 export async function deliver(
   { secrets, send = sendWebhook }: Pick<Deps, 'secrets'> & { readonly send?: Send },
-  destination: StoredObject,
+  destination: StoredDestination,
   notification: Parameters<Send>[2],
 ): Promise<SendFailure | null> {
-  const { urlSecret, format } = specOf(destination);
+  const { urlSecret, format } = destination.spec;
   const url = await secrets.get(urlSecret);
   return url === null ? { message: 'its URL is missing; set it again' } : send(url, format, notification);
 }

@@ -2,16 +2,17 @@
  * Reconciles destinations. Only the control plane that holds a destination's lease watches the fleet for it, and every
  * write of its outbox is fenced. Without a destination there is no timer, read or write.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Engine } from '../../engine/engine.ts';
-import { keyOf, type ObjectChanged } from '../../engine/informer.ts';
+import { isChangeOf, keyOf, type ObjectChanged } from '../../engine/informer.ts';
 import type { Reconciler } from '../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../engine/store.ts';
-import { textAt } from '../../model/paths.ts';
+import { isKind } from '../../engine/store.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import { batches } from '../metrics/exposition.ts';
 import {
@@ -22,7 +23,8 @@ import {
   NOTHING,
   UNKNOWN,
 } from './conditions.ts';
-import { DESTINATION_KIND, deliver, specOf } from './destinations.ts';
+import type { StoredDestination } from './destinations.ts';
+import { DESTINATION_KIND, deliver } from './destinations.ts';
 import { MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
 import {
   EMPTY_OUTBOX,
@@ -51,7 +53,7 @@ interface Deps {
 
 /** A destination whose lease this process holds. */
 interface Owned {
-  destination: StoredObject;
+  destination: StoredDestination;
   readonly tracker: Tracker;
   sweepAt: Millis;
   /** A reconcile is already scheduled for a changed finding. */
@@ -83,7 +85,7 @@ export class Notifier implements Reconciler {
   async reconcile(uid: string): Promise<Millis | null> {
     const { engine, store, clock } = this.#deps;
     const fence = engine.leases.fence(uid);
-    const destination = engine.informer.byUid(uid);
+    const destination = engine.informer.byUid(uid, DESTINATION_KIND);
     if (fence === null) return null;
     if (destination === null) {
       this.#owned.delete(uid);
@@ -160,29 +162,29 @@ export class Notifier implements Reconciler {
 
   #covers({ destination }: Owned, subject: Subject): boolean {
     const [kind = '', namespace = '', name = ''] = subject.split('/');
-    if (specOf(destination).namespaces?.includes(namespace) === false) return false;
+    if (destination.spec.namespaces?.includes(namespace) === false) return false;
     const { informer } = this.#deps.engine;
     if (kind === 'ControlPlane') return true;
     const object = informer.get({ kind, namespace: namespace || 'default', name });
-    return object !== null && textAt(object.status, 'phase') !== 'Suspended';
+    return object !== null && !(isKind(object, 'MongoDB') && object.status?.phase === 'Suspended');
   }
 
   /** Finds what changes with time alone. It reads caches, and yields between batches. */
   async #sweep(owned: Owned): Promise<void> {
     const { engine, agents, ca, clock } = this.#deps;
     const { tracker } = owned;
-    const { namespaces } = specOf(owned.destination);
+    const { namespaces } = owned.destination.spec;
     for await (const batch of batches(engine.informer.all('MongoDB')))
       for (const { metadata } of batch) {
         if (namespaces?.includes(metadata.namespace) === false) continue;
-        const database = engine.informer.byUid(metadata.uid);
+        const database = engine.informer.byUid(metadata.uid, 'MongoDB');
         if (database !== null) tracker.observe(subjectOf(database), this.#findings(database), clock.now());
       }
     const now = clock.now();
     if (namespaces === undefined) {
       for (const { metadata, spec } of engine.informer.all('Host')) {
         const { name } = metadata;
-        const lost = (spec as { readonly lost?: boolean }).lost === true;
+        const lost = spec.lost === true;
         const notAfter = agents.host(name)?.facts.identity?.notAfter;
         tracker.observe(`Host//${name}`, lost ? NOTHING : hostFindings(name, notAfter, now), now);
       }
@@ -193,7 +195,7 @@ export class Notifier implements Reconciler {
   }
 
   /** One unreadable object must stop neither the informer nor the other notifications. */
-  #findings(database: StoredObject): Findings {
+  #findings(database: StoredObject<'MongoDB'>): Findings {
     try {
       return databaseFindings(database, this.#deps.clock.now());
     } catch (error) {
@@ -202,13 +204,15 @@ export class Notifier implements Reconciler {
     }
   }
 
-  #changed({ before, after }: ObjectChanged): void {
+  #changed(change: ObjectChanged): void {
+    if (!isChangeOf(change, 'MongoDB')) return;
+    const { before, after } = change;
     const { engine, clock } = this.#deps;
     const database = after ?? before;
-    if (database?.kind !== 'MongoDB') return;
+    if (database === null) return;
     const findings = after === null ? NOTHING : this.#findings(after);
     for (const [uid, owned] of this.#owned) {
-      if (specOf(owned.destination).namespaces?.includes(database.metadata.namespace) === false) continue;
+      if (owned.destination.spec.namespaces?.includes(database.metadata.namespace) === false) continue;
       if (!owned.tracker.observe(subjectOf(database), findings, clock.now()) || owned.waking) continue;
       owned.waking = true;
       clock.at(clock.now() + PACE, () => {

@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { hostPort } from '../../base/address.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
@@ -169,7 +168,7 @@ async function databaseNames(call: ProjectCall): Promise<readonly string[]> {
 export async function clusterSummaries(store: Store, project: Project): Promise<readonly Json[]> {
   const database = await databaseOf(store, project);
   if (database === null || project.goal.processes.length === 0) return [];
-  const { type, backup, security } = database.spec as MongoDBSpec;
+  const { type, backup, security } = database.spec;
   const { phase, health, members = [] } = knownStatus(database.status) ?? {};
   const serves =
     health === undefined
@@ -194,7 +193,7 @@ export async function clusters({ deps, project }: ProjectCall): Promise<readonly
   const database = await databaseOf(deps.store, project);
   if (database === null || project.goal.processes.length === 0) return [];
   const whole = { id: clusterId(project), groupId: project.id, clusterName: deploymentName(project) };
-  const { type, kubernetes } = database.spec as MongoDBSpec;
+  const { type, kubernetes } = database.spec;
   if (type !== 'ShardedCluster')
     return [{ ...whole, typeName: 'REPLICA_SET', replicaSetName: kubernetes?.groups[0]?.replicaSet }];
   const sets = (knownStatus(database.status)?.replicaSets ?? []).map(({ name, role }) => ({

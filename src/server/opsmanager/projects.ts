@@ -97,9 +97,9 @@ const INITIAL_STATUS: ProjectStatus = {
 
 export const deploymentName = ({ goal, database }: ProjectSpec): string | null => goal.deployment ?? database;
 
-export const projectOf = ({ spec, status }: StoredObject): Project => ({
-  ...(spec as ProjectSpec),
-  status: status as ProjectStatus,
+export const projectOf = ({ spec, status }: StoredObject<'OpsManagerProject'>): Project => ({
+  ...spec,
+  status: { ...INITIAL_STATUS, ...status },
 });
 
 /**

@@ -7,7 +7,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { booleanAt, type Loose, textAt } from '../../model/paths.ts';
+import { booleanAt, type Loose } from '../../model/paths.ts';
 import { clusterKeyOf } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { applyDocument, deleteObject } from '../admission/objects.ts';
@@ -65,7 +65,7 @@ async function reconcile(
   uid: string,
   orphaned: boolean,
 ): Promise<Millis | null> {
-  const cached = engine.informer.byUid(uid);
+  const cached = engine.informer.byUid(uid, PROJECT_KIND);
   const fence = engine.leases.fence(uid);
   if (cached === null || fence === null) return null;
   const known = projectOf(cached);
@@ -182,15 +182,11 @@ async function raiseFcv({ deps, project, checkLease }: Work, { metadata }: Store
   const { namespace, goal } = project;
   const name = `${metadata.name}-raise-fcv-${derivedId(metadata.uid, goal.version).slice(0, 6)}`;
   const existing = await deps.store.get({ kind: 'Operation', namespace, name });
-  if (['Failed', 'Cancelled'].includes(textAt(existing, 'status', 'state') ?? ''))
-    throw new BelayError(
-      'Refused',
-      `operation ${name} did not succeed: ${textAt(existing, 'status', 'message')}`,
-      {
-        retry: 'never',
-        fix: `run ${belay(namespace, 'raise-fcv', metadata.name)}`,
-      },
-    );
+  if (['Failed', 'Cancelled'].includes(existing?.status?.state ?? ''))
+    throw new BelayError('Refused', `operation ${name} did not succeed: ${existing?.status?.message}`, {
+      retry: 'never',
+      fix: `run ${belay(namespace, 'raise-fcv', metadata.name)}`,
+    });
   if (existing !== null) return;
   const spec = {
     type: RAISE_FCV,

@@ -1,12 +1,9 @@
 /** The automation status, computed from stored objects so that every control plane gives the same answer. */
 import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import type { Health } from '../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import { numberAt, textAt } from '../../model/paths.ts';
 import { activityOf, blocksOf, isUnhealthy, nextStepText, summarize } from '../../model/summary.ts';
-import { userSpec } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -17,11 +14,11 @@ import { isSuspendedOutsideConfig } from './suspension.ts';
 
 export interface ProjectObservation {
   readonly project: Project;
-  readonly database: StoredObject | null;
+  readonly database: StoredObject<'MongoDB'> | null;
   readonly suspendedOutsideConfig: boolean;
-  readonly users: readonly StoredObject[];
+  readonly users: readonly StoredObject<'MongoDBUser'>[];
   /** The Operations of restart and resync requests. Read only while a request is pending. */
-  readonly operations: readonly StoredObject[];
+  readonly operations: readonly StoredObject<'Operation'>[];
 }
 
 /** Why the goal is not reached. */
@@ -96,7 +93,9 @@ const SUSPENDED: Obstacle = {
   blocked: true,
 };
 
-const resumeRemedy = ({ metadata }: StoredObject): NonNullable<MongoDBStatus['remedies']>[number] => ({
+const resumeRemedy = ({
+  metadata,
+}: StoredObject<'MongoDB'>): NonNullable<MongoDBStatus['remedies']>[number] => ({
   reason: SUSPENDED.reason,
   action: 'Manual',
   description: "resume it with Belay's CLI, for example in the control plane's pod",
@@ -107,10 +106,10 @@ const resumeRemedy = ({ metadata }: StoredObject): NonNullable<MongoDBStatus['re
 const isFaulty = ({ state }: Health): boolean =>
   state === 'Down' || state === 'Degraded' || state === 'Unknown';
 const isApplied = ({ goal, status }: Project): boolean => status.appliedVersion === goal.version;
-const isObserved = ({ metadata, status }: StoredObject): boolean =>
-  numberAt(status, 'observedGeneration') === metadata.generation;
-const isStopped = (database: StoredObject | null): boolean =>
-  database === null || (database.spec as MongoDBSpec).suspend;
+const isObserved = ({ metadata, status }: StoredObject<'MongoDB' | 'MongoDBUser'>): boolean =>
+  status?.observedGeneration === metadata.generation;
+const isStopped = (database: StoredObject<'MongoDB'> | null): boolean =>
+  database === null || database.spec.suspend;
 
 export function automationStatus(observation: ProjectObservation): AutomationStatus {
   const { project, database, suspendedOutsideConfig } = observation;
@@ -162,7 +161,10 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
  * Includes members that left the config while the database was stopped. Their pods must run again, because only a
  * majority of the old members can remove them.
  */
-function removedProcesses({ goal }: Project, database: StoredObject | null): readonly ProcessAddress[] {
+function removedProcesses(
+  { goal }: Project,
+  database: StoredObject<'MongoDB'> | null,
+): readonly ProcessAddress[] {
   const known = new Set(
     [...goal.processes, ...goal.removed].map(({ hostname, port }) => `${hostname}:${port}`),
   );
@@ -174,7 +176,7 @@ function removedProcesses({ goal }: Project, database: StoredObject | null): rea
   return [...goal.removed, ...unlisted];
 }
 
-function databaseObstacle(project: Project, database: StoredObject | null): Obstacle | null {
+function databaseObstacle(project: Project, database: StoredObject<'MongoDB'> | null): Obstacle | null {
   const { goal } = project;
   const { failure } = project.status;
   if (failure?.version === goal.version) return { reason: REFUSED, message: failure.message, blocked: true };
@@ -195,7 +197,7 @@ function requestObstacle({ project, operations }: ProjectObservation): Obstacle 
   if (first === undefined) return null;
   const open = operations.find((operation) => !hasEnded(operation));
   const requested = describeRequests(pending.filter(({ type }) => type === first.type));
-  const progress = open && `; operation ${open.metadata.name}: ${textAt(open.status, 'message')}`;
+  const progress = open && `; operation ${open.metadata.name}: ${open.status?.message}`;
   return waiting(first.type, `the ${requested} has not finished${progress ?? ''}`);
 }
 
@@ -204,7 +206,7 @@ const fcvObstacle = (wanted: string | null, status: MongoDBStatus): Obstacle | n
     ? null
     : waiting(RAISE_FCV, `raising the feature compatibility version to ${wanted}`);
 
-function plannerObstacle({ metadata }: StoredObject, status: MongoDBStatus): Obstacle {
+function plannerObstacle({ metadata }: StoredObject<'MongoDB'>, status: MongoDBStatus): Obstacle {
   const { label, message, details } = summarize({ metadata, status });
   const [block] = blocksOf(status);
   if (block !== undefined)
@@ -217,14 +219,14 @@ function plannerObstacle({ metadata }: StoredObject, status: MongoDBStatus): Obs
   );
 }
 
-function userStatus(project: Project, object: StoredObject): UserStatus {
-  const { username: user, db } = userSpec(object);
-  const phase = textAt(object.status, 'phase');
+function userStatus(project: Project, object: StoredObject<'MongoDBUser'>): UserStatus {
+  const { username: user, db } = object.spec;
+  const phase = object.status?.phase;
   const current =
     isApplied(project) &&
     isObserved(object) &&
     (object.metadata.deletionTimestamp === null || phase === 'Deleting');
-  const message = (current && textAt(object.status, 'message')) || APPLYING.message;
+  const message = (current && object.status?.message) || APPLYING.message;
   return { user, db, ready: current && phase === 'Ready', message };
 }
 

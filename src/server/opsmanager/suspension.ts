@@ -1,7 +1,6 @@
 /** Only its automation config suspends the database of a project. Earlier releases also accepted `belay suspend`. */
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import { kubectl } from '../../model/kubectl.ts';
 import { booleanAt, listAt } from '../../model/paths.ts';
 import { KEPT_ANNOTATION } from '../../mongodb/effects/core/names.ts';
@@ -16,10 +15,10 @@ import { readLatest } from './publish.ts';
 export async function isSuspendedOutsideConfig(
   deps: Pick<ApiDeps, 'store' | 'secrets'>,
   project: Project,
-  database: StoredObject | null,
+  database: StoredObject<'MongoDB'> | null,
 ): Promise<boolean> {
   const { goal, status } = project;
-  if (database === null || !(database.spec as MongoDBSpec).suspend) return false;
+  if (database === null || !database.spec.suspend) return false;
   if (goal.processes.length === 0 || status.appliedVersion !== goal.version) return false;
   const { config, version } = await readLatest(deps, project);
   return (
@@ -36,7 +35,7 @@ export async function refuseSuspensionInProject(
 ): Promise<void> {
   const { type } = operation.spec;
   const { metadata } = cluster;
-  const spec = cluster.spec as MongoDBSpec;
+  const { spec } = cluster;
   if ((type !== 'Suspend' && type !== 'Resume') || spec.kubernetes === undefined) return;
   const suspend = type === 'Suspend';
   const project = suspend ? null : await readProject(deps.store, spec.kubernetes.project);

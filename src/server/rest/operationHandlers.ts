@@ -1,7 +1,8 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { DEFAULT_NAMESPACE, type MongoDBSpec, type Operation } from '../../model/index.ts';
+import type { Operation } from '../../model/index.ts';
+import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import { remedyText } from '../../model/remedy.ts';
 import { CANCEL_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
@@ -9,20 +10,16 @@ import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../mongodb/plan/index.ts';
 import { authorizeDocument, authorizeTarget } from '../admission/namespaceAccess.ts';
 import { changeObject } from '../admission/objects.ts';
-import {
-  type AdmittedOperation,
-  admitOperation,
-  completed,
-  newOperation,
-  pruneOperations,
-} from '../admission/operationDocuments.ts';
+import type { AdmittedOperation } from '../admission/operationDocuments.ts';
+import { admitOperation, completed, newOperation, pruneOperations } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
 import { refuseSuspensionInProject } from '../opsmanager/suspension.ts';
 import { kubernetesOf } from '../pods/podIndex.ts';
 import { planOperation } from '../preview/planning.ts';
 import { noteAudit } from './auditRequest.ts';
 import { presentObject } from './present.ts';
-import { type Call, dryRunOf } from './routes.ts';
+import type { Call } from './routes.ts';
+import { dryRunOf } from './routes.ts';
 
 /** Creates an Operation, or validates or previews it in a dry run. */
 export async function createOperation(deps: ApiDeps, call: Call): Promise<unknown> {
@@ -51,7 +48,7 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
 /** Only the operator can delete the member's claim, and it acts only on its own resources. */
 function refuseReplaceInPods({ operation: { spec }, cluster }: AdmittedOperation): void {
   if (spec.type !== 'Replace' || kubernetesOf(cluster) === undefined) return;
-  const scope = scopeOf(desiredFrom({ metadata: cluster.metadata, spec: cluster.spec as MongoDBSpec }));
+  const scope = scopeOf(desiredFrom(cluster));
   throw new BelayError('Refused', `${spec.member} runs in a pod, which only the operator can replace`, {
     retry: 'never',
     fix: remedyText([{ action: 'ReplaceMember', member: spec.member, description: 'run' }], scope),
@@ -70,7 +67,7 @@ function refuseKeyChange(document: unknown, namespace: string): void {
 
 /** Idempotent. Throws `Refused` if the operation has finished. */
 export async function cancelOperation(deps: ApiDeps, call: Call): Promise<unknown> {
-  const key = { kind: 'Operation', namespace: call.param('ns'), name: call.param('name') };
+  const key = { kind: 'Operation', namespace: call.param('ns'), name: call.param('name') } as const;
   const who = call.identity?.name ?? 'somebody';
   const object = await changeObject(deps, key, (current) => {
     authorizeTarget(call.identity, current);
@@ -82,11 +79,11 @@ export async function cancelOperation(deps: ApiDeps, call: Call): Promise<unknow
   return call.reply.status(202).send(object === null ? undefined : presentObject(object));
 }
 
-function endedAlready({ metadata, spec, status }: StoredObject): BelayError {
-  const { state, message } = status as NonNullable<Operation['status']>;
+function endedAlready({ metadata, spec, status }: StoredObject<'Operation'>): BelayError {
+  const { state, message } = status ?? {};
   return new BelayError('Refused', `${metadata.name} has ended: ${state}${message ? `, ${message}` : ''}`, {
     retry: 'never',
-    fix: nextOf(metadata.namespace, spec as Operation['spec']),
+    fix: nextOf(metadata.namespace, spec),
   });
 }
 

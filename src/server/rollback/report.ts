@@ -3,7 +3,6 @@ import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { withTransitionTimes } from '../../engine/status.ts';
 import type { Store } from '../../engine/store.ts';
-import type { MongoDBSpec } from '../../model/index.ts';
 import type { Health } from '../../model/kinds/health.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 
@@ -25,7 +24,7 @@ export async function reportRollback(store: Store, needsRestart: boolean, now: M
   for (const object of await listAll(store, 'MongoDB')) {
     const before = knownStatus(object.status);
     if (before === null) continue;
-    const adopt = (object.spec as MongoDBSpec).kubernetes ? ADOPT_IN_POD : ADOPT;
+    const adopt = object.spec.kubernetes ? ADOPT_IN_POD : ADOPT;
     const description = `${needsRestart ? 'restart the control planes, then ' : ''}run ${adopt}`;
     const message =
       "the control plane's store went back in time, so this spec and status may be out of date and nothing is reconciled";

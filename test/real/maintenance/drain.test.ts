@@ -77,7 +77,7 @@ test('undo cancels the move, and an interrupted drain continues until the host i
       out: expect.stringContaining('host db3 is drained'),
     });
   });
-  expect(await listAll(stack.server.api, objectPath('operations', 'default'))).toHaveLength(2);
+  expect(await listAll(stack.server.api, 'operations', 'default')).toHaveLength(2);
   expect(await hosts()).toEqual(['db1', 'db2', 'db4']);
   expect([...processesOn(stack, 'db3'), ...storedOn(stack, 'db3', 'volumes')]).toEqual([]);
 });

@@ -101,16 +101,16 @@ async function sharedAuthority(clock: ManualClock, secrets: Secrets): Promise<Ce
   };
 }
 
-export const clusterKey = (name: string) => ({ kind: 'MongoDB', namespace: 'default', name });
-export const userKey = (name: string) => ({ kind: 'MongoDBUser', namespace: 'default', name });
+export const clusterKey = (name: string) => ({ kind: 'MongoDB', namespace: 'default', name }) as const;
+export const userKey = (name: string) => ({ kind: 'MongoDBUser', namespace: 'default', name }) as const;
 
 /** Creates an object from a document's spec, admitted as the server does it. */
-export async function create(
+export async function create<Kind extends 'MongoDB' | 'MongoDBUser'>(
   store: Store,
-  kind: 'MongoDB' | 'MongoDBUser',
+  kind: Kind,
   name: string,
   spec: Readonly<Record<string, unknown>>,
-): Promise<StoredObject> {
+): Promise<StoredObject<Kind>> {
   return store.create({ kind, namespace: 'default', name, spec: admitted(kind, name, spec) });
 }
 

@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import type { Precondition } from '../../../src/channel/agents.ts';
 import { Informer } from '../../../src/engine/informer.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
-import type { MongoDBSpec } from '../../../src/model/index.ts';
 import { SuppliedCertificates } from '../../../src/mongodb/effects/changes/tls/supplied.ts';
 import { UserSecrets } from '../../../src/mongodb/effects/changes/users/userObjects.ts';
 import { Credentials } from '../../../src/mongodb/effects/core/credentials.ts';
@@ -52,7 +51,7 @@ export async function scene(
   const credentials = new Credentials(secrets, singleCa(ca));
   const informer = new Informer({ store, clock, log: silentLog, kinds: ['MongoDB', 'Operation'] });
   const object = await create(store, 'MongoDB', 'orders', replicaSet());
-  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec as MongoDBSpec });
+  const desired = desiredFrom(object);
   const said: MemberCommand[] = [];
   const given: MemberGoalConfig[] = [];
   const preconditions: Precondition[] = [];
@@ -95,7 +94,7 @@ export async function scene(
   await credentials.ensure(object.metadata.uid);
   const run = (
     step: Step,
-    change: Partial<{ desired: Desired; state: State; object: StoredObject }> = {},
+    change: Partial<{ desired: Desired; state: State; object: StoredObject<'MongoDB'> }> = {},
     reading: Partial<Observation> = {},
   ) =>
     perform(

@@ -21,10 +21,10 @@ async function input() {
     informer.upsert(object);
     return object;
   };
-  const learn = async (name: string, change: object): Promise<StoredObject> => {
+  const learn = async (name: string, change: object): Promise<StoredObject<'Operation'>> => {
     const key = { kind: 'Operation', namespace: 'default', name };
     await store.update(key, change);
-    const object = (await store.get(key)) as StoredObject;
+    const object = (await store.get(key)) as StoredObject<'Operation'>;
     informer.upsert(object);
     return object;
   };

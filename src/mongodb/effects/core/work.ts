@@ -46,7 +46,7 @@ export interface EffectDeps {
 export interface Work extends EffectDeps {
   readonly desired: Desired;
   readonly state: State;
-  readonly object: StoredObject;
+  readonly object: StoredObject<'MongoDB'>;
   readonly reading: Observation;
   readonly stepId: string;
   readonly fence: Fence;

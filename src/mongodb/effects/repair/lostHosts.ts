@@ -8,10 +8,9 @@ import type { Informer } from '../../../engine/informer.ts';
 import { REQUEUE_CONVERGED } from '../../../engine/limits.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { booleanAt, listAt, textAt } from '../../../model/paths.ts';
 import type { OwnerMarker } from '../../../protocol/facts.ts';
 
-export const isDeclaredLost = (host: StoredObject | null): boolean => booleanAt(host?.spec, 'lost') === true;
+export const isDeclaredLost = (host: StoredObject<'Host'> | null): boolean => host?.spec.lost === true;
 
 /** The host's runtimes that belong to no current member: they were replaced, or their database was deleted. */
 export async function formerMembers(
@@ -19,8 +18,8 @@ export async function formerMembers(
   host: string,
 ): Promise<readonly { readonly serviceId: string; readonly owner: OwnerMarker }[]> {
   const services = await agents.services(host);
-  const members = informer.all('MongoDB').flatMap(({ status }) => listAt(status, 'members'));
-  const current = new Set(members.map((member) => textAt(member, 'serviceId')));
+  const members = informer.all('MongoDB').flatMap(({ status }) => status?.members ?? []);
+  const current = new Set(members.map((member) => member.serviceId));
   return services.flatMap(({ kind, id, owner }) =>
     kind === 'runtime' && owner !== null && !current.has(id) ? { serviceId: id, owner } : [],
   );
@@ -31,7 +30,7 @@ export function lostHostReconciler(
   { informer, leases }: Pick<EngineParts, 'informer' | 'leases'>,
 ): Reconciler {
   const reconcile = async (uid: string): Promise<Millis | null> => {
-    const [object, fence] = [informer.byUid(uid), leases.fence(uid)];
+    const [object, fence] = [informer.byUid(uid, 'Host'), leases.fence(uid)];
     const host = object?.metadata.name ?? '';
     if (fence === null || !isDeclaredLost(object) || !agents.host(host)?.connected) return null;
     for (const { serviceId, owner } of await formerMembers({ agents, informer }, host)) {

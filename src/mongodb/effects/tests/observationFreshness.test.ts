@@ -13,7 +13,7 @@ async function input() {
   await rig.clock.advance(5 * SECOND);
   const { provider } = control.provider;
   const observation = async (fresh: boolean) => {
-    const object = (await rig.store.get(clusterKey('orders'))) as StoredObject;
+    const object = (await rig.store.get(clusterKey('orders'))) as StoredObject<'MongoDB'>;
     const state = (await rig.store.loadState(object.metadata.uid))?.value as State;
     return provider.observe({ object, desired: provider.desired(object), state }, fresh);
   };

@@ -21,7 +21,7 @@ export function orphanedUsers(
   { informer, leases, wake }: EngineParts,
 ): Reconciler {
   const reconcile = async (uid: string): Promise<Millis | null> => {
-    const user = informer.byUid(uid);
+    const user = informer.byUid(uid, 'MongoDBUser');
     const fence = leases.fence(uid);
     if (user === null || fence === null) return null;
     const cluster = informer.get(clusterKeyOf(user)) ?? (await deps.store.get(clusterKeyOf(user)));

@@ -5,7 +5,7 @@
 
 import { createHmac } from 'node:crypto';
 import { type Secret, secret } from '../../../../base/secret.ts';
-import { type Informer, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
+import { type Informer, isChangeOf, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { Secrets } from '../../../../security/types.ts';
@@ -22,7 +22,7 @@ const OWNER_KEY = '.owner';
 
 /** A MongoDBUser with derived data. */
 export interface UserObject {
-  readonly object: StoredObject;
+  readonly object: StoredObject<'MongoDBUser'>;
   readonly spec: UserSpec;
   readonly desired: DesiredUser;
   /** Why the user cannot be applied, or null. */
@@ -31,27 +31,25 @@ export interface UserObject {
   readonly ownedRows: readonly string[];
 }
 
-export const userSpec = (object: StoredObject): UserSpec => object.spec as UserSpec;
-
 /** The key of the user's MongoDB. The namespace defaults to the user's. */
-export function clusterKeyOf(user: StoredObject): ObjectKey {
-  const { name, namespace } = userSpec(user).mongodbResourceRef;
+export function clusterKeyOf(user: StoredObject<'MongoDBUser'>): ObjectKey<'MongoDB'> {
+  const { name, namespace } = user.spec.mongodbResourceRef;
   return { kind: 'MongoDB', namespace: namespace ?? user.metadata.namespace, name };
 }
 
 /** Defaults to `<cluster>-<user>-<db>`, reduced to DNS characters. */
 export function connectionSecretName(
-  user: StoredObject,
-  asked: string | null = userSpec(user).connectionStringSecretName ?? null,
+  user: StoredObject<'MongoDBUser'>,
+  asked: string | null = user.spec.connectionStringSecretName ?? null,
 ): string {
-  const spec = userSpec(user);
+  const { spec } = user;
   const made = `${spec.mongodbResourceRef.name}-${user.metadata.name}-${spec.db}`;
   return asked ?? made.toLowerCase().replace(/[^a-z0-9-]/g, '');
 }
 
 /** The name of the password secret; null for users without a known password. */
-export function passwordSecret(user: StoredObject): string | null {
-  const spec = userSpec(user);
+export function passwordSecret(user: StoredObject<'MongoDBUser'>): string | null {
+  const { spec } = user;
   if (spec.db === EXTERNAL_DB || spec.scramSecretKeyRef !== undefined) return null;
   const reference = spec.passwordSecretKeyRef;
   return reference === undefined
@@ -60,8 +58,8 @@ export function passwordSecret(user: StoredObject): string | null {
 }
 
 /** The name of the secret with the password or the precomputed credentials. */
-export function credentialSecret(user: StoredObject): string | null {
-  const scram = userSpec(user).scramSecretKeyRef;
+export function credentialSecret(user: StoredObject<'MongoDBUser'>): string | null {
+  const scram = user.spec.scramSecretKeyRef;
   return scram === undefined
     ? passwordSecret(user)
     : namedSecret(user.metadata.namespace, scram.name, scram.key);
@@ -86,29 +84,30 @@ export function plannedUser({ desired, refused }: UserObject): readonly DesiredU
 
 /** An in-memory index of users by cluster. */
 export class UserIndex {
-  readonly #byCluster = new Map<string, Map<string, StoredObject>>();
+  readonly #byCluster = new Map<string, Map<string, StoredObject<'MongoDBUser'>>>();
 
   constructor(informer: Informer) {
     informer.onChange((change) => this.#learn(change));
     for (const object of informer.all('MongoDBUser')) this.#learn({ before: null, after: object });
   }
 
-  of(cluster: { readonly namespace: string; readonly name: string }): readonly StoredObject[] {
+  of(cluster: { readonly namespace: string; readonly name: string }): readonly StoredObject<'MongoDBUser'>[] {
     return [...(this.#byCluster.get(`${cluster.namespace}/${cluster.name}`)?.values() ?? [])];
   }
 
-  #learn({ before, after }: ObjectChanged): void {
-    if ((after ?? before)?.kind !== 'MongoDBUser') return;
+  #learn(change: ObjectChanged): void {
+    if (!isChangeOf(change, 'MongoDBUser')) return;
+    const { before, after } = change;
     if (before !== null) this.#byCluster.get(clusterText(before))?.delete(before.metadata.uid);
     if (after === null) return;
     const text = clusterText(after);
-    const users = this.#byCluster.get(text) ?? new Map<string, StoredObject>();
+    const users = this.#byCluster.get(text) ?? new Map<string, StoredObject<'MongoDBUser'>>();
     users.set(after.metadata.uid, after);
     this.#byCluster.set(text, users);
   }
 }
 
-function clusterText(user: StoredObject): string {
+function clusterText(user: StoredObject<'MongoDBUser'>): string {
   const { namespace, name } = clusterKeyOf(user);
   return `${namespace}/${name}`;
 }
@@ -136,14 +135,14 @@ export class UserSecrets {
   }
 
   /** The cached password fingerprint; undefined if it must be read. */
-  known(user: StoredObject): string | null | undefined {
+  known(user: StoredObject<'MongoDBUser'>): string | null | undefined {
     const reference = credentialSecret(user);
     return reference === null ? null : this.#fingerprints.get(reference);
   }
 
   /** Generates a password, once, if the document refers to none. */
-  async desired(user: StoredObject, fresh: boolean): Promise<DesiredUser> {
-    const spec = userSpec(user);
+  async desired(user: StoredObject<'MongoDBUser'>, fresh: boolean): Promise<DesiredUser> {
+    const { spec } = user;
     const reference = credentialSecret(user);
     const deleting = user.metadata.deletionTimestamp !== null;
     const generated = (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) === undefined && !deleting;
@@ -196,7 +195,10 @@ export class UserSecrets {
   }
 
   /** Whether the connection string secret is unused or belongs to this user. */
-  async ownsConnectionSecret(user: StoredObject, name = connectionSecretName(user)): Promise<boolean> {
+  async ownsConnectionSecret(
+    user: StoredObject<'MongoDBUser'>,
+    name = connectionSecretName(user),
+  ): Promise<boolean> {
     const { uid, namespace } = user.metadata;
     if (this.#owners.has(`${uid}/${name}`)) return true;
     const prefix = namedSecretPrefix(namespace, name);
@@ -208,8 +210,8 @@ export class UserSecrets {
   }
 
   /** Writes the changed keys of the connection string secret. Call it once the database user is confirmed. */
-  async publishConnection(user: StoredObject, desired: Desired, state: State): Promise<void> {
-    const spec = userSpec(user);
+  async publishConnection(user: StoredObject<'MongoDBUser'>, desired: Desired, state: State): Promise<void> {
+    const { spec } = user;
     const reference = passwordSecret(user);
     const password = reference === null ? null : await this.#secrets.get(reference);
     const standard = userConnectionString(state, desired, { username: spec.username, db: spec.db, password });
@@ -230,7 +232,7 @@ export class UserSecrets {
   }
 
   /** The rows of the previous connection string secret after a rename, if this user owns it. */
-  async formerRows(user: StoredObject, asked: string | null): Promise<readonly string[]> {
+  async formerRows(user: StoredObject<'MongoDBUser'>, asked: string | null): Promise<readonly string[]> {
     const name = connectionSecretName(user, asked);
     if (name === connectionSecretName(user)) return [];
     const owner = await this.#secrets.get(`${namedSecretPrefix(user.metadata.namespace, name)}${OWNER_KEY}`);
@@ -238,10 +240,13 @@ export class UserSecrets {
   }
 
   /** The rows to delete with the user: its connection string secret, but never a supplied password. */
-  async ownedRows(user: StoredObject, name = connectionSecretName(user)): Promise<readonly string[]> {
+  async ownedRows(
+    user: StoredObject<'MongoDBUser'>,
+    name = connectionSecretName(user),
+  ): Promise<readonly string[]> {
     const prefix = namedSecretPrefix(user.metadata.namespace, name);
     if (!(await this.ownsConnectionSecret(user, name))) return [];
-    const given = userSpec(user).passwordSecretKeyRef;
+    const given = user.spec.passwordSecretKeyRef;
     if (given === undefined || given.name !== name) return [prefix];
     return [OWNER_KEY, 'username', 'connectionString.standard'].map((key) => `${prefix}${key}`);
   }
@@ -259,10 +264,10 @@ export async function userObjects(
   fresh: boolean,
 ): Promise<readonly UserObject[]> {
   const objects = [...index.of(cluster.metadata)].sort(byAge);
-  const seen = new Map<string, StoredObject>();
+  const seen = new Map<string, StoredObject<'MongoDBUser'>>();
   const users: UserObject[] = [];
   for (const object of objects) {
-    const spec = userSpec(object);
+    const { spec } = object;
     const name = `${spec.db}.${spec.username}`;
     const other = seen.get(name);
     const refused =
@@ -275,14 +280,17 @@ export async function userObjects(
   return users;
 }
 
-function byAge({ metadata: a }: StoredObject, { metadata: b }: StoredObject): number {
+function byAge(
+  { metadata: a }: StoredObject<'MongoDBUser'>,
+  { metadata: b }: StoredObject<'MongoDBUser'>,
+): number {
   if (a.creationTimestamp !== b.creationTimestamp) return a.creationTimestamp < b.creationTimestamp ? -1 : 1;
   return a.uid < b.uid ? -1 : a.uid > b.uid ? 1 : 0;
 }
 
 function refusal(
   spec: UserSpec,
-  other: StoredObject | undefined,
+  other: StoredObject<'MongoDBUser'> | undefined,
   state: Pick<State, 'adoption'>,
 ): UserObject['refused'] {
   if (
@@ -300,8 +308,8 @@ function refusal(
 }
 
 /** A name that another document used is free only after that database user is dropped. */
-function notDropped(user: StoredObject, state: Pick<State, 'users'>): UserObject['refused'] {
-  const { username, db } = userSpec(user);
+function notDropped(user: StoredObject<'MongoDBUser'>, state: Pick<State, 'users'>): UserObject['refused'] {
+  const { username, db } = user.spec;
   const holder = state.users.find(
     (u) => u.username === username && u.db === db && u.uid !== user.metadata.uid,
   );
@@ -310,7 +318,10 @@ function notDropped(user: StoredObject, state: Pick<State, 'users'>): UserObject
     : { reason: 'NameTaken', message: `${db}.${username} is pending deletion by another MongoDBUser` };
 }
 
-async function foreignSecret(secrets: UserSecrets, user: StoredObject): Promise<UserObject['refused']> {
+async function foreignSecret(
+  secrets: UserSecrets,
+  user: StoredObject<'MongoDBUser'>,
+): Promise<UserObject['refused']> {
   if (user.metadata.deletionTimestamp !== null || (await secrets.ownsConnectionSecret(user))) return null;
   return {
     reason: 'SecretNotOurs',

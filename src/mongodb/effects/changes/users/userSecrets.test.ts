@@ -60,7 +60,7 @@ test('B3.2 a password that changes while it is read is read again', async () => 
     await put('shared/password', 'new');
     users.changed('users/default/shared/password');
   };
-  const fingerprint = async (object: StoredObject) =>
+  const fingerprint = async (object: StoredObject<'MongoDBUser'>) =>
     (await users.desired(object, false)).passwordFingerprint;
   const old = await fingerprint(user);
   meanwhile = async () => {};

@@ -101,11 +101,14 @@ export const userWarnings = (users: readonly UserObject[], state: State): readon
   });
 
 /** The status of a user whose MongoDB does not exist. */
-export const orphanStatus = (user: StoredObject, message: string): Readonly<Record<string, unknown>> =>
+export const orphanStatus = (
+  user: StoredObject<'MongoDBUser'>,
+  message: string,
+): Readonly<Record<string, unknown>> =>
   statusOf(user, { phase: 'Pending', reason: 'ClusterNotFound', message }, null, null);
 
 function statusOf(
-  object: StoredObject,
+  object: StoredObject<'MongoDBUser'>,
   { phase, reason, message }: UserPhase,
   applied: AppliedUser | null,
   user: UserObject | null,

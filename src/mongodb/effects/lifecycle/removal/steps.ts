@@ -1,6 +1,5 @@
 import { BelayError } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
-import type { MongoDBSpec } from '../../../../model/index.ts';
 import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
 import type { Effect } from '../../core/effect.ts';
 import { deleteRuntime, deleteVolume } from '../../core/infrastructure.ts';
@@ -24,7 +23,7 @@ async function setSuspend({ store, informer, object }: Work, suspend: boolean): 
   const latest = await store.get(keyOf(object));
   if (latest === null || latest.metadata.uid !== object.metadata.uid)
     throw new BelayError('NotFound', 'the MongoDB no longer exists', { retry: 'later' });
-  const spec = latest.spec as MongoDBSpec;
+  const { spec } = latest;
   if (spec.suspend === suspend) return done({ generation: latest.metadata.generation });
   if (latest.metadata.generation !== object.metadata.generation)
     throw new BelayError('Conflict', 'the object was modified concurrently', { retry: 'later' });

@@ -5,7 +5,6 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
-import type { MongoDBStatus } from '../../../../model/index.ts';
 import type { StorageCommand, StorageResult } from '../../../../protocol/pbm.ts';
 import { isUnfinished, timeText, withChecks } from '../../../plan/protection/backup/catalog.ts';
 import { withListedRange, withRange } from '../../../plan/protection/backup/ranges.ts';
@@ -13,10 +12,10 @@ import { expiryOf } from '../../../plan/protection/backup/retention.ts';
 import { completeStatus } from '../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
 import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
-import { backupSpecOf, backupStatusOf, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
+import { backupsAmong, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { storageHosts } from './storageHosts.ts';
-import { storageStatusOf, succeeded } from './storages.ts';
+import { succeeded } from './storages.ts';
 
 const RETRY: Millis = 15 * SECOND;
 const DELETE_LIMIT: Millis = 5 * MINUTE;
@@ -29,10 +28,10 @@ export const detachedBackups = (deps: ReconcilerDeps): Reconciler => ({
 
 async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | null> {
   const { informer, store, clock, backupIndex } = deps;
-  const backup = informer.byUid(uid);
+  const backup = informer.byUid(uid, 'Backup');
   const fence = deps.fenceOf(uid);
   if (backup === null || fence === null) return null;
-  const status = backupStatusOf(backup);
+  const status = backup.status ?? {};
   const database = informer.get(databaseKeyOf(backup)) ?? (await store.get(databaseKeyOf(backup)));
   const attached = database !== null && isBackupOf(backup, database);
   if (attached && status.state !== 'Deleting') return null;
@@ -51,19 +50,22 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
     else await report({ ...status, message: `deletion is pending: ${obstacle}` });
     return obstacle === null ? null : clock.now() + RETRY;
   }
-  const expiry = expiryOf({ spec: backupSpecOf(backup), status });
+  const expiry = expiryOf({ spec: backup.spec, status });
   if (expiry <= clock.now() && neededBy === null)
     await store.update(key, { delete: true }, backup.metadata.resourceVersion);
   else await report(detachedStatus(deps, backup));
   return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
 }
 
-function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObject): Partial<BackupStatus> {
-  const status = backupStatusOf(backup);
+function detachedStatus(
+  { informer, clock }: ReconcilerDeps,
+  backup: StoredObject<'Backup'>,
+): Partial<BackupStatus> {
+  const status = backup.status ?? {};
   const { namespace, uid, annotations } = backup.metadata;
   if (!isUnfinished(status)) {
     const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
-    const checks = storage === null ? {} : storageStatusOf(storage);
+    const checks = storage?.status ?? {};
     return withRange(
       withChecks({ uid, status, drillFailure: annotations[DRILL_FAILURE_ANNOTATION] }, checks),
       withListedRange(
@@ -79,25 +81,25 @@ function detachedStatus({ informer, clock }: ReconcilerDeps, backup: StoredObjec
 }
 
 /** A prune locks the repository, which a running snapshot needs between its two passes. */
-function pruneWait(backup: StoredObject, database: StoredObject | null): string | null {
-  const { running, member } = (database?.status as MongoDBStatus | null)?.backup ?? {};
+function pruneWait(backup: StoredObject<'Backup'>, database: StoredObject<'MongoDB'> | null): string | null {
+  const { running, member } = database?.status?.backup ?? {};
   return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
 }
 
 /** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
 async function deleteFiles(
   { storages, backupIndex }: ReconcilerDeps,
-  backup: StoredObject,
+  backup: StoredObject<'Backup'>,
   attached: boolean,
 ): Promise<string | null> {
-  const { storage: name, prefix, pbmName } = backupStatusOf(backup);
+  const { storage: name, prefix, pbmName } = backup.status ?? {};
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
   const { namespace } = backup.metadata;
   const users = backupIndex.usersOf({ namespace, name });
   const hosts = storageHosts({ users, backups: [backup] });
   try {
     const storage = await storages.resolve(namespace, name, prefix);
-    const others = users.filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === prefix);
+    const others = backupsAmong(users).filter(({ status }) => status?.prefix === prefix);
     const folder = { storage, ...(hasSnapshots(others) && { snapshots: {} }) };
     const access = hasSnapshots([backup]) && { snapshots: await storages.snapshotAccess(namespace, name) };
     const run = (command: StorageCommand): Promise<StorageResult> =>

@@ -1,30 +1,37 @@
 /** Backup and Restore objects, and how they relate to databases. */
+
 import type { Informer, ObjectChanged } from '../../../../engine/informer.ts';
 import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
-import type { Backup, MongoDBSpec, MongoDBStatus, Restore } from '../../../../model/index.ts';
-import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
+import { isKind } from '../../../../engine/store.ts';
 
-export const backupSpecOf = ({ spec }: StoredObject): Backup['spec'] => spec as Backup['spec'];
-export const backupStatusOf = ({ status }: StoredObject): Partial<BackupStatus> => status ?? {};
+/** The objects that name a BackupStorage. */
+export type StorageUser = StoredObject<'MongoDB' | 'Backup'>;
+/** The objects that restore from a Backup. */
+type Reader = StoredObject<'MongoDB' | 'Restore'>;
 
-export const hasSnapshots = (backups: readonly StoredObject[]): boolean =>
-  backups.some((backup) => backupSpecOf(backup).type === 'snapshot');
+export const backupsAmong = (users: readonly StorageUser[]): readonly StoredObject<'Backup'>[] =>
+  users.filter((user) => user.kind === 'Backup');
 
-/** The MongoDB that a Backup or Restore names. */
-export function databaseKeyOf(object: StoredObject): ObjectKey<'MongoDB'> {
-  const { name, namespace = object.metadata.namespace } = backupSpecOf(object).mongodbResourceRef;
-  return { kind: 'MongoDB', namespace, name };
+export const hasSnapshots = (backups: readonly StoredObject<'Backup'>[]): boolean =>
+  backups.some((backup) => backup.spec.type === 'snapshot');
+
+/** The MongoDB that a Backup, Restore or RestoreDrill names. */
+export function databaseKeyOf(
+  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill'>,
+): ObjectKey<'MongoDB'> {
+  const { name, namespace } = { namespace: undefined, ...object.spec.mongodbResourceRef };
+  return { kind: 'MongoDB', namespace: namespace ?? object.metadata.namespace, name };
 }
 
 /** The Backup that a Restore or a MongoDB's dataSource names. */
-export function sourceKeyOf({ kind, metadata, spec }: StoredObject): ObjectKey | null {
+export function sourceKeyOf({ kind, metadata, spec }: Reader): ObjectKey<'Backup'> | null {
   if (kind === 'Restore') {
-    const { backup, backupNamespace } = spec as Restore['spec'];
+    const { backup, backupNamespace } = spec;
     return backup === undefined
       ? null
       : { kind: 'Backup', namespace: backupNamespace ?? metadata.namespace, name: backup };
   }
-  const { dataSource } = spec as MongoDBSpec;
+  const { dataSource } = spec;
   return dataSource === undefined
     ? null
     : { kind: 'Backup', namespace: dataSource.namespace ?? metadata.namespace, name: dataSource.backup };
@@ -34,12 +41,12 @@ type Named = Pick<ObjectKey, 'namespace' | 'name'>;
 const pathOf = ({ namespace, name }: Named): string => `${namespace}/${name}`;
 
 /** A database does not inherit the backups of an earlier one with its name. */
-export const isBackupOf = (backup: StoredObject, { metadata }: StoredObject): boolean =>
+export const isBackupOf = (backup: StoredObject<'Backup'>, { metadata }: StoredObject): boolean =>
   pathOf(databaseKeyOf(backup)) === pathOf(metadata) &&
-  (backupStatusOf(backup).source?.uid ?? metadata.uid) === metadata.uid;
+  (backup.status?.source?.uid ?? metadata.uid) === metadata.uid;
 
-export function storageNamesOf(database: StoredObject): readonly string[] {
-  const { backup } = database.spec as MongoDBSpec;
+export function storageNamesOf(database: StoredObject<'MongoDB'>): readonly string[] {
+  const { backup } = database.spec;
   return backup?.enabled === true
     ? [backup.storage, ...backup.schedules.flatMap(({ storage }) => storage ?? [])]
     : [];
@@ -48,30 +55,29 @@ export function storageNamesOf(database: StoredObject): readonly string[] {
 /** The Restore or MongoDB among `readers` that has yet to prove its restore of a backup. */
 export function dependentOf(
   backup: Named,
-  readers: readonly StoredObject[],
-  find: (key: ObjectKey) => StoredObject | null,
-): StoredObject | undefined {
+  readers: readonly Reader[],
+  find: (key: ObjectKey<'MongoDB'>) => StoredObject<'MongoDB'> | null,
+): Reader | undefined {
   const own = readers.filter((reader) => {
     const source = sourceKeyOf(reader);
-    const safety = { ...reader.metadata, name: (reader.status as Restore['status'])?.safetyBackup ?? '' };
+    const safety =
+      reader.kind === 'Restore' ? { ...reader.metadata, name: reader.status?.safetyBackup ?? '' } : null;
     return [source, safety].some((key) => key !== null && pathOf(key) === pathOf(backup));
   });
-  const stateOf = ({ status }: StoredObject): string => (status as Restore['status'])?.state ?? 'Waiting';
-  const restoresOf = ({ metadata }: StoredObject): readonly StoredObject[] =>
-    own.filter(
+  const wasRestored = ({ metadata }: StoredObject): boolean =>
+    own.some(
       (reader) =>
         reader.kind === 'Restore' &&
         pathOf(databaseKeyOf(reader)) === pathOf(metadata) &&
-        reader.metadata.creationTimestamp >= metadata.creationTimestamp,
+        reader.metadata.creationTimestamp >= metadata.creationTimestamp &&
+        reader.status?.state === 'Succeeded',
     );
   return own.find((reader) => {
     const target = reader.kind === 'Restore' ? find(databaseKeyOf(reader)) : reader;
     if (target === null || target.metadata.deletionTimestamp !== null) return false;
-    if (reader.kind === 'Restore') return !['Succeeded', 'Failed'].includes(stateOf(reader));
-    return (
-      (target.status as MongoDBStatus | null)?.phase !== 'Ready' &&
-      !restoresOf(target).some((restore) => stateOf(restore) === 'Succeeded')
-    );
+    if (reader.kind === 'Restore')
+      return !['Succeeded', 'Failed'].includes(reader.status?.state ?? 'Waiting');
+    return target.status?.phase !== 'Ready' && !wasRestored(target);
   });
 }
 
@@ -82,6 +88,14 @@ export const describeDependent = (dependent: StoredObject, { namespace }: Named)
   dependent.metadata.namespace === namespace
     ? describeObject(dependent)
     : `a ${dependent.kind} in another namespace (uid ${dependent.metadata.uid})`;
+
+/** The members of each kind of group. */
+interface Relations {
+  Backup: StoredObject<'Backup'>;
+  Restore: StoredObject<'Restore'>;
+  storage: StorageUser;
+  source: Reader;
+}
 
 /** Looks up related objects in memory, at no cost to databases without backups. */
 export class BackupIndex {
@@ -96,16 +110,15 @@ export class BackupIndex {
   }
 
   /** Including those of earlier databases with this name. */
-  backupsNaming(database: Named): readonly StoredObject[] {
+  backupsNaming(database: Named): readonly StoredObject<'Backup'>[] {
     return this.#group('Backup', database);
   }
 
-  restoresOf(database: StoredObject): readonly StoredObject[] {
+  restoresOf(database: StoredObject): readonly StoredObject<'Restore'>[] {
     return this.#group('Restore', database.metadata);
   }
 
-  /** The MongoDBs and Backups that name a BackupStorage. */
-  usersOf(storage: Named): readonly StoredObject[] {
+  usersOf(storage: Named): readonly StorageUser[] {
     return this.#group('storage', storage);
   }
 
@@ -117,11 +130,10 @@ export class BackupIndex {
   }
 
   /** Oldest first. */
-  #group(relation: string, of: Named): readonly StoredObject[] {
+  #group<Relation extends keyof Relations>(relation: Relation, of: Named): readonly Relations[Relation][] {
     const order = ({ metadata }: StoredObject): string => `${metadata.creationTimestamp} ${metadata.name}`;
-    return [...(this.#groups.get(`${relation}/${pathOf(of)}`)?.values() ?? [])].sort((a, b) =>
-      order(a) < order(b) ? -1 : 1,
-    );
+    const group = [...(this.#groups.get(`${relation}/${pathOf(of)}`)?.values() ?? [])];
+    return (group as Relations[Relation][]).sort((a, b) => (order(a) < order(b) ? -1 : 1));
   }
 
   #update({ before, after }: ObjectChanged): void {
@@ -137,16 +149,15 @@ export class BackupIndex {
 }
 
 function groupsOf(object: StoredObject): readonly string[] {
-  const { kind, metadata } = object;
-  const storage = (name: string): string => `storage/${metadata.namespace}/${name}`;
-  if (kind === 'Backup') {
-    const name = backupStatusOf(object).storage ?? backupSpecOf(object).storage;
+  const storage = (name: string): string => `storage/${object.metadata.namespace}/${name}`;
+  if (isKind(object, 'Backup')) {
+    const name = object.status?.storage ?? object.spec.storage;
     return [`Backup/${pathOf(databaseKeyOf(object))}`, ...(name === undefined ? [] : [storage(name)])];
   }
-  if (kind !== 'MongoDB' && kind !== 'Restore') return [];
+  if (!isKind(object, 'MongoDB') && !isKind(object, 'Restore')) return [];
   const source = sourceKeyOf(object);
   return [
-    ...(kind === 'Restore'
+    ...(object.kind === 'Restore'
       ? [`Restore/${pathOf(databaseKeyOf(object))}`]
       : storageNamesOf(object).map(storage)),
     ...(source === null ? [] : [`source/${pathOf(source)}`]),

@@ -16,16 +16,9 @@ import type {
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
 import { CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
-import {
-  type BackupIndex,
-  backupSpecOf,
-  backupStatusOf,
-  isBackupOf,
-  sourceKeyOf,
-  storageNamesOf,
-} from './objects.ts';
+import { type BackupIndex, isBackupOf, sourceKeyOf, storageNamesOf } from './objects.ts';
 import { storageMarkersOf, storagePathsOf } from './storagePaths.ts';
-import { folderOf, type Storages, storageSpecOf, storageStatusOf, unreportedOf } from './storages.ts';
+import { folderOf, type Storages, unreportedOf } from './storages.ts';
 
 export interface BackupDeps {
   readonly agents: Agents;
@@ -41,7 +34,7 @@ export interface ReconcilerDeps extends BackupDeps {
   readonly fenceOf: (uid: string) => Fence | null;
 }
 
-type Cluster = Subject<Desired, State>;
+type Cluster = Subject<Desired, State, 'MongoDB'>;
 
 export const usesBackups = ({ backupIndex }: BackupDeps, { object, desired, state }: Cluster): boolean =>
   desired.backup !== undefined ||
@@ -53,13 +46,16 @@ export const usesBackups = ({ backupIndex }: BackupDeps, { object, desired, stat
 export async function observeBackups(
   deps: BackupDeps,
   { object, desired, state }: Cluster,
-): Promise<{ readonly backup: ObservedBackups; readonly restoreObjects: readonly StoredObject[] }> {
+): Promise<{
+  readonly backup: ObservedBackups;
+  readonly restoreObjects: readonly StoredObject<'Restore'>[];
+}> {
   const { informer, backupIndex, agents } = deps;
   const { namespace } = desired;
   const restoreObjects = backupIndex.restoresOf(object);
   const backups = backupIndex
     .backupsNaming(desired)
-    .filter((backup) => isBackupOf(backup, object) && backupStatusOf(backup).state !== 'Deleting')
+    .filter((backup) => isBackupOf(backup, object) && backup.status?.state !== 'Deleting')
     .map((backup) => requestOf(backup, backupIndex));
   const names = new Set([
     ...storageNamesOf(object),
@@ -68,9 +64,7 @@ export async function observeBackups(
   ]);
   const own = [...names].flatMap((name) => informer.get({ kind: 'BackupStorage', namespace, name }) ?? []);
   const borrowed = [object, ...restoreObjects].flatMap((reader) => sourceStorageOf(informer, reader) ?? []);
-  const cas = [...own, ...borrowed]
-    .map(storageSpecOf)
-    .flatMap((spec) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
+  const cas = [...own, ...borrowed].flatMap(({ spec }) => (spec.type === 'S3' ? (spec.caBundle ?? []) : []));
   const storages = new Map<string, ObservedStorage>();
   for (const storage of own)
     storages.set(storage.metadata.name, await observeStorage(deps, storage, state.backupPrefix));
@@ -93,7 +87,10 @@ export async function observeBackups(
   };
 }
 
-function sourceStorageOf(informer: Informer, reader: StoredObject): StoredObject | null {
+function sourceStorageOf(
+  informer: Informer,
+  reader: StoredObject<'MongoDB' | 'Restore'>,
+): StoredObject<'BackupStorage'> | null {
   const key = sourceKeyOf(reader);
   const backup = key && informer.get(key);
   return (
@@ -101,19 +98,19 @@ function sourceStorageOf(informer: Informer, reader: StoredObject): StoredObject
     informer.get({
       kind: 'BackupStorage',
       namespace: backup.metadata.namespace,
-      name: backupStatusOf(backup).storage ?? '',
+      name: backup.status?.storage ?? '',
     })
   );
 }
 
-function requestOf(backup: StoredObject, index: BackupIndex): BackupRequest {
+function requestOf(backup: StoredObject<'Backup'>, index: BackupIndex): BackupRequest {
   const { uid, name, creationTimestamp, deletionTimestamp, annotations } = backup.metadata;
   return {
     uid,
     name,
     createdAt: Date.parse(creationTimestamp),
-    spec: backupSpecOf(backup),
-    status: backupStatusOf(backup),
+    spec: backup.spec,
+    status: backup.status ?? {},
     cancelRequested: annotations[CANCEL_ANNOTATION] !== undefined,
     deleting: deletionTimestamp !== null,
     drillFailure: annotations[DRILL_FAILURE_ANNOTATION],
@@ -123,7 +120,7 @@ function requestOf(backup: StoredObject, index: BackupIndex): BackupRequest {
 
 async function observeStorage(
   { storages }: BackupDeps,
-  storage: StoredObject,
+  storage: StoredObject<'BackupStorage'>,
   prefix: string,
 ): Promise<ObservedStorage> {
   const {
@@ -134,12 +131,12 @@ async function observeStorage(
     findings = [],
     unchecked = [],
     hostsWithoutMarker = [],
-  } = storageStatusOf(storage);
+  } = storage.status ?? {};
   const failed = conditions.find(({ type, status }) => type === 'Ready' && status === 'False');
   return {
-    location: storageLocation(folderOf(storageSpecOf(storage), prefix)),
+    location: storageLocation(folderOf(storage.spec, prefix)),
     revision: await storages.revision(storage),
-    encrypted: storageSpecOf(storage).encryption !== undefined,
+    encrypted: storage.spec.encryption !== undefined,
     checkedAt:
       observedGeneration === storage.metadata.generation && lastChecked !== undefined
         ? Date.parse(lastChecked)

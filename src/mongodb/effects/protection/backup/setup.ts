@@ -1,15 +1,17 @@
 /** Adds the BackupStorage and Backup reconcilers, and routes changes to the objects they affect. */
+
 import { equalValues } from '../../../../base/equal.ts';
 import type { Engine } from '../../../../engine/engine.ts';
-import { needsReconcile, type ObjectChanged } from '../../../../engine/informer.ts';
+import { isChangeOf, needsReconcile, type ObjectChanged } from '../../../../engine/informer.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
+import { isKind } from '../../../../engine/store.ts';
 import { isUnfinished } from '../../../plan/protection/backup/catalog.ts';
 import { detachedBackups } from './detachedBackups.ts';
-import { backupStatusOf, databaseKeyOf, storageNamesOf } from './objects.ts';
+import { databaseKeyOf, storageNamesOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { backupActivity, StorageChecks } from './storageChecks.ts';
 import { hostsOf, storageHosts } from './storageHosts.ts';
-import { identityOf, keySecretsOf, passwordSecretOf, storageStatusOf } from './storages.ts';
+import { identityOf, keySecretsOf, passwordSecretOf } from './storages.ts';
 
 export interface BackupEvents {
   secretChanged(name: string): void;
@@ -19,57 +21,63 @@ export interface BackupEvents {
 export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): BackupEvents {
   const { informer, backupIndex, agents } = deps;
   const connected = new Set<string>();
-  const storages = new Map<string, StoredObject>();
+  const storages = new Map<string, StoredObject<'BackupStorage'>>();
   const wake = (object: StoredObject | null): void => {
     if (object !== null) engine.wake(object.kind, object.metadata.uid);
   };
-  const recheck = (matches: (storage: StoredObject) => boolean): void =>
+  const recheck = (matches: (storage: StoredObject<'BackupStorage'>) => boolean): void =>
     [...storages.values()].filter(matches).forEach(wake);
 
-  function storageChanged({ before, after }: ObjectChanged, storage: StoredObject): void {
+  function storageChanged({ before, after }: ObjectChanged<'BackupStorage'>, storage: StoredObject): void {
     if (after === null) storages.delete(storage.metadata.uid);
     else storages.set(storage.metadata.uid, after);
-    const same = (['missing', 'findings'] as const).every((field) =>
-      equalValues(before && storageStatusOf(before)[field], after && storageStatusOf(after)[field]),
-    );
+    const same =
+      before !== null &&
+      after !== null &&
+      (['missing', 'findings'] as const).every((field) =>
+        equalValues(before.status?.[field], after.status?.[field]),
+      );
     for (const user of backupIndex.usersOf(storage.metadata)) {
       if (user.kind === 'Backup') wake(informer.get(databaseKeyOf(user)));
       if (user.kind === 'MongoDB' || !same) wake(user);
     }
   }
 
-  function backupChanged(change: ObjectChanged, backup: StoredObject): void {
+  function backupChanged(change: ObjectChanged<'Backup'>, backup: StoredObject<'Backup'>): void {
     const { namespace } = backup.metadata;
-    const status = backupStatusOf(backup);
+    const status = backup.status ?? {};
     if (needsReconcile(change)) wake(informer.get(databaseKeyOf(backup)));
     if (change.before === null)
       recheck(
         (storage) =>
           storage.metadata.namespace === namespace &&
-          (storageStatusOf(storage).phase !== 'Ready' || !identityOf(storage)?.confirmed),
+          (storage.status?.phase !== 'Ready' || !identityOf(storage)?.confirmed),
       );
-    if (
-      isUnfinished(status) ||
-      (change.before !== null && backupStatusOf(change.before).state === status.state)
-    )
+    if (isUnfinished(status) || (change.before !== null && change.before.status?.state === status.state))
       return;
     wake(backup);
     wake(informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' }));
+  }
+
+  function databaseChanged(
+    { before, after }: ObjectChanged<'MongoDB'>,
+    database: StoredObject<'MongoDB'>,
+  ): void {
+    for (const name of storageNamesOf(database))
+      if (useOf(before) !== useOf(after))
+        wake(informer.get({ kind: 'BackupStorage', namespace: database.metadata.namespace, name }));
+    if (after === null) backupIndex.backupsNaming(database.metadata).forEach(wake);
   }
 
   engine.add(new StorageChecks(deps));
   engine.add(detachedBackups(deps));
   informer.onChange((change) => {
     const object = change.after ?? change.before;
-    if (object?.kind === 'BackupStorage') storageChanged(change, object);
-    if (object?.kind === 'Backup') backupChanged(change, object);
-    if (object?.kind === 'Restore' && needsReconcile(change)) wake(informer.get(databaseKeyOf(object)));
-    if (object?.kind === 'MongoDB')
-      for (const name of storageNamesOf(object))
-        if (useOf(change.before) !== useOf(change.after))
-          wake(informer.get({ kind: 'BackupStorage', namespace: object.metadata.namespace, name }));
-    if (object?.kind === 'MongoDB' && change.after === null)
-      backupIndex.backupsNaming(object.metadata).forEach(wake);
+    if (object === null) return;
+    if (isChangeOf(change, 'BackupStorage')) storageChanged(change, object);
+    if (isChangeOf(change, 'Backup') && isKind(object, 'Backup')) backupChanged(change, object);
+    if (isKind(object, 'Restore') && needsReconcile(change)) wake(informer.get(databaseKeyOf(object)));
+    if (isChangeOf(change, 'MongoDB') && isKind(object, 'MongoDB')) databaseChanged(change, object);
   });
   return {
     secretChanged: (name) =>
@@ -83,7 +91,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
       if (isConnected) connected.add(host);
       else connected.delete(host);
       recheck((storage) => {
-        const { phase } = storageStatusOf(storage);
+        const { phase } = storage.status ?? {};
         if (!arrived) return phase === 'Pending';
         return (
           phase !== 'Ready' || storageHosts({ users: backupIndex.usersOf(storage.metadata) }).includes(host)
@@ -93,5 +101,5 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
   };
 }
 
-const useOf = (database: StoredObject | null): string =>
+const useOf = (database: StoredObject<'MongoDB'> | null): string =>
   `${backupActivity(database)} ${database === null ? '' : hostsOf(database).join()}`;

@@ -12,7 +12,7 @@ import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { done, type EffectTable, type Work } from '../../core/work.ts';
-import { backupStatusOf, hasSnapshots, isBackupOf } from './objects.ts';
+import { backupsAmong, hasSnapshots, isBackupOf } from './objects.ts';
 import { storageHosts } from './storageHosts.ts';
 import { succeeded, usableOn } from './storages.ts';
 
@@ -112,10 +112,13 @@ async function createBackup(
 }
 
 /** The Backups whose files are in the database's own folder on a storage, including imported ones. */
-const backupsInFolder = ({ backupIndex, desired, state }: Work, name: string): readonly StoredObject[] =>
-  backupIndex
-    .usersOf({ namespace: desired.namespace, name })
-    .filter((user) => user.kind === 'Backup' && backupStatusOf(user).prefix === state.backupPrefix);
+const backupsInFolder = (
+  { backupIndex, desired, state }: Work,
+  name: string,
+): readonly StoredObject<'Backup'>[] =>
+  backupsAmong(backupIndex.usersOf({ namespace: desired.namespace, name })).filter(
+    ({ status }) => status?.prefix === state.backupPrefix,
+  );
 
 async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'>): Promise<Effect> {
   const { store, informer, desired, state, storages } = work;
@@ -125,7 +128,7 @@ async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'
   const [found] = discoveredBackups(storage, location, { prefix, backups: [backup], ranges: [] });
   if (
     found === undefined ||
-    backupsInFolder(work, storage).some((known) => backupStatusOf(known).pbmName === backup.name)
+    backupsInFolder(work, storage).some((known) => known.status?.pbmName === backup.name)
   )
     return done({});
   const key = { kind: 'Backup', namespace, name: found.name };
@@ -167,7 +170,7 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
   }
   const own = backupIndex
     .backupsNaming(desired)
-    .filter((backup) => isBackupOf(backup, object) && (backupStatusOf(backup).storage ?? name) === name);
+    .filter((backup) => isBackupOf(backup, object) && (backup.status?.storage ?? name) === name);
   for (const backup of new Set([...own, ...backupsInFolder(work, name)]))
     await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
   return done({});

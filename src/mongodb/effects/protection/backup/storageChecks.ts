@@ -6,14 +6,13 @@ import { keyOf } from '../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../engine/provider.ts';
 import { withTransitionTimes } from '../../../../engine/status.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
-import type { MongoDBStatus } from '../../../../model/index.ts';
 import { lacks, supports } from '../../../../protocol/features.ts';
 import type { PbmStorage, StorageResult, StoredBackups } from '../../../../protocol/pbm.ts';
 import { isUnfinished, timeOf, timeText, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../plan/protection/backup/mounts.ts';
 import { rangeAfter } from '../../../plan/protection/backup/ranges.ts';
 import type { StorageFinding, UnreportedBackup } from '../../../plan/protection/backup/types.ts';
-import { backupStatusOf, databaseKeyOf, hasSnapshots } from './objects.ts';
+import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
@@ -21,7 +20,6 @@ import {
   identityOf,
   markerFileOf,
   passwordSecretOf,
-  storageStatusOf,
   succeeded,
   unreportedOf,
   withoutMarker,
@@ -69,7 +67,7 @@ export class StorageChecks implements Reconciler {
 
   async reconcile(uid: string): Promise<Millis | null> {
     const { informer, store, clock, backupIndex, storages, fenceOf } = this.#deps;
-    const object = informer.byUid(uid);
+    const object = informer.byUid(uid, 'BackupStorage');
     const fence = fenceOf(uid);
     if (object === null || fence === null) {
       this.#forget(uid);
@@ -80,20 +78,17 @@ export class StorageChecks implements Reconciler {
     // A database can send a single backup to a storage that its spec does not name.
     const users = backupIndex
       .usersOf(object.metadata)
-      .flatMap((user) =>
-        user.kind === 'Backup' && isUnfinished(backupStatusOf(user))
+      .flatMap<StorageUser>((user) =>
+        user.kind === 'Backup' && isUnfinished(user.status ?? {})
           ? [user, informer.get(databaseKeyOf(user)) ?? user]
           : user,
       );
-    const backups = users.filter(
-      (user) =>
-        user.kind === 'Backup' &&
-        user.metadata.deletionTimestamp === null &&
-        wasCompleted(backupStatusOf(user)),
+    const backups = backupsAmong(users).filter(
+      (user) => user.metadata.deletionTimestamp === null && wasCompleted(user.status ?? {}),
     );
-    let { missing = [], findings = [], hostsWithoutMarker = [] } = storageStatusOf(object);
-    const doubtful = users.filter(
-      (user) => user.kind === 'Backup' && mayHaveFinished(user, informer.get(databaseKeyOf(user))),
+    let { missing = [], findings = [], hostsWithoutMarker = [] } = object.status ?? {};
+    const doubtful = backupsAmong(users).filter((user) =>
+      mayHaveFinished(user, informer.get(databaseKeyOf(user))),
     );
     let unreported = unreportedOf(object);
     let identity = identityOf(object);
@@ -166,15 +161,15 @@ export class StorageChecks implements Reconciler {
     const settled =
       ready.status === 'True' &&
       unchecked.length + hostsWithoutMarker.length === 0 &&
-      !doubtful.some((backup) => isUnfinished(backupStatusOf(backup)));
+      !doubtful.some((backup) => isUnfinished(backup.status ?? {}));
     return clock.now() + (settled ? CHECK_INTERVAL : RETRY_INTERVAL);
   }
 
   /** Asks every host, unless they all saw the marker a moment ago. */
   async #survey(
-    object: StoredObject,
-    users: readonly StoredObject[],
-    backups: readonly StoredObject[],
+    object: StoredObject<'BackupStorage'>,
+    users: readonly StorageUser[],
+    backups: readonly StoredObject<'Backup'>[],
     now: Millis,
   ): Promise<Survey> {
     const { storages, agents } = this.#deps;
@@ -200,9 +195,9 @@ export class StorageChecks implements Reconciler {
   }
 
   async #list(
-    object: StoredObject,
-    backups: readonly StoredObject[],
-    doubtful: readonly StoredObject[],
+    object: StoredObject<'BackupStorage'>,
+    backups: readonly StoredObject<'Backup'>[],
+    doubtful: readonly StoredObject<'Backup'>[],
     resolve: (folder: string) => Promise<PbmStorage>,
     now: Millis,
   ): Promise<readonly Listing[]> {
@@ -211,16 +206,16 @@ export class StorageChecks implements Reconciler {
     const password = await storages.passwordRevision(object);
     const users = backupIndex.usersOf(metadata);
     const listings = new Map<string, Listing>();
-    const folderOf = (backup: StoredObject): string => backupStatusOf(backup).prefix ?? '';
+    const folderOf = (backup: StoredObject<'Backup'>): string => backup.status?.prefix ?? '';
     for (const [folder, sought] of Map.groupBy([...backups, ...doubtful], folderOf)) {
-      const expected = sought.filter((backup) => wasCompleted(backupStatusOf(backup)));
-      const candidates = sought.filter((backup) => !wasCompleted(backupStatusOf(backup)));
+      const expected = sought.filter((backup) => wasCompleted(backup.status ?? {}));
+      const candidates = sought.filter((backup) => !wasCompleted(backup.status ?? {}));
       const inputs = JSON.stringify([
         metadata.generation,
         metadata.annotations,
         password,
         expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
-        candidates.map((backup) => (isUnfinished(backupStatusOf(backup)) ? now : backup.metadata.uid)),
+        candidates.map((backup) => (isUnfinished(backup.status ?? {}) ? now : backup.metadata.uid)),
         sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0]))),
       ]);
       let listing = this.#listings.get(metadata.uid)?.get(folder);
@@ -247,7 +242,7 @@ export class StorageChecks implements Reconciler {
                 ...compare(expected, stored),
                 unreported: unreportedBackups(
                   candidates,
-                  users.filter((user) => user.kind === 'Backup' && folderOf(user) === folder),
+                  backupsAmong(users).filter((user) => folderOf(user) === folder),
                   stored?.backups ?? [],
                 ),
               };
@@ -260,8 +255,8 @@ export class StorageChecks implements Reconciler {
 }
 
 /** A change is a reason to list the database's folder: PBM may have saved oplog that it can no longer report. */
-export const backupActivity = (database: StoredObject | null): string =>
-  ((database?.status as MongoDBStatus | null)?.conditions ?? [])
+export const backupActivity = (database: StorageUser | null): string =>
+  (database?.status?.conditions ?? [])
     .filter(
       ({ type, reason }) => type === 'BackupReady' || (type === 'Ready' && reason.startsWith('Restore')),
     )
@@ -280,8 +275,11 @@ function folderIn(result: StorageResult | null): StoredBackups | null | undefine
 }
 
 /** A database whose hosts are all down keeps its last results, and does not stop the backups of the others. */
-function notListed(storage: StoredObject, backups: readonly StoredObject[]): Listing {
-  const { missing = [], findings = [] } = storageStatusOf(storage);
+function notListed(
+  storage: StoredObject<'BackupStorage'>,
+  backups: readonly StoredObject<'Backup'>[],
+): Listing {
+  const { missing = [], findings = [] } = storage.status ?? {};
   const uids = new Set(backups.map(({ metadata }) => metadata.uid));
   return {
     inputs: '',
@@ -293,7 +291,7 @@ function notListed(storage: StoredObject, backups: readonly StoredObject[]): Lis
 }
 
 function compare(
-  expected: readonly StoredObject[],
+  expected: readonly StoredObject<'Backup'>[],
   folder?: StoredBackups,
 ): Pick<Listing, 'missing' | 'findings'> {
   const stored = new Map(folder?.backups.map((backup) => [backup.name, backup]));
@@ -301,7 +299,7 @@ function compare(
   const findings: StorageFinding[] = [];
   for (const object of expected) {
     const { uid } = object.metadata;
-    const { pbmName = '', restorableUntil } = backupStatusOf(object);
+    const { pbmName = '', restorableUntil } = object.status ?? {};
     const backup = stored.get(pbmName);
     const range = backup && rangeAfter(folder?.ranges ?? [], backup.restoreTo);
     if (backup === undefined) missing.push(uid);

@@ -1,22 +1,23 @@
 /** Chooses the hosts through which a storage is reached. */
+
 import { isDedicatedHost } from '../../../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
-import type { MongoDBStatus } from '../../../../model/index.ts';
 import type { State } from '../../../plan/index.ts';
-import { backupStatusOf, databaseKeyOf } from './objects.ts';
+import type { StorageUser } from './objects.ts';
+import { databaseKeyOf } from './objects.ts';
 
 /** What a storage command is about. */
 export type StorageScope =
   /** The work of one database, such as a restore. */
   | { readonly state: State }
   /** The whole storage, or only these backups in one folder. `users` are the storage's MongoDBs and Backups. */
-  | { readonly users: readonly StoredObject[]; readonly backups?: readonly StoredObject[] };
+  | { readonly users: readonly StorageUser[]; readonly backups?: readonly StoredObject<'Backup'>[] };
 
 /** Of a Backup, the hosts at its time; of a database, the current ones. */
-export const hostsOf = (user: StoredObject): readonly string[] =>
+export const hostsOf = (user: StorageUser): readonly string[] =>
   user.kind === 'Backup'
-    ? (backupStatusOf(user).source?.hosts ?? [])
-    : ((user.status as MongoDBStatus | null)?.members ?? []).flatMap(({ role, hostName }) =>
+    ? (user.status?.source?.hosts ?? [])
+    : (user.status?.members ?? []).flatMap(({ role, hostName }) =>
         role === 'router' ? [] : (hostName ?? []),
       );
 
@@ -32,7 +33,10 @@ export function storageHosts(scope: StorageScope): readonly string[] {
 }
 
 /** The database may have moved since its backups. A dedicated host gets a storage's credentials only if its database uses it. */
-function folderHosts(backups: readonly StoredObject[], users: readonly StoredObject[]): readonly string[] {
+function folderHosts(
+  backups: readonly StoredObject<'Backup'>[],
+  users: readonly StorageUser[],
+): readonly string[] {
   const key = backups[0] && databaseKeyOf(backups[0]);
   const databases = users.filter(({ kind }) => kind === 'MongoDB');
   const own = databases.filter(

@@ -1,4 +1,5 @@
 /** Each host has a directory of its own, or shares one, at the storage's path. The agent's storage commands run on them. */
+
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { runStorageCommand } from '../../../../backup/storage/run.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../../protocol/pbm.ts';
 import type { StorageIdentity } from '../../../plan/protection/backup/types.ts';
+import { backupsAmong, type StorageUser } from './objects.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
 
 const PATH = '/mnt/backups';
@@ -25,13 +27,13 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 const filesOn = (disk: string): readonly string[] => readdirSync(join(directory, disk));
-const object = (kind: string, name: string, fields: object): StoredObject =>
-  ({ kind, metadata: { namespace: 'default', name, uid: name }, ...fields }) as StoredObject;
-const database = (name: string, hosts: readonly string[]): StoredObject =>
+const object = <Kind extends string>(kind: Kind, name: string, fields: object) =>
+  ({ kind, metadata: { namespace: 'default', name, uid: name }, ...fields }) as unknown as StoredObject<Kind>;
+const database = (name: string, hosts: readonly string[]): StorageUser =>
   object('MongoDB', name, { status: { members: hosts.map((hostName) => ({ hostName })) } });
 
 /** Writes a backup's metadata to a disk. `hosts` is absent for an imported backup. */
-function backupOn(disk: string, name: string, hosts?: readonly string[], pbmName = BACKUP): StoredObject {
+function backupOn(disk: string, name: string, hosts?: readonly string[], pbmName = BACKUP): StorageUser {
   const ts = { T: 1, I: 1 };
   const meta = { name: pbmName, type: 'logical', status: 'done', last_write_ts: ts, hb: ts, replsets: [] };
   const times = {
@@ -67,7 +69,7 @@ async function runOn(host: string, command: StorageCommand): Promise<StorageResu
     : result;
 }
 
-const survey = (users: readonly StoredObject[], identity?: StorageIdentity, name = 'disk'): Promise<Survey> =>
+const survey = (users: readonly StorageUser[], identity?: StorageIdentity, name = 'disk'): Promise<Survey> =>
   surveyStorage(
     { runOn, resolve: async (_, __, folder) => ({ type: 'filesystem', path: join(PATH, folder) }) },
     {
@@ -77,7 +79,7 @@ const survey = (users: readonly StoredObject[], identity?: StorageIdentity, name
       }),
       root: { type: 'filesystem', path: PATH },
       users,
-      backups: users.filter(({ kind }) => kind === 'Backup'),
+      backups: backupsAmong(users),
       hosts: Object.keys(disks),
     },
   );

@@ -1,10 +1,11 @@
 /** Gives a storage its marker file, and finds the hosts that do not see it. */
+
 import { hash } from '../../../../base/rng.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import { type MarkerCommand, type PbmStorage, storageLocation } from '../../../../protocol/pbm.ts';
 import type { StorageIdentity } from '../../../plan/protection/backup/types.ts';
-import { backupStatusOf } from './objects.ts';
+import type { StorageUser } from './objects.ts';
 import { storageHosts } from './storageHosts.ts';
 import { identityOf, type Storages, succeeded, withoutMarker } from './storages.ts';
 
@@ -25,12 +26,12 @@ export interface Survey extends Pick<View, 'seeing' | 'lacking'> {
 }
 
 export interface SurveyInput {
-  readonly object: StoredObject;
+  readonly object: StoredObject<'BackupStorage'>;
   /** The top of the storage. */
   readonly root: PbmStorage;
-  readonly users: readonly StoredObject[];
+  readonly users: readonly StorageUser[];
   /** The Backups that succeeded. */
-  readonly backups: readonly StoredObject[];
+  readonly backups: readonly StoredObject<'Backup'>[];
   /** Connected, and their agents know markers. */
   readonly hosts: readonly string[];
 }
@@ -54,12 +55,12 @@ class Surveyor {
     const { object, root, users, backups } = this.#input;
     const known = identityOf(object);
     // The marker of a new BackupStorage may be on a host that does not see the backups which were imported since.
-    const imported = backups.length > 0 && backups.every((one) => !backupStatusOf(one).source?.hosts);
+    const imported = backups.length > 0 && backups.every((one) => !one.status?.source?.hosts);
     let marker = (known?.confirmed || !imported ? known?.marker : undefined) ?? this.#nameFor('');
     let view = await this.#view(marker);
     if (view.seeing.length + view.lacking.length === 0) return { identity: known, ...view };
     let confirmed = known?.confirmed === true || backups.length > 0;
-    for (const folder of Map.groupBy(backups, (backup) => backupStatusOf(backup).prefix).values())
+    for (const folder of Map.groupBy(backups, (backup) => backup.status?.prefix).values())
       if (await this.#markBeside(folder, marker, view)) view = await this.#view(marker);
     if (!confirmed && view.lacking.length > 0) ({ marker, view } = await this.#elect(marker, view));
     // A local directory must not take the place of a mount that a database has seen.
@@ -111,12 +112,16 @@ class Surveyor {
   }
 
   /** If no host of these backups sees the marker, writes it where they are. Returns whether it did. */
-  async #markBeside(backups: readonly StoredObject[], marker: string, view: View): Promise<boolean> {
+  async #markBeside(
+    backups: readonly StoredObject<'Backup'>[],
+    marker: string,
+    view: View,
+  ): Promise<boolean> {
     const { object, users } = this.#input;
     const own = storageHosts({ users, backups });
     if (own.some((host) => view.seeing.includes(host))) return false;
     const hosts = view.lacking.filter((host) => view.seeing.length === 0 || own.includes(host));
-    const statuses = backups.map(backupStatusOf);
+    const statuses = backups.map(({ status }) => status ?? {});
     // A Missing backup may have been written to a local disk, by an agent that does not know markers.
     const stored = statuses.filter(({ state }) => state === 'Succeeded');
     const names = new Set((stored.length > 0 ? stored : statuses).map(({ pbmName }) => pbmName));

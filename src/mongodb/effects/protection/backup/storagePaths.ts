@@ -6,13 +6,13 @@ import { supports } from '../../../../protocol/features.ts';
 import type { StorageMarker } from '../../../../protocol/pbm.ts';
 import type { State } from '../../../plan/index.ts';
 import type { ObservedBackups } from '../../../plan/protection/backup/types.ts';
-import { folderOf, identityOf, markerFileOf, storageSpecOf } from './storages.ts';
+import { folderOf, identityOf, markerFileOf } from './storages.ts';
 
 /** The directories that a database's pbm-agents may use: its own, and the source's during a restore. */
 export function storagePathsOf(
   { agents, informer }: { readonly agents: Agents; readonly informer: Informer },
   state: State,
-  own: readonly StoredObject[],
+  own: readonly StoredObject<'BackupStorage'>[],
 ): Pick<ObservedBackups, 'storagePaths'> {
   // An older agent would drop the paths from its goal, and lack them after its upgrade. A dedicated host has nothing to hide.
   const confines = (host: string): boolean =>
@@ -27,7 +27,7 @@ export function storagePathsOf(
 export function storageMarkersOf(
   informer: Informer,
   state: State,
-  own: readonly StoredObject[],
+  own: readonly StoredObject<'BackupStorage'>[],
   main: string | undefined,
 ): readonly StorageMarker[] {
   const restoring = state.restore?.active?.source != null;
@@ -42,14 +42,22 @@ export function storageMarkersOf(
 }
 
 interface Directory {
-  readonly storage: StoredObject;
+  readonly storage: StoredObject<'BackupStorage'>;
   readonly path: string;
   readonly isSource: boolean;
 }
 
-function directoriesOf(informer: Informer, state: State, own: readonly StoredObject[]): readonly Directory[] {
-  const directory = (storage: StoredObject, prefix: string, isSource: boolean): Directory[] => {
-    const folder = folderOf(storageSpecOf(storage), prefix);
+function directoriesOf(
+  informer: Informer,
+  state: State,
+  own: readonly StoredObject<'BackupStorage'>[],
+): readonly Directory[] {
+  const directory = (
+    storage: StoredObject<'BackupStorage'>,
+    prefix: string,
+    isSource: boolean,
+  ): Directory[] => {
+    const folder = folderOf(storage.spec, prefix);
     return folder.type === 'filesystem' ? [{ storage, path: folder.path, isSource }] : [];
   };
   const source = state.restore?.active?.source;

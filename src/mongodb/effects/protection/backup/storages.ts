@@ -29,12 +29,8 @@ import { isDeclaredLost } from '../../repair/lostHosts.ts';
 /** Below the time limit of an effect. */
 const STORAGE_LIMIT: Millis = 25 * SECOND;
 
-export const storageSpecOf = ({ spec }: StoredObject): BackupStorage['spec'] => spec as BackupStorage['spec'];
-export const storageStatusOf = ({ status }: StoredObject): Partial<NonNullable<BackupStorage['status']>> =>
-  status ?? {};
-
-export const unreportedOf = (storage: StoredObject): readonly UnreportedBackup[] =>
-  (storageStatusOf(storage).unreported ?? []) as unknown as readonly UnreportedBackup[];
+export const unreportedOf = (storage: StoredObject<'BackupStorage'>): readonly UnreportedBackup[] =>
+  (storage.status?.unreported ?? []) as unknown as readonly UnreportedBackup[];
 
 /** A folder of the storage, without credentials. */
 export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {
@@ -68,8 +64,8 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
 }
 
 /** The sealed secrets with the access key id and the secret access key. */
-export function keySecretsOf(storage: StoredObject): readonly string[] {
-  const spec = storageSpecOf(storage);
+export function keySecretsOf(storage: StoredObject<'BackupStorage'>): readonly string[] {
+  const { spec } = storage;
   const keys = spec.type === 'S3' ? spec.credentialsSecretRef : undefined;
   return keys === undefined
     ? []
@@ -79,20 +75,23 @@ export function keySecretsOf(storage: StoredObject): readonly string[] {
 }
 
 /** The sealed secret with the password of the snapshots. */
-export function passwordSecretOf(storage: StoredObject): string | null {
-  const reference = storageSpecOf(storage).encryption?.passwordSecretKeyRef;
+export function passwordSecretOf(storage: StoredObject<'BackupStorage'>): string | null {
+  const reference = storage.spec.encryption?.passwordSecretKeyRef;
   return reference ? namedSecret(storage.metadata.namespace, reference.name, reference.key) : null;
 }
 
 /** Absent until a host has written the marker, and again after the storage has moved. */
-export function identityOf(storage: StoredObject): StorageIdentity | undefined {
-  const { identity } = storageStatusOf(storage);
-  return identity?.location === storageLocation(folderOf(storageSpecOf(storage), '')) ? identity : undefined;
+export function identityOf(storage: StoredObject<'BackupStorage'>): StorageIdentity | undefined {
+  const { identity } = storage.status ?? {};
+  return identity?.location === storageLocation(folderOf(storage.spec, '')) ? identity : undefined;
 }
 
 /** The path of the marker file of a filesystem storage. */
-export function markerFileOf(storage: StoredObject, identity = identityOf(storage)): string | undefined {
-  const spec = storageSpecOf(storage);
+export function markerFileOf(
+  storage: StoredObject<'BackupStorage'>,
+  identity = identityOf(storage),
+): string | undefined {
+  const { spec } = storage;
   return spec.type === 'Filesystem' && identity ? path.posix.resolve(spec.path, identity.marker) : undefined;
 }
 
@@ -138,7 +137,7 @@ export class Storages {
   /** A folder of the named storage, with its credentials or its marker. Throws StorageNotFound or SecretMissing. */
   async resolve(namespace: string, name: string, folder: string): Promise<PbmStorage> {
     const object = await this.#object(namespace, name);
-    const storage = folderOf(storageSpecOf(object), folder);
+    const storage = folderOf(object.spec, folder);
     const marker = markerFileOf(object);
     if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
     const [accessKeyId, secretAccessKey] = await Promise.all(
@@ -147,7 +146,7 @@ export class Storages {
     const credentials = accessKeyId && secretAccessKey && { accessKeyId, secretAccessKey };
     const resolved = { ...storage, ...(credentials && { credentials }) };
     if (credentials && this.#local?.serves(object)) this.#reachable.add(resolved);
-    this.#withoutMarker.set(resolved, storageStatusOf(object).hostsWithoutMarker ?? []);
+    this.#withoutMarker.set(resolved, object.status?.hostsWithoutMarker ?? []);
     return resolved;
   }
 
@@ -185,13 +184,13 @@ export class Storages {
   }
 
   /** Changes with the spec and the keys, and reveals neither. */
-  async revision(storage: StoredObject): Promise<string> {
+  async revision(storage: StoredObject<'BackupStorage'>): Promise<string> {
     const keys = await Promise.all(keySecretsOf(storage).map((secret) => this.#secrets.fingerprint(secret)));
     return [storage.metadata.uid, storage.metadata.generation, ...keys].join('/');
   }
 
   /** Changes with the password of the snapshots; null without one. */
-  async passwordRevision(storage: StoredObject): Promise<string | null> {
+  async passwordRevision(storage: StoredObject<'BackupStorage'>): Promise<string | null> {
     const secret = passwordSecretOf(storage);
     return secret === null ? null : this.#secrets.fingerprint(secret);
   }

@@ -1,6 +1,6 @@
 import { asBelayError, BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
-import { type MongoDBSpec, SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import {
   type PbmJob,
@@ -198,7 +198,7 @@ const storageOf = (work: Work, source: RestoreSource): Promise<PbmStorage> =>
 async function queueClone({ object, state, store, informer }: Work): Promise<Effect> {
   const { namespace, name } = object.metadata;
   const suffix = state.backupPrefix.slice(`${namespace}/${name}-`.length).slice(-8);
-  const { dataSource } = object.spec as MongoDBSpec;
+  const { dataSource } = object.spec;
   check(dataSource !== undefined, 'restore', 'a clone needs spec.dataSource');
   const key = { kind: 'Restore', namespace, name: `${name}-clone-${suffix}` };
   informer.upsert(

@@ -3,7 +3,7 @@
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
-import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
+import type { ObjectKey, ObjectMetadata, StoredObject } from '../../../../engine/store.ts';
 import { type DataSource, parseDuration } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
@@ -13,13 +13,11 @@ import type { CollectionRequest } from '../../../plan/protection/collectionResto
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
 import { restoreStatus } from '../../../plan/protection/restore/status.ts';
 import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
-import { backupSpecOf, backupStatusOf } from '../backup/objects.ts';
-import { storageSpecOf, storageStatusOf } from '../backup/storages.ts';
 
 type Spec = Restore['spec'];
 
-export const isRestoreOpen = ({ status }: StoredObject): boolean =>
-  ['Waiting', 'Running'].includes((status as Restore['status'])?.state ?? 'Waiting');
+export const isRestoreOpen = ({ status }: StoredObject<'Restore'>): boolean =>
+  ['Waiting', 'Running'].includes(status?.state ?? 'Waiting');
 
 export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey<'Backup'> => ({
   kind: 'Backup',
@@ -46,16 +44,16 @@ export function restoreRequest(
     namespace,
     name,
     creationTimestamp,
-  }: Pick<StoredObject['metadata'], 'uid' | 'namespace' | 'name'> & { readonly creationTimestamp?: string },
+  }: Pick<ObjectMetadata, 'uid' | 'namespace' | 'name'> & { readonly creationTimestamp?: string },
   spec: Spec,
-  backup: StoredObject | null,
-  storage: StoredObject | null,
+  backup: StoredObject<'Backup'> | null,
+  storage: StoredObject<'BackupStorage'> | null,
 ): RestoreRequest {
   const time =
     spec.pointInTime === undefined ? null : Math.floor(Date.parse(spec.pointInTime) / SECOND) * SECOND;
   const found = backup && {
-    spec: backupSpecOf(backup),
-    status: backupStatusOf(backup),
+    spec: backup.spec,
+    status: backup.status ?? {},
     deleting: backup.metadata.deletionTimestamp !== null,
   };
   return {
@@ -71,7 +69,7 @@ export function restoreRequest(
     ...(storage && {
       sourceStorage: {
         readOnly: refusesWrites(storage),
-        encrypted: storageSpecOf(storage).encryption !== undefined,
+        encrypted: storage.spec.encryption !== undefined,
       },
     }),
     keepForMillis: millisOf(spec.keepFor ?? RESTORE_DEFAULTS.keepFor),
@@ -80,15 +78,15 @@ export function restoreRequest(
   };
 }
 
-const refusesWrites = (storage: StoredObject): boolean =>
-  storageStatusOf(storage).conditions?.some(
+const refusesWrites = (storage: StoredObject<'BackupStorage'>): boolean =>
+  storage.status?.conditions?.some(
     ({ type, reason }) => type === 'Ready' && reason === 'StorageAccessDenied',
   ) === true;
 
-export const storageKeyOf = (backup: StoredObject): ObjectKey<'BackupStorage'> => ({
+export const storageKeyOf = (backup: StoredObject<'Backup'>): ObjectKey<'BackupStorage'> => ({
   kind: 'BackupStorage',
   namespace: backup.metadata.namespace,
-  name: backupStatusOf(backup).storage ?? '',
+  name: backup.status?.storage ?? '',
 });
 
 function millisOf(duration: string): Millis {
@@ -99,8 +97,8 @@ function millisOf(duration: string): Millis {
 /** A Restore that is older than the database was meant for an earlier one of the same name. */
 const openRestores = (
   cluster: StoredObject,
-  objects: readonly StoredObject[] = [],
-): readonly StoredObject[] =>
+  objects: readonly StoredObject<'Restore'>[] = [],
+): readonly StoredObject<'Restore'>[] =>
   objects.filter(
     (object) =>
       isRestoreOpen(object) && object.metadata.creationTimestamp >= cluster.metadata.creationTimestamp,
@@ -109,13 +107,13 @@ const openRestores = (
 export function observeRestores(
   informer: Informer,
   cluster: StoredObject,
-  objects: readonly StoredObject[],
+  objects: readonly StoredObject<'Restore'>[],
 ): Pick<Observed, 'restores' | 'restoreUids' | 'collectionRestores'> {
   if (objects.length === 0) return {};
   const restores: RestoreRequest[] = [];
   const collectionRestores: CollectionRequest[] = [];
   for (const object of openRestores(cluster, objects)) {
-    const [{ metadata }, spec] = [object, object.spec as Spec];
+    const { metadata, spec } = object;
     const backup = informer.get(backupKeyOf(metadata.namespace, spec));
     const request = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
     if (spec.restoreAs === undefined) restores.push(request);
@@ -126,7 +124,7 @@ export function observeRestores(
 
 export const restoreStatuses = (
   cluster: StoredObject,
-  objects: readonly StoredObject[] | undefined,
+  objects: readonly StoredObject<'Restore'>[] | undefined,
   input: Omit<PlannerInput, 'all'> & { readonly plan: Plan },
 ): Report['others'] =>
   openRestores(cluster, objects).map((object) => {
