@@ -14,6 +14,8 @@ export const RAN_WELL: Millis = 10 * SECOND;
 export const STOP_TIMEOUT: Millis = 45 * SECOND;
 /** A process of an earlier agent gives no exit event: it is looked at this often. */
 export const ADOPTED_POLL: Millis = 1 * SECOND;
+/** How often the count of out-of-memory kills is read. A large process takes seconds to exit after its kill. */
+export const OOM_SAMPLE: Millis = 15 * SECOND;
 /** While waiting for such a process to end. */
 export const STOP_POLL: Millis = 50;
 

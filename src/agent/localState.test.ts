@@ -160,10 +160,23 @@ test('an exit is explained by its code and the last error after the last start',
     line(23138, 'I', 'Shutting down', { exitCode: 48 }),
   ];
   expect(judge(48, log).message).toBe(
-    'it could not bind to its port: Error setting up listener: Address already in use',
+    'the port could not be opened: Error setting up listener: Address already in use',
   );
-  expect(judge(14, log.slice(0, 2)).message).toBe('it encountered a fatal error');
-  expect(judge(null, []).message).toBe('it was terminated by SIGKILL');
+  expect(judge(14, log.slice(0, 2)).message).toBe('a fatal error occurred');
+  expect(judge(null, []).message).toBe('the process was terminated by SIGKILL');
+});
+
+test('an out-of-memory kill, a full disk and damaged files are reported as data', () => {
+  const killed = { code: null, signal: 'SIGKILL', outOfMemory: true };
+  expect(judgeExit(killed, { log: '', output: '' }, true).cause).toBe('outOfMemory');
+  expect(judge(null, []).cause).toBeUndefined();
+  const repair = line(50944, 'F', 'Please read the documentation for starting MongoDB with --repair');
+  const failure = (error: string) => judge(14, [line(22435, 'E', 'WiredTiger error', { error }), repair]);
+  expect(failure('WiredTiger.wt: block checksum 0x8a1f does not match 0x77c2')).toMatchObject({
+    cause: 'dataDamaged',
+    message: 'the data files are damaged (WiredTiger.wt)',
+  });
+  expect(failure('WiredTiger.turtle.set: No space left on device').cause).toBe('diskFull');
 });
 
 test('only bad options, and errors before the first answer, are the configuration’s fault', () => {

@@ -7,6 +7,13 @@ import { nearest } from './suggest.ts';
 export interface Warning extends Problem {
   /** It is about the step from what was stored before: said once, since it would not be true of the document afterwards. */
   readonly once?: true;
+  /** The object whose absence it is about, which the client may be about to apply. */
+  readonly missing?: {
+    readonly kind: string;
+    readonly namespace: string;
+    readonly name: string;
+    readonly key?: string;
+  };
 }
 
 type Issue = z.core.$ZodIssue;

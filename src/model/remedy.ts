@@ -1,4 +1,4 @@
-/** What a person or a program can do about a database that is blocked, stalled or degraded. */
+/** What a person or a program can do about a database that is blocked, degraded or at risk. */
 import { belay } from '../base/commandLine.ts';
 import { kubectl, kubectlCreate } from './kubectl.ts';
 
@@ -21,6 +21,14 @@ type Action =
   | { readonly action: 'CancelOperation'; readonly operation: string }
   | { readonly action: 'CancelBackup'; readonly backup: string }
   | { readonly action: 'RaiseFCV' }
+  | { readonly action: 'CreateBackup'; readonly backupType: 'logical' | 'snapshot' }
+  | { readonly action: 'DeleteRestore'; readonly restore: string }
+  | { readonly action: 'ResumeExpiry' }
+  | { readonly action: 'RotateCA' }
+  | { readonly action: 'OverrideWindows' }
+  | { readonly action: 'MoveMember'; readonly member: string }
+  | { readonly action: 'DeleteHost'; readonly host: string }
+  | { readonly action: 'FinishAdoption' }
   | { readonly action: 'AbortAdoption' }
   | { readonly action: 'ResumeAdoption' }
   | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
@@ -47,6 +55,14 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   CancelOperation: 0,
   CancelBackup: 0,
   RaiseFCV: 0,
+  CreateBackup: 0,
+  DeleteRestore: 3,
+  ResumeExpiry: 3,
+  RotateCA: 0,
+  OverrideWindows: 0,
+  MoveMember: 0,
+  DeleteHost: 1,
+  FinishAdoption: 0,
   AbortAdoption: 0,
   ResumeAdoption: 0,
   DeleteDatabase: 4,
@@ -72,7 +88,7 @@ export interface RemedyScope {
 export const remedyCommand = (remedy: Remedy, scope: RemedyScope): string | null =>
   scope.kubernetesNamespace === undefined
     ? belayCommand(remedy, scope)
-    : kubectlCommand(remedy, scope.name, scope.kubernetesNamespace);
+    : kubectlCommand(remedy, scope, scope.kubernetesNamespace);
 
 /** The remedies as one clause, for messages. */
 export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): string =>
@@ -85,6 +101,11 @@ export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): str
 
 const option = (flag: string, value: string | undefined): readonly string[] =>
   value === undefined ? [] : [flag, value];
+
+/** Logical is the default. */
+const typeOption = (type: string): string | undefined => (type === 'logical' ? undefined : type);
+
+const OVERRIDE_REASON = 'apply the pending change';
 
 function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string | null {
   switch (remedy.action) {
@@ -127,6 +148,22 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'backup', 'cancel', remedy.backup);
     case 'RaiseFCV':
       return belay(namespace, 'raise-fcv', name);
+    case 'CreateBackup':
+      return belay(namespace, 'backup', 'create', name, ...option('--type', typeOption(remedy.backupType)));
+    case 'DeleteRestore':
+      return belay(namespace, 'delete', 'restores', remedy.restore);
+    case 'ResumeExpiry':
+      return belay(namespace, 'resume-expiry', name);
+    case 'RotateCA':
+      return belay(namespace, 'rotate', 'ca', name);
+    case 'OverrideWindows':
+      return belay(namespace, 'override-windows', name, '--reason', OVERRIDE_REASON);
+    case 'MoveMember':
+      return belay(namespace, 'move', name, remedy.member);
+    case 'DeleteHost':
+      return belay(null, 'delete', 'host', remedy.host);
+    case 'FinishAdoption':
+      return belay(namespace, 'adopt', 'finish', name);
     case 'AbortAdoption':
       return belay(namespace, 'adopt', 'abort', name);
     case 'ResumeAdoption':
@@ -137,15 +174,29 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
 }
 
 /** Members have the names of their pods. */
-function kubectlCommand(remedy: Remedy, name: string, namespace: string): string | null {
+function kubectlCommand(remedy: Remedy, scope: RemedyScope, namespace: string): string | null {
+  const { name } = scope;
   const operation = (type: string, fields: object = {}): string =>
     kubectlCreate(namespace, name, 'Operation', { type, ...fields });
   switch (remedy.action) {
     case 'Manual':
     case 'AddHost':
+    case 'MoveMember':
+    case 'FinishAdoption':
     case 'AbortAdoption':
     case 'ResumeAdoption':
       return null;
+    // These have no Kubernetes resource.
+    case 'RotateCA':
+    case 'DeleteHost':
+    case 'DeleteRestore':
+      return belayCommand(remedy, scope);
+    case 'CreateBackup':
+      return kubectlCreate(namespace, name, 'Backup', { type: typeOption(remedy.backupType) });
+    case 'ResumeExpiry':
+      return operation('ResumeExpiry');
+    case 'OverrideWindows':
+      return operation('OverrideWindows', { reason: OVERRIDE_REASON });
     case 'EditSpec':
     case 'FreeDisk':
     case 'InstallVersion':

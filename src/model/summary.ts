@@ -116,11 +116,22 @@ function warningsOf({ phase, conditions = [], drills, warnings = [] }: Partial<M
 export const labelText = ({ label, warnings }: Summary): string =>
   warnings.length === 0 ? label : `${label} (${formatCount(warnings.length, 'warning')})`;
 
-/** The remedies, safest first. A fault that has none yet gets a pointer to the logs of its members. */
+/** The remedies for blocks and faults, without those for conditions and warnings. */
+export const urgentRemedies = <T extends { readonly source?: string | undefined }>(
+  remedies: readonly T[] = [],
+): readonly T[] => remedies.filter(({ source }) => source === undefined);
+
+/**
+ * The remedies, safest first. Those for warnings wait until nothing is urgent. A fault that has none yet gets a pointer
+ * to the logs of its members.
+ */
 export function nextSteps(database: Database): readonly NextStep[] {
   const { metadata, status = {} } = database;
-  const { remedies = [], health, members = [] } = status;
-  if (remedies.length > 0 || !isUnhealthy(labelOf(database))) return remedies;
+  const { health, members = [] } = status;
+  const label = labelOf(database);
+  if (!needsAttention(label)) return status.remedies ?? [];
+  const remedies = urgentRemedies(status.remedies);
+  if (remedies.length > 0 || !isUnhealthy(label)) return remedies;
   const affected = new Set(health?.problems.flatMap((one) => (one.expected ? [] : one.members)));
   return members
     .filter((member) =>

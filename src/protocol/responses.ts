@@ -21,12 +21,17 @@ export interface VotesRow {
   readonly needed: number;
 }
 
+/** What applications notice of a step. `Other`: only its `impact` tells. */
+export type StepEffect = 'None' | 'Restart' | 'Outage' | 'Election' | 'Deletion' | 'Other';
+
 export interface PlanStep {
   readonly number: number;
   readonly verb: string;
   readonly targets: readonly string[];
   readonly detail: string;
   readonly impact: string;
+  /** Absent from earlier releases. */
+  readonly effect?: StepEffect;
   readonly reason: string;
   /** The replica set's votes before and during the step. */
   readonly votes?: { readonly before: VotesRow; readonly after: VotesRow } | null;

@@ -106,7 +106,9 @@ test(
     );
     const blocked = (await stack.status('second')).conditions?.find((c) => c.type === 'Blocked');
     expect(blocked?.message).toMatch(new RegExp(`port ${port} .* in use by .*first`));
-    expect(blocked?.message).toMatch(/spec\.port/);
+    expect((await stack.status('second')).remedies).toContainEqual(
+      expect.objectContaining({ field: 'spec.port' }),
+    );
     const [other] = (await freePorts(1)) as [number];
     await stack.apply(standalone('second', { port: other }));
     await stack.untilReady('second');

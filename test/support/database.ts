@@ -1,8 +1,10 @@
 /** One database of a stack, driven through the API and inspected through the driver. */
+
 import { readFileSync } from 'node:fs';
 import { type Document, MongoClient } from 'mongodb';
 import { objectPath } from '../../src/cli/connection/client.ts';
 import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/display/rows.ts';
+import { nextStepText } from '../../src/model/summary.ts';
 import { user } from './documents.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
 import { MajorityWriter } from './writer.ts';
@@ -64,7 +66,7 @@ export class Database {
     return this.stack.status(this.name);
   }
 
-  /** Waits for the Blocked condition with this reason and returns its message. */
+  /** Waits for the Blocked condition with this reason and returns its blocks and remedies as text. */
   async blocked(reason: string): Promise<string> {
     let status: StatusRow = {};
     const message = (): string | undefined =>
@@ -77,7 +79,8 @@ export class Database {
       },
       () => `${this.name} blocked by ${reason}; last: ${JSON.stringify(status.conditions)}`,
     );
-    return message() ?? '';
+    const causes = status.blocks?.map((block) => block.message) ?? [message()];
+    return [...causes, ...(status.remedies ?? []).map((step) => nextStepText(step))].join('; ');
   }
 
   /** Runs an operation; throws unless it succeeds. */

@@ -1,7 +1,7 @@
 /** Several agents on one machine as hosts `db1`, `db2` …, and failures of a stack's processes. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from './mongodb.ts';
@@ -61,3 +61,11 @@ exit 14
   writeFileSync(path.join(directory, BROKEN_BUILD, 'bin', 'mongod'), script, { mode: 0o755 });
   return directory;
 }
+
+/** The dbPath of a running mongod. */
+export const dataDirectoryOf = (pid: number): string =>
+  path.dirname(
+    readdirSync(`/proc/${pid}/fd`)
+      .map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`))
+      .find((file) => file.endsWith('/mongod.lock'))!,
+  );

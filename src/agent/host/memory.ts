@@ -57,12 +57,12 @@ export function readMemory(memberPid: number | null = null, read: Read = readKer
   );
 }
 
-/** How many processes of the agent's cgroup the kernel has killed for lack of memory. */
-export function oomKills(read: Read = readKernelFile): number {
-  const counts = groupsOf('self', read).map((group) =>
+/** How many processes the kernel has killed for lack of memory: in the agent's cgroup if it counts them, or on the host. */
+export function oomKills(scope: 'cgroup' | 'host', read: Read = readKernelFile): number {
+  const counts = (scope === 'cgroup' ? groupsOf('self', read) : []).map((group) =>
     field(read(`${group}/memory.events.local`) ?? read(`${group}/memory.oom_control`), 'oom_kill'),
   );
-  return counts.find((count) => count !== undefined) ?? 0;
+  return counts.find((count) => count !== undefined) ?? field(read('/proc/vmstat'), 'oom_kill') ?? 0;
 }
 
 /** Leaves small changes out, so that an idle member sends nothing. */

@@ -23,10 +23,7 @@ export function volumeProblem(inventory: Inventory, { volumeId, owner }: Service
     return new BelayError('VolumeNotFound', `volume ${volumeId} is missing or has no readable owner marker`);
   const { clusterUid, member } = volume.owner;
   if (clusterUid !== owner.clusterUid || member !== owner.member)
-    return new BelayError(
-      'ForeignData',
-      `the data directory belongs to ${member} of another cluster (${clusterUid})`,
-    );
+    return new BelayError('ForeignData', `the data directory belongs to ${member} of another database`);
   const held = volume.replicaSetId !== null || volume.newestRun !== undefined || volume.inUse?.existing;
   return held && isEmpty(inventory.dataPath(volumeId))
     ? new BelayError('VolumeNotFound', `the data directory of volume ${volumeId} is missing or empty`)

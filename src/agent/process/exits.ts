@@ -4,7 +4,7 @@ import { MESSAGE_LENGTH } from '../limits.ts';
 export interface Exit {
   readonly code: number | null;
   readonly signal: string | null;
-  /** The kernel has killed a process of its cgroup since it started. */
+  /** The kernel killed a process for lack of memory just before. */
   readonly outOfMemory?: boolean;
 }
 /** Of a server that cannot open its port. */
@@ -14,9 +14,13 @@ export const EXIT_PORT = 48;
 const BAD_OPTION = /\bInvalidOptions\b|unknown storage engine|\b_*(wt_)?config_(check|err)\w*/;
 /** Log id of the advice to run `--repair`. */
 const REPAIR_NEEDED = 50944;
+const DATA_FILE = /[\w-]+\.(wt|turtle)\b/;
 
-export const namesFullDisk = (message: string): boolean =>
-  /no space|disk quota|OutOfDiskSpace|disk .*is full/i.test(message);
+/** For the errors of mongod and of the operating system. */
+export const namesFullDisk = (error: string): boolean => /no space|disk quota|OutOfDiskSpace/i.test(error);
+
+/** The field of the exit's facts that names its cause. */
+export type ExitCause = 'outOfMemory' | 'dataDamaged' | 'diskFull';
 
 export interface ExitVerdict {
   readonly message: string;
@@ -24,6 +28,7 @@ export interface ExitVerdict {
   readonly rejectsConfig: boolean;
   /** Starting it again by ourselves may help. */
   readonly retry: boolean;
+  readonly cause?: ExitCause;
 }
 
 /**
@@ -40,21 +45,28 @@ export function judgeExit(
   const say = (text: string): string => (last === '' ? text : `${text}: ${last}`).slice(0, MESSAGE_LENGTH);
   if (!started && (exit.code === 14 || exit.code === 100) && BAD_OPTION.test(last))
     return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
-  if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED))
-    return {
-      message: say('its data files are damaged'),
-      rejectsConfig: false,
-      retry: true,
-    };
+  const known = (cause: ExitCause, message: string): ExitVerdict => ({
+    message,
+    rejectsConfig: false,
+    retry: true,
+    cause,
+  });
+  if (exit.outOfMemory) return known('outOfMemory', 'the kernel killed the process because memory ran out');
+  // WiredTiger also advises a repair when it cannot write.
+  if (namesFullDisk(last)) return known('diskFull', 'the disk is full');
+  if (exit.code === 14 && logLines(tail.log).some(({ id }) => id === REPAIR_NEEDED)) {
+    const [file] = DATA_FILE.exec(last) ?? [];
+    return known('dataDamaged', `the data files are damaged${file === undefined ? '' : ` (${file})`}`);
+  }
   // On a full disk, mongod cannot log the real cause and prints only this.
   if (last.includes('Writing to log file failed'))
-    return { message: say('the disk of its log file is full or failing'), rejectsConfig: false, retry: true };
+    return known('diskFull', 'the disk of the log file is full or failing');
   switch (exit.code) {
     case 2:
       return { message: say('invalid configuration options'), rejectsConfig: true, retry: false };
     case EXIT_PORT:
       return {
-        message: portHolder ?? say('it could not bind to its port'),
+        message: portHolder ?? say('the port could not be opened'),
         rejectsConfig: false,
         retry: true,
       };
@@ -65,24 +77,24 @@ export function judgeExit(
         retry: false,
       };
     case 100:
-      return { message: say('its data directory could not be used'), rejectsConfig: false, retry: true };
+      return { message: say('the data directory could not be used'), rejectsConfig: false, retry: true };
     case 1:
-      return { message: say('it could not start'), rejectsConfig: !started, retry: true };
+      return { message: say('the process could not start'), rejectsConfig: !started, retry: true };
     case 14:
-      return { message: say('it encountered a fatal error'), rejectsConfig: false, retry: true };
+      return { message: say('a fatal error occurred'), rejectsConfig: false, retry: true };
     case 0:
-      return { message: 'it was shut down outside Belay', rejectsConfig: false, retry: true };
+      return { message: 'the process was shut down outside Belay', rejectsConfig: false, retry: true };
     case null:
       return {
         message:
           exit.signal === null
-            ? say('it exited with an unknown status')
-            : say(`it was terminated by ${exit.signal}${exit.outOfMemory ? ' after memory ran out' : ''}`),
+            ? say('the process exited with an unknown status')
+            : say(`the process was terminated by ${exit.signal}`),
         rejectsConfig: false,
         retry: true,
       };
     default:
-      return { message: say(`it exited with code ${exit.code}`), rejectsConfig: false, retry: true };
+      return { message: say(`the process exited with code ${exit.code}`), rejectsConfig: false, retry: true };
   }
 }
 

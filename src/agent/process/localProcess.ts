@@ -3,13 +3,35 @@ import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from '../../syst
 import { findByConfig, identify, isAlive } from '../../system/procfs.ts';
 import { oomKills } from '../host/memory.ts';
 import type { ServicePaths } from '../layout.ts';
-import { LOG_TAIL } from '../limits.ts';
-import { launch, signal } from './launch.ts';
+import { LOG_TAIL, OOM_SAMPLE } from '../limits.ts';
+import { launch, serviceManager, signal } from './launch.ts';
 import type { ProcessControl, RunRecord } from './supervisor.ts';
+
+interface KillWatch {
+  readonly sample: () => void;
+  readonly happened: () => boolean;
+}
+
+/** The kernel only counts its kills, so one counts for a process if it came shortly before the exit. */
+function watchKills(): KillWatch {
+  // Under systemd a member has a cgroup of its own, which is gone after the exit.
+  const scope = serviceManager() === null ? 'cgroup' : 'host';
+  let latest = { count: oomKills(scope), at: performance.now() };
+  let before = latest.count;
+  return {
+    sample: () => {
+      if (performance.now() - latest.at < OOM_SAMPLE) return;
+      before = latest.count;
+      latest = { count: oomKills(scope), at: performance.now() };
+    },
+    happened: () => oomKills(scope) > before,
+  };
+}
 
 /** Controls a member's mongod or mongos on this host. */
 export function localProcess(serviceId: string, paths: ServicePaths): ProcessControl {
   const { run, config, log, output } = paths;
+  let kills: KillWatch | undefined;
   return {
     readRecord: () => readJson(run) as RunRecord | null,
     // No fsync: a power cut that loses the record also ends the process.
@@ -17,20 +39,25 @@ export function localProcess(serviceId: string, paths: ServicePaths): ProcessCon
     removeRecord: () => removeQuietly(run),
     launch: (executable, { environment, limits }, on) => {
       const unit = `belay-member-${serviceId}`;
-      const kills = oomKills();
+      kills = watchKills();
+      const { sample, happened } = kills;
       const child = launch({ executable, args: ['--config', config], output, environment, limits, unit });
       child.once('error', on.error);
       if (child.pid === undefined) return null;
-      child.once('exit', (code, name) =>
-        on.exit({
-          code,
-          signal: name,
-          ...(name === 'SIGKILL' && oomKills() > kills && { outOfMemory: true }),
-        }),
-      );
+      const timer = setInterval(sample, OOM_SAMPLE).unref();
+      child.once('exit', (code, name) => {
+        clearInterval(timer);
+        on.exit({ code, signal: name, ...(name === 'SIGKILL' && happened() && { outOfMemory: true }) });
+      });
       return identify(child.pid) ?? { pid: child.pid, startTicks: '', bootId: '' };
     },
-    isAlive,
+    isAlive: (process) => {
+      const alive = isAlive(process);
+      kills ??= watchKills();
+      if (alive) kills.sample();
+      return alive;
+    },
+    memoryRanOut: () => kills?.happened() === true,
     // The record is written before every start, so without one there is nothing to find.
     findStray: () => (existsSync(run) ? (findByConfig(new Set([config])).get(config) ?? null) : null),
     signal: (pid, name) => {

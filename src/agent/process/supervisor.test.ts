@@ -320,7 +320,7 @@ test('S8 the last words of a process are reported without the secrets in them', 
   const server = box.script('mongod', 'echo "cannot use canary-3 as a key" >&2; exit 1');
   const supervisor = supervise({ redact: (text) => text.replaceAll('canary-3', '***') });
   supervisor.setGoal(run(server), true);
-  expect((await exited(supervisor)).message).toBe('it could not start: cannot use *** as a key');
+  expect((await exited(supervisor)).message).toBe('the process could not start: cannot use *** as a key');
 });
 
 test('an executable that is gone is a failed start that is tried again', async () => {

@@ -10,7 +10,7 @@ import type { Bytes, Millis } from '../../base/units.ts';
 import type { KillFacts, ProcessFacts } from '../../protocol/facts.ts';
 import type { ProcessIdentity } from '../../system/procfs.ts';
 import { ADOPTED_POLL, RAN_WELL, RESTART_CAP, RESTART_FIRST, STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
-import { EXIT_PORT, type Exit, judgeExit, namesFullDisk } from './exits.ts';
+import { EXIT_PORT, type Exit, type ExitCause, judgeExit, namesFullDisk } from './exits.ts';
 
 /** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
 export interface RunPlan {
@@ -82,6 +82,8 @@ export interface ProcessControl {
     on: { readonly exit: (exit: Exit) => void; readonly error: (error: Error) => void },
   ): ProcessIdentity | null;
   isAlive(process: ProcessIdentity): boolean;
+  /** For an adopted process that has just ended, whose exit status is unknown. */
+  memoryRanOut?(): boolean;
   /** Finds a process whose agent died between starting it and recording its pid. */
   findStray(): ProcessIdentity | null;
   signal(pid: number, name: 'SIGTERM' | 'SIGKILL'): void;
@@ -111,6 +113,7 @@ interface Ended {
   readonly message: string;
   readonly nextStartAt: Millis | null;
   readonly code?: string;
+  readonly cause?: ExitCause | undefined;
 }
 
 export class Supervisor {
@@ -153,7 +156,7 @@ export class Supervisor {
         : { kind: 'starting', pid, since, ...(this.#run.confirmed && { answered: true }) };
     }
     if (!this.#ended) return { kind: 'absent' };
-    const { since, exit, message, nextStartAt, code } = this.#ended;
+    const { since, exit, message, nextStartAt, code, cause } = this.#ended;
     return {
       kind: 'exited',
       since,
@@ -163,7 +166,7 @@ export class Supervisor {
       nextStartAt,
       message,
       ...(code === undefined ? {} : { code }),
-      ...(namesFullDisk(message) ? { diskFull: true } : {}),
+      ...(cause === undefined ? {} : { [cause]: true }),
     };
   }
 
@@ -262,7 +265,11 @@ export class Supervisor {
   /** Looks whether the process still lives; for one that gives no exit event. */
   look(): void {
     if (this.#run && this.#adopted && !this.#options.control.isAlive(this.#run))
-      this.#exited({ code: null, signal: null });
+      this.#exited({
+        code: null,
+        signal: null,
+        outOfMemory: this.#options.control.memoryRanOut?.() === true,
+      });
   }
 
   /** Makes the process what the goal says; calls made meanwhile lead to one more round. */
@@ -406,7 +413,7 @@ export class Supervisor {
       exit: (exit) => {
         if (this.#run?.pid === child?.pid) this.#exited(exit);
       },
-      error: (error) => this.#failedStart(`it could not be started: ${error.message}`),
+      error: (error) => this.#failedStart(`the process could not be started: ${error.message}`),
     });
     if (child === null) return;
     this.#ended = null;
@@ -448,6 +455,7 @@ export class Supervisor {
       since: clock.now(),
       exit,
       message,
+      cause: verdict.cause,
       nextStartAt: verdict.retry ? clock.now() + this.#wait() : null,
     };
     log.warn('ended', { service: serviceId, pid: run.pid, ...exit, message });
@@ -466,7 +474,7 @@ export class Supervisor {
       message: this.#redact(message),
       nextStartAt: clock.now() + this.#wait(),
       ...(code === undefined ? {} : { code }),
-      ...(namesFullDisk(message) ? { diskFull: true } : {}),
+      cause: code === 'DiskFull' || namesFullDisk(message) ? 'diskFull' : undefined,
     };
     this.#options.changed();
     if (!this.#closed) {

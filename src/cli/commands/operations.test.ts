@@ -115,8 +115,7 @@ test('A13.1 cancel does not wait for an operation that cannot stop safely', () =
   expect(isCancelRefused(operation(kept))).toBe(true);
   expect(isCancelRefused(operation({ ...kept, cancelRequested: false }))).toBe(false);
   expect(isCancelRefused(operation({ ...kept, cancellable: true }))).toBe(false);
-  // This status predates the cancellation request.
-  expect(isCancelRefused(operation({ ...kept, message: 'restarts' }))).toBe(false);
+  expect(isCancelRefused(operation({ ...kept, state: 'Succeeded' }))).toBe(false);
   expect(isCancelRefused(null)).toBe(false);
 });
 

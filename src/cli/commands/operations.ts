@@ -163,8 +163,8 @@ export async function operations(
 /** Cancellation was requested, but the operation cannot stop safely now. */
 export const isCancelRefused = (object: ApiObject | null): boolean => {
   if (object === null) return false;
-  const { cancelRequested, cancellable, message } = statusOf(object);
-  return cancelRequested === true && cancellable === false && message?.startsWith('not cancelled') === true;
+  const { state, cancelRequested, cancellable } = statusOf(object);
+  return state === 'Running' && cancelRequested === true && cancellable === false;
 };
 
 /**

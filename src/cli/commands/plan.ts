@@ -1,7 +1,8 @@
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../base/units.ts';
+import { NO_IMPACT } from '../../mongodb/plan/core/stepDefinition.ts';
 import { stepName } from '../../mongodb/plan/core/stepNames.ts';
-import type { PlanAnswer } from '../../protocol/responses.ts';
+import type { PlanAnswer, StepEffect } from '../../protocol/responses.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, inLine } from '../display/output.ts';
 import {
@@ -126,7 +127,7 @@ export function planText(answer: PlanAnswer, quiet = false): string {
   const targets = Math.min(TARGETS_WIDTH, Math.max(0, ...steps.map((s) => s.at.length)));
   // A new database has nothing that could go down.
   const impactText = ({ impact }: (typeof steps)[number]): readonly string[] =>
-    from === null && answer.kind === 'MongoDB' && impact === 'nothing goes down' ? [] : [impact];
+    from === null && answer.kind === 'MongoDB' && impact === NO_IMPACT ? [] : [impact];
   if (steps.length > 0) lines.push('');
   for (const s of steps)
     lines.push(
@@ -189,9 +190,12 @@ function durationLines(steps: readonly StepRow[]): readonly string[] {
 
 /** The impact of the whole plan on applications. */
 function effectOf(steps: PlanAnswer['steps']): string {
-  const count = (word: string): number => steps.filter((s) => s.impact.includes(word)).length;
-  const [down, restarts, elections] = [count('go down'), count('restarts'), count('election')];
-  const deletions = count('cannot be undone');
+  // An older control plane does not classify the steps.
+  if (steps.some(({ effect, impact }) => effect === undefined && impact !== NO_IMPACT))
+    return 'see their effects above';
+  const count = (wanted: StepEffect): number => steps.filter(({ effect }) => effect === wanted).length;
+  const [down, restarts, elections] = [count('Outage'), count('Restart'), count('Election')];
+  const deletions = steps.flatMap(({ verb, targets }) => (verb === 'deleteVolume' ? targets : [])).length;
   const effects = [
     ...(down === 0 ? [] : [`members go down in ${down} of them`]),
     ...(restarts === 0 ? [] : [`${formatCount(restarts, 'restart')}, at most one member down at a time`]),

@@ -148,9 +148,14 @@ export const warningsOf = (document: SourceDocument, found: readonly Problem[]):
   ...atSource(document, found),
 ];
 
+/** Errors about the object that the document names. Others without problems concern the whole document. */
+const NAME_ERRORS: ReadonlySet<string> = new Set(['AlreadyExists', 'BeingDeleted', 'Conflict']);
+
 function rowsOf({ document, error }: Report): readonly Row[] {
   const problems =
-    error.problems.length > 0 ? error.problems : [{ path: 'metadata.name', message: error.message }];
+    error.problems.length > 0
+      ? error.problems
+      : [{ path: NAME_ERRORS.has(error.code) ? 'metadata.name' : '', message: error.message }];
   return atSource(document, problems)
     .map((p) => ({ file: document.file, ...document.locate(p.path), ...p }))
     .sort((a, b) => a.line - b.line || a.column - b.column);

@@ -2,6 +2,7 @@
 
 import { formatDuration } from '../../base/units.ts';
 import type { Condition } from '../../model/index.ts';
+import type { BlockStatus } from '../../model/kinds/health.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { labelText, type NextStep, summarize } from '../../model/summary.ts';
 import { BACKUP_COLUMNS } from '../backup/display.ts';
@@ -54,6 +55,7 @@ export interface SetRow {
 
 /** The status fields that the CLI reads, of any kind. */
 export interface StatusRow {
+  readonly blocks?: readonly BlockStatus[];
   readonly remedies?: readonly NextStep[];
   readonly phase?: string;
   readonly message?: string;

@@ -1,17 +1,14 @@
-/** The server checks one document at a time, so it cannot know that a missing object is part of the same input. */
-import type { Problem } from '../../base/error.ts';
-import type { SourceDocument } from '../../model/index.ts';
+import type { SourceDocument, Warning } from '../../model/index.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
 
 /** Whether a warning is about a missing object that one of the documents declares. */
 export function isResolvedInBatch(
-  { message }: Problem,
+  { missing }: Warning,
   documents: readonly SourceDocument[],
   namespace: string,
 ): boolean {
-  const [, kind, inNamespace, name, key] =
-    /^(MongoDB|Secret|BackupStorage) (\S+)\/(\S+)(?: with key (\S+))? does not exist;/.exec(message) ?? [];
-  if (kind === undefined) return false;
+  if (missing === undefined) return false;
+  const { kind, namespace: inNamespace, name, key } = missing;
   return documents.some(
     ({ value }) =>
       textAt(value, 'kind') === kind &&

@@ -3,7 +3,6 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { DEFAULT_NAMESPACE, type MaintenanceTask, parseDuration } from '../../model/index.ts';
 import { DEFAULT_DURATION } from './limits.ts';
 import { isFinal, isReason } from './reasons.ts';
-import { ALSO_AFFECTED } from './rules/affected.ts';
 import { refreshDeadline } from './staleness.ts';
 import type { TaskSpec } from './tasks.ts';
 import type { Action, Blocker, DiskRef, Entry, Pending, Permission, Refusal, Scope } from './types.ts';
@@ -176,7 +175,7 @@ const pendingState = ({ at, refusal }: Pending, whole: boolean): ActionState => 
   action: at[1],
   state: 'pending',
   reason: refusal?.reason ?? 'NotTried',
-  message: (whole ? refusal?.message : refusal?.message.split(ALSO_AFFECTED)[0]) ?? '',
+  message: (whole ? undefined : refusal?.brief) ?? refusal?.message ?? '',
   ...(refusal === null || refusal.retryAt === null ? {} : { retryAfter: iso(refusal.retryAt) }),
   ...(refusal?.ownLocks ? { ownLocks: true } : {}),
   blockers: whole ? (refusal?.by.map((b) => ({ ...b })) ?? []) : [],

@@ -47,9 +47,13 @@ export interface ActionView {
   readonly refusal: Refusal | null;
 }
 
+export type FailureCause = 'NotFound' | 'AlreadyExists';
+
 export interface TaskReply {
   readonly status: TaskStatus;
   readonly issues: readonly string[];
+  /** Refines BAD_REQUEST, which is all that YDB's API tells. */
+  readonly cause?: FailureCause | undefined;
   readonly uid: string;
   /** The actions, by group. */
   readonly groups: readonly (readonly ActionView[])[];

@@ -6,7 +6,7 @@ import { MAX_ACTIONS, MAX_DESCRIPTION_LENGTH, MAX_HOST_LENGTH, MAX_UID_LENGTH } 
 import type { LockManager } from './lockManager.ts';
 import { priorityProblem } from './requests.ts';
 import { resolve } from './resolve.ts';
-import type { TaskOptions, TaskSpec, TaskStatus } from './taskTypes.ts';
+import type { FailureCause, TaskOptions, TaskSpec, TaskStatus } from './taskTypes.ts';
 import { type Action, INTERNAL_PREFIX } from './types.ts';
 
 /** The first validation error, in YDB's order. */
@@ -14,7 +14,7 @@ export function problemOf(
   manager: LockManager,
   spec: TaskSpec,
   options: TaskOptions,
-): readonly [TaskStatus, string] | null {
+): readonly [TaskStatus, string, FailureCause?] | null {
   if (spec.mode === null) return ['BAD_REQUEST', 'Unknown availability mode'];
   if (spec.mode === 'smart' && options.smart === false)
     return ['BAD_REQUEST', 'Unknown availability mode: smart is disabled'];
@@ -25,7 +25,7 @@ export function problemOf(
       `Names that begin with ${INTERNAL_PREFIX} are reserved for the control plane: ${spec.uid}`,
     ];
   if (manager.task(spec.uid) !== undefined)
-    return ['BAD_REQUEST', `Maintenance task already exists: ${spec.uid}`];
+    return ['BAD_REQUEST', `Maintenance task already exists: ${spec.uid}`, 'AlreadyExists'];
   if (spec.uid.length > MAX_UID_LENGTH)
     return ['BAD_REQUEST', `task_uid is longer than ${MAX_UID_LENGTH} characters`];
   if (spec.description.length > MAX_DESCRIPTION_LENGTH)

@@ -5,7 +5,7 @@ import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from './compat.ts';
 import type { LockManager } from './lockManager.ts';
 import { type LockResult, numberOf } from './requests.ts';
 import { refuse } from './rules/context.ts';
-import type { ActionView, TaskOptions, TaskReply, TaskSpec, TaskStatus } from './taskTypes.ts';
+import type { ActionView, FailureCause, TaskOptions, TaskReply, TaskSpec, TaskStatus } from './taskTypes.ts';
 import { problemOf } from './taskValidation.ts';
 import type { Code, Entry, Mode, Pending, Permission, ReasonCode } from './types.ts';
 
@@ -39,9 +39,10 @@ const STATUS: Readonly<Record<Code, TaskStatus>> = {
   NO_SUCH_SERVICE: 'BAD_REQUEST',
 };
 
-const failed = (status: TaskStatus, uid: string, issue: string): TaskReply => ({
+const failed = (status: TaskStatus, uid: string, issue: string, cause?: FailureCause): TaskReply => ({
   status,
   issues: [issue],
+  ...(cause && { cause }),
   uid,
   groups: [],
   retryAfter: null,
@@ -59,7 +60,7 @@ export function createTask(
 ): TaskReply {
   manager.expire(now);
   const problem = problemOf(manager, spec, options);
-  if (problem !== null) return failed(problem[0], spec.uid, problem[1]);
+  if (problem !== null) return failed(problem[0], spec.uid, problem[1], problem[2]);
   const composite = spec.groups.length === 1 && (spec.groups[0]?.length ?? 0) > 1;
   const result = manager.request(
     {
@@ -96,7 +97,7 @@ function userTask(manager: LockManager, uid: string): Entry | undefined {
 export function refreshTask(manager: LockManager, uid: string, now: Millis): TaskReply {
   manager.expire(now);
   const entry = userTask(manager, uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
+  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
   const result = manager.check(entry.id, now);
   const status = STATUS[result.code];
   // Actions stay pending even if their components have been removed, so only this status is an error.
@@ -170,7 +171,7 @@ export function dropTask(
   manager.expire(now);
   manager.expired.removeTask(uid);
   const entry = userTask(manager, uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
+  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
   const undone = entry.held.some((p) => p.action.type !== 'lock');
   if (undone && options.tabletsReachable === false)
     return failed(
@@ -182,9 +183,7 @@ export function dropTask(
   return { ...failed('SUCCESS', uid, ''), issues: [] };
 }
 
-export interface CompleteReply {
-  readonly status: TaskStatus;
-  readonly issues: readonly string[];
+export interface CompleteReply extends Pick<TaskReply, 'status' | 'issues' | 'cause'> {
   readonly actions: readonly { readonly id: string; readonly task: string; readonly status: TaskStatus }[];
 }
 
@@ -225,7 +224,10 @@ export function completeActions(
     return task !== undefined && task !== (entry.uid ?? entry.id);
   });
   if (missing.length > 0)
-    return refuse('BAD_REQUEST', `Unknown permission: ${missing.map(refText).join(', ')}`);
+    return {
+      ...refuse('BAD_REQUEST', `Unknown permission: ${missing.map(refText).join(', ')}`),
+      cause: 'NotFound',
+    };
   if (new Set(found.flatMap((p) => p?.owner ?? [])).size > 1)
     return refuse('UNSUPPORTED', 'Actions of different owners cannot be completed together');
   const actions = refs.map(({ id, task = '' }) => {
@@ -257,7 +259,7 @@ export function extendActions(
 export function withdrawPending(manager: LockManager, uid: string, now: Millis): TaskReply {
   manager.expire(now);
   const entry = userTask(manager, uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
+  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
   manager.reject(entry.id);
   return manager.task(uid) === undefined
     ? { ...failed('SUCCESS', uid, ''), issues: [] }
@@ -290,7 +292,7 @@ function replyOf(manager: LockManager, uid: string, result: LockResult, now: Mil
 
 function viewOf(manager: LockManager, uid: string): TaskReply {
   const entry = manager.task(uid);
-  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`);
+  if (entry === undefined) return failed('BAD_REQUEST', uid, `Task not found: ${uid}`, 'NotFound');
   const views = [...byId(entry.held).map(performedView), ...pendingViews(entry)];
   return base(entry, grouped(views, entry.partial));
 }

@@ -99,6 +99,8 @@ export interface Refusal {
   readonly reason: ReasonCode;
   /** Names the obstacle and every affected database. */
   readonly message: string;
+  /** The obstacle alone, if the message lists more. */
+  readonly brief?: string;
   readonly by: readonly Blocker[];
   /** The request's own locks count toward the availability limit that refused it. */
   readonly ownLocks?: true;

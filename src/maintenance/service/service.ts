@@ -175,8 +175,7 @@ export class MaintenanceService {
         );
         if (place === null) {
           manager.drop(reply.entry.id);
-          const issues = [`Maintenance task already exists: ${uid}`];
-          return { ...reply, status: 'BAD_REQUEST' as const, issues, groups: [], entry: null };
+          return { ...reply, status: 'BAD_REQUEST' as const, ...alreadyExists(uid), groups: [], entry: null };
         }
         this.#taskRefs.set(reply.entry.id, place);
         return reply;
@@ -185,7 +184,7 @@ export class MaintenanceService {
         // An unevaluated task has this uid, left by an earlier attempt whose reply was lost.
         const taken =
           reply.entry === null && place === null && (await this.#taskStore.undecided(uid)) !== null;
-        return taken ? { ...reply, issues: [`Maintenance task already exists: ${uid}`] } : reply;
+        return taken ? { ...reply, ...alreadyExists(uid) } : reply;
       });
     } finally {
       release();
@@ -232,7 +231,7 @@ export class MaintenanceService {
     const refused = object === null ? await this.#taskStore.refused(uid) : null;
     if (refused !== null) {
       const why = refused.status?.message ?? '';
-      return { ...reply, issues: [`Maintenance task ${uid} was refused: ${why}`] };
+      return { ...reply, issues: [`Maintenance task ${uid} was refused: ${why}`], cause: undefined };
     }
     if (object === null) return reply;
     return (await this.adopt(object)) ?? this.#transact((manager, now) => getTask(manager, uid, now));
@@ -252,7 +251,7 @@ export class MaintenanceService {
     const object = (await this.#taskStore.undecided(uid)) ?? (await this.#taskStore.refused(uid));
     if (object === null) return reply;
     await this.#taskStore.remove(taskKey(object.metadata.name));
-    return { ...reply, status: 'SUCCESS', issues: [] };
+    return { ...reply, status: 'SUCCESS', issues: [], cause: undefined };
   }
 
   /** Unlike `get`, does not evaluate an undecided document. */
@@ -591,3 +590,8 @@ export class MaintenanceService {
     });
   }
 }
+
+const alreadyExists = (uid: string): Pick<TaskReply, 'issues' | 'cause'> => ({
+  issues: [`Maintenance task already exists: ${uid}`],
+  cause: 'AlreadyExists',
+});

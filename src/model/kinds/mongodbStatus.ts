@@ -195,7 +195,11 @@ const backupSummarySchema = z.strictObject({
 });
 
 const remedySchema = z.strictObject({
-  reason: z.string().describe('Reason of the block or wait that the remedy addresses.'),
+  reason: z.string().describe('Reason of the block, condition or warning that the remedy addresses.'),
+  source: z
+    .string()
+    .optional()
+    .describe('Type of the condition that the remedy addresses, or Warning. Absent for a block or a fault.'),
   action: z.string().describe(`What to do: ${Object.keys(DATA_RISK).join(', ')}. More actions may be added.`),
   description: z.string().describe('The remedy and when to use it, for people.'),
   command: z.string().optional().describe('Shell command for the remedy, if there is one.'),
@@ -205,6 +209,7 @@ const remedySchema = z.strictObject({
   field: z.string().optional().describe('Field of the spec to change.'),
   version: z.string().optional().describe('MongoDB version to install.'),
   backup: z.string().optional().describe('Backup to restore or cancel.'),
+  backupType: z.string().optional().describe('Type of the backup to create.'),
   time: timestampText().optional().describe('Point in time to restore to.'),
   restore: z.string().optional().describe('Restore to act on.'),
   operation: z.string().optional().describe('Operation to cancel.'),
@@ -292,7 +297,9 @@ export const mongodbStatusSchema = z.strictObject({
   remedies: z
     .array(remedySchema)
     .optional()
-    .describe('What to do about a blocked or damaged database, safest first. Absent if nothing is needed.'),
+    .describe(
+      'What to do about blocks and faults, safest first, and then about conditions and warnings. Absent if nothing is needed.',
+    ),
   backup: backupSummarySchema
     .optional()
     .describe('Backups and point-in-time recovery; absent without spec.backup.'),

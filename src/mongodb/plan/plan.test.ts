@@ -22,7 +22,7 @@ test('A4.1 A4.2 A5.1 A5.2 golden: creation of three members on three hosts, in o
   const d = desired();
   expect(transcript(observed(), d, initialState(d))).toMatchInlineSnapshot(`
     "1 ensureCredentials cluster · generate the keyfile, system user passwords and certificates · nothing goes down
-    2 import orders-0,orders-1,orders-2 · create service and volume: db1 on the first free port from 27017, db2 on the first free port from 27017, db3 on the first free port from 27017 · nothing goes down
+    2 import orders-0,orders-1,orders-2 · create service and volume: db1, db2, db3 on the first free ports from 27017 · nothing goes down
     3 deploy orders-0,orders-1,orders-2 · deploy 8.0.32-14 · nothing goes down
     4 publish orders-0,orders-1,orders-2 · write the configuration and start the processes · nothing goes down
     5 initiate orders · initiate the replica set with 3 members on orders-0 · nothing goes down
@@ -37,7 +37,7 @@ test('A5.1 B1.2 golden: a Standalone is a set of one', () => {
     transcript(observed({ hosts: [host('local', { address: 'localhost' })] }), d, initialState(d)),
   ).toMatchInlineSnapshot(`
     "1 ensureCredentials cluster · generate the keyfile, system user passwords and certificates · nothing goes down
-    2 import orders-0 · create service and volume: localhost on the first free port from 27017 (host local) · nothing goes down
+    2 import orders-0 · create service and volume: localhost (host local) on the first free port from 27017 · nothing goes down
     3 deploy orders-0 · deploy 8.0.32-14 · nothing goes down
     4 publish orders-0 · write the configuration and start the processes · nothing goes down
     5 initiate orders · initiate the replica set with 1 member on orders-0 · nothing goes down

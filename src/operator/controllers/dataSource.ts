@@ -41,8 +41,7 @@ async function choose(scope: Scope, project: Project, wanted: Loose): Promise<un
     );
   } catch (error) {
     if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));
-    if (hasStatus(error, 400))
-      throw new Halt(failed('BackupNotFound', error.message.replace(/^invalid request: /, '')));
+    if (hasStatus(error, 400)) throw new Halt(failed('BackupNotFound', error.message));
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 /** The health that the control plane reports for a MongoDB, as a status field, a condition and Events. */
 import { z } from 'zod';
-import { nextStepText } from '../../model/summary.ts';
+import { nextStepText, urgentRemedies } from '../../model/summary.ts';
 
 /** Loose, because a newer control plane may add fields and values. */
 export const reportedHealthSchema = z.looseObject({
@@ -91,6 +91,7 @@ export const EVENT_MESSAGE_LIMIT = 1_000;
 
 const remediesSchema = z.array(
   z.object({
+    source: z.string().optional(),
     description: z.string(),
     command: z.string().optional(),
     losesData: z.boolean().default(false),
@@ -99,7 +100,7 @@ const remediesSchema = z.array(
 
 /** Adds the safest remedy to an Event's message, unless its command would be cut. */
 export function withRemedy(message: string, remedies: unknown): string {
-  const [first] = remediesSchema.safeParse(remedies).data ?? [];
+  const [first] = urgentRemedies(remediesSchema.safeParse(remedies).data);
   if (first === undefined) return message;
   const text = `${message}. First of status.remedies: ${nextStepText(first)}`;
   return text.length <= EVENT_MESSAGE_LIMIT ? text : `${message}. See status.remedies`;

@@ -53,8 +53,18 @@ function podErrors(pod: KubeObject): NotReady['errors'] {
     ...listAt(pod.status, 'initContainerStatuses'),
     ...listAt(pod.status, 'containerStatuses'),
   ];
+  // With cgroup v2 the kernel kills the whole container, so no agent is left to report the cause.
+  const killed = containers.filter(
+    (status) =>
+      mapAt(status)['ready'] !== true &&
+      ['state', 'lastState'].some((state) => textAt(status, state, 'terminated', 'reason') === 'OOMKilled'),
+  );
   return [
     conditionOf(pod, 'PodScheduled'),
+    ...killed.map((status) => ({
+      reason: 'OOMKilled',
+      message: `the kernel killed container ${textAt(status, 'name')} because memory ran out`,
+    })),
     ...containers.map((status) => mapAt(status, 'state', 'waiting')),
   ].flatMap((state) => {
     const [reason, message] = [textAt(state, 'reason'), textAt(state, 'message')];

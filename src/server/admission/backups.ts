@@ -160,6 +160,7 @@ export async function backupWarnings(
     if (name !== undefined && (await store.get({ kind: other, namespace, name })) === null)
       warnings.push({
         path,
+        missing: { kind: other, namespace, name },
         message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it`,
       });
   const schedules = policy?.enabled === true ? policy.schedules : [];

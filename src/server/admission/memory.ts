@@ -73,7 +73,9 @@ export function hostMemoryWarnings(
   const emptiest = () => eligible.toSorted((a, b) => a.members.length - b.members.length)[0];
   const members = knownStatus(current?.status)?.members ?? [];
   for (const group of groupsOf(desired)) {
-    const existing = members.filter(({ name }) => name.startsWith(`${group.name}-`));
+    const existing = members.filter(({ role, replicaSet }) =>
+      group.role === 'router' ? role === 'router' : replicaSet === group.name,
+    );
     for (const index of group.component.members.keys())
       (hosts.find(({ name }) => name === existing[index]?.hostName) ?? emptiest())?.members.push(group);
   }

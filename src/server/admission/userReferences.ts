@@ -14,6 +14,7 @@ export async function missingReferences(
   if ((await store.get(key)) === null)
     warnings.push({
       path: 'spec.mongodbResourceRef',
+      missing: key,
       message: `MongoDB ${key.namespace}/${key.name} does not exist; the user is not Ready until you apply it`,
     });
   if (
@@ -22,6 +23,7 @@ export async function missingReferences(
   )
     warnings.push({
       path: 'spec.passwordSecretKeyRef',
+      missing: { kind: 'Secret', namespace, name: password.name, key: password.key },
       message: `Secret ${namespace}/${password.name} with key ${password.key} does not exist; the user is not Ready until you apply it`,
     });
   return warnings;

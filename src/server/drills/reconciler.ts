@@ -19,7 +19,11 @@ import { databaseKeyOf, storageNamesOf } from '../../mongodb/effects/protection/
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { DrillAction, DrillInput } from '../../mongodb/plan/protection/drill/plan.ts';
 import { concluded, hasEnded, planDrill, withCheck } from '../../mongodb/plan/protection/drill/plan.ts';
-import { withResult } from '../../mongodb/plan/protection/drill/summary.ts';
+import {
+  isScratchDatabase,
+  SCRATCH_ANNOTATION,
+  withResult,
+} from '../../mongodb/plan/protection/drill/summary.ts';
 import { dataCheckSchema } from '../../protocol/dataCheck.ts';
 import { supports } from '../../protocol/features.ts';
 import { admit } from '../admission/admission.ts';
@@ -27,8 +31,6 @@ import { withExactVersion } from '../admission/versions.ts';
 import type { DrillDeps } from './objects.ts';
 import { eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
-/** The drill's uid, on its scratch database. Documents cannot set it, so a drill never deletes a user's database. */
-const OWNER_ANNOTATION = 'belay.dev/drill-uid';
 const POLL: Millis = SECOND;
 const COMMAND_LIMIT: Millis = 10 * SECOND;
 /** Finished drills kept per database. */
@@ -97,13 +99,13 @@ async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
   return { ...deps, drill, source, scratch, input, fence };
 }
 
-/** The operator's scratch database has no annotation. The drill only reads it, and the operator deletes only its own. */
+/** The operator creates its scratch database without the annotation, and deletes it itself. */
 function isScratchOf(
   drill: StoredObject<'RestoreDrill'>,
   { metadata, spec }: StoredObject<'MongoDB'>,
 ): boolean {
   const { kubernetes, dataSource } = spec;
-  if (kubernetes === undefined) return metadata.annotations[OWNER_ANNOTATION] === drill.metadata.uid;
+  if (kubernetes === undefined) return metadata.annotations[SCRATCH_ANNOTATION] === drill.metadata.uid;
   const { backup, startedAt = '' } = drill.status ?? {};
   return dataSource?.backup === backup && Date.parse(metadata.creationTimestamp) >= Date.parse(startedAt);
 }
@@ -123,6 +125,7 @@ async function advance(work: Work): Promise<DrillStatus> {
   // The result is recorded before the cleanup, which may have to wait for a host.
   if (source !== null && source.metadata.uid === input.status.sourceUid)
     await saveSummary(store, source, withResult(summaryOf(source), name, input.status));
+  await markScratch(work);
   await markBackup(work);
   const status = await perform(work, planDrill(input));
   const phase = input.deleting ? 'Deleting' : PHASES[status.state ?? 'Waiting'];
@@ -137,6 +140,13 @@ async function advance(work: Work): Promise<DrillStatus> {
     }),
   });
   return status;
+}
+
+/** Alerts leave out a marked database. */
+async function markScratch({ store, drill, scratch }: Work): Promise<void> {
+  if (scratch === null || isScratchDatabase(scratch.metadata.annotations)) return;
+  const annotations = { ...scratch.metadata.annotations, [SCRATCH_ANNOTATION]: drill.metadata.uid };
+  await store.update(keyOf(scratch), { annotations }, scratch.metadata.resourceVersion);
 }
 
 /** A drill that failed for another reason, such as its time limit, says nothing about the backup. */
@@ -201,7 +211,7 @@ async function createScratch(work: Work, name: string, spec: unknown): Promise<D
       const { key, labels, finalizers } = admitted;
       const annotations = {
         ...admitted.annotations,
-        [OWNER_ANNOTATION]: input.uid,
+        [SCRATCH_ANNOTATION]: input.uid,
         [KEEP_BACKUPS_ANNOTATION]: 'true',
       };
       await store.create({ ...key, spec: admitted.object.spec, labels, annotations, finalizers });

@@ -1,4 +1,5 @@
 /** The problems worth a notification, read from the stored status. Pure. */
+
 import { belay } from '../../base/commandLine.ts';
 import { remembered } from '../../base/memo.ts';
 import { formatMoment, MINUTE, type Millis } from '../../base/units.ts';
@@ -13,6 +14,7 @@ import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
 import { backUpText, scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
+import { isScratchDatabase } from '../../mongodb/plan/protection/drill/summary.ts';
 import { ALERT_TYPES, type AlertRemedy, type AlertType } from '../../protocol/notifications.ts';
 import {
   AGENT_CERTIFICATE_WARNING,
@@ -57,7 +59,9 @@ type Rule = (database: Database) => readonly (Finding | AlertType)[];
 
 export function databaseFindings(object: StoredObject<'MongoDB'>, now: Millis): Findings {
   const status = knownStatus(object.status);
-  if (status === null || status.phase === 'Suspended' || isScratch(object)) return NOTHING;
+  // A drill reports the failure of its scratch database as its own.
+  if (status === null || status.phase === 'Suspended' || isScratchDatabase(object.metadata.annotations))
+    return NOTHING;
   const database = { object, spec: object.spec, status, now };
   const rules: readonly Rule[] =
     status.phase === 'Deleting'
@@ -69,14 +73,6 @@ export function databaseFindings(object: StoredObject<'MongoDB'>, now: Millis): 
     found: results.filter((result) => typeof result !== 'string'),
     undecided: results.filter((result) => typeof result === 'string'),
   };
-}
-
-/** A drill reports the failure of its scratch database as its own. */
-function isScratch({ metadata, spec }: StoredObject<'MongoDB'>): boolean {
-  const { kubernetes, dataSource } = spec;
-  return kubernetes === undefined
-    ? metadata.annotations['belay.dev/drill-uid'] !== undefined
-    : dataSource !== undefined && /^drill-[0-9a-z]{1,7}$/.test(metadata.name);
 }
 
 const conditionOf = ({ status }: Database, type: string): Condition | undefined =>
@@ -113,8 +109,9 @@ function describe(database: Database, description = 'see the conditions and even
   );
 }
 
-function statusRemedies(database: Database): readonly AlertRemedy[] {
-  const { remedies = [] } = database.status;
+/** The remedies for blocks and faults, or for one condition. */
+function statusRemedies(database: Database, condition?: string): readonly AlertRemedy[] {
+  const remedies = (database.status.remedies ?? []).filter(({ source }) => source === condition);
   const known = remedies.map(({ description, command = null, losesData }) => ({
     ...remedy(description, command),
     losesData,
@@ -284,9 +281,9 @@ const certificate: Rule = (database) => {
     desiredOf(database).suppliedCertificates === undefined
       ? 'see what holds up the renewal'
       : 'renew the certificate and update its Secret';
-  return [
-    { ...fromCondition('CertificateExpiring', after, condition), remedies: [describe(database, advice)] },
-  ];
+  const rotates = database.status.remedies?.some(({ action }) => action === 'RotateCA');
+  const remedies = rotates ? statusRemedies(database, condition.type) : [describe(database, advice)];
+  return [{ ...fromCondition('CertificateExpiring', after, condition), remedies }];
 };
 
 function expiring(what: string, notAfter: Millis, now: Millis, advice: AlertRemedy): Findings {

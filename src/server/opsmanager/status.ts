@@ -3,7 +3,14 @@ import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { Health } from '../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import { activityOf, blocksOf, isUnhealthy, nextStepText, summarize } from '../../model/summary.ts';
+import {
+  activityOf,
+  blocksOf,
+  isUnhealthy,
+  nextStepText,
+  summarize,
+  urgentRemedies,
+} from '../../model/summary.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -121,7 +128,8 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
   const remedies = suspendedOutsideConfig && database !== null ? [resumeRemedy(database)] : status?.remedies;
   const obstacle = ofDatabase ?? (isStopped(database) ? null : userObstacle(users));
   // The message of a refused config has its own fix.
-  const fix = obstacle?.reason === REFUSED ? [] : (remedies ?? []).map((remedy) => nextStepText(remedy));
+  const fix =
+    obstacle?.reason === REFUSED ? [] : urgentRemedies(remedies).map((remedy) => nextStepText(remedy));
   const observed = isApplied(project) && (database === null || isObserved(database));
   const leaving = removedProcesses(project, database).filter(
     (process) => ofDatabase !== null && (!observed || memberOf(database, process) !== undefined),

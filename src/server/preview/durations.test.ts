@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GIB, MIB } from '../../base/units.ts';
 import type { JournalEntry } from '../../engine/store.ts';
-import { durationsOf, expectationsOf, kindOf, withExpected } from './durations.ts';
+import { durationsOf, expectationsOf, withExpected } from './durations.ts';
 
 const entry = (step: string, at: number, reason: string, took = 5, detail: unknown = {}): JournalEntry => ({
   id: `${step}-${at}`,
@@ -67,7 +67,6 @@ test('steps of one moment belong together', () => {
   ]);
   expect(known.get('import')).toEqual({ millis: 8000, of: 2 });
   expect(known.get('reconfig')).toEqual({ millis: 3, of: 1 });
-  expect(kindOf('reconfig', 'make orders-3 a voting member')).toBe('reconfig');
 });
 
 const joined = 'orders-3, orders-4 join without vote and priority';
@@ -76,13 +75,13 @@ const copy = (at: number, millis: number, copies: number | undefined, reason = '
   entry('reconfig', at, reason, 3, { change: joined, ...(copies === undefined ? {} : { copies }) }),
   entry('reconfig', at + millis, reason, 3, { change: 'make orders-3 a voting member: votes 3 → 4' }),
 ];
-const plannedCopy = (copies: number | null) => ({ verb: 'reconfig', detail: joined, copies });
+const plannedCopy = (copies: number | null) => ({ verb: 'reconfig', syncs: true as const, copies });
 
 test('letting members in is expected to take as long as their copy at the pace of earlier ones', () => {
   const expected = expectationsOf([...copy(0, 10_000, 100 * MIB), ...copy(100_000, 60_000, 300 * MIB)]);
   // 10 MiB and 5 MiB in a second: 7.5.
   expect(expected(plannedCopy(750 * MIB))).toEqual({ millis: 100_000, of: 2, bytes: 750 * MIB });
-  expect(expected({ verb: 'reconfig', detail: 'make orders-3 a voting member', copies: null })).toEqual({
+  expect(expected({ verb: 'reconfig', copies: null })).toEqual({
     millis: 3,
     of: 2,
   });
@@ -103,7 +102,7 @@ test('a copy is not judged by those of quite another size, nor by those of which
 });
 
 test('a member that gets another binary and another configuration goes down once, and its time is told once', () => {
-  const step = (verb: string, target: string) => ({ verb, targets: [target], detail: '', copies: null });
+  const step = (verb: string, target: string) => ({ verb, targets: [target], copies: null });
   const steps = [step('upgrade', 'orders-2'), step('reload', 'orders-2'), step('reload', 'orders-1')];
   const told = withExpected(steps, () => ({ millis: 11_000, of: 2 }));
   expect(told.map((s) => s.expected?.millis)).toEqual([11_000, undefined, 11_000]);

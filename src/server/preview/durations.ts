@@ -13,7 +13,7 @@ export interface Expected {
 
 export interface Planned {
   readonly verb: string;
-  readonly detail: string;
+  readonly syncs?: true;
   readonly copies: Bytes | null;
 }
 
@@ -39,17 +39,17 @@ const ASYNC_STEPS: ReadonlySet<string> = new Set([
   'deleteVolume',
 ]);
 
-/** A reconfig that adds members is classified as an initial sync. */
-export const kindOf = (step: string, detail: string): string =>
-  step === 'reconfig' && / join without vote/.test(detail) ? 'join' : step;
+/** The size of the initial sync that a reconfiguration started, if it is known. */
+function copiedBy({ step, detail }: JournalEntry): Bytes | null {
+  const { copies } = (detail ?? {}) as { readonly copies?: unknown };
+  return step === 'reconfig' && typeof copies === 'number' ? copies : null;
+}
 
 /** The journal is ordered oldest first. An estimate is null without samples. */
 export function expectationsOf(journal: readonly JournalEntry[]): (step: Planned) => Expected | null {
   const [known, copies] = [durationsOf(journal), initialSyncsOf(journal)];
-  return ({ verb, detail, copies: bytes }) => {
-    const kind = kindOf(verb, detail);
-    return kind === 'join' ? initialSyncOf(copies, bytes) : (known.get(kind) ?? null);
-  };
+  return ({ verb, syncs, copies: bytes }) =>
+    syncs ? initialSyncOf(copies, bytes) : (known.get(verb) ?? null);
 }
 
 /** Adds estimates, except to steps included in the previous one. */
@@ -76,11 +76,10 @@ interface Copy {
 /** Initial syncs of known size. */
 function initialSyncsOf(journal: readonly JournalEntry[]): readonly Copy[] {
   return journal.flatMap((entry, i) => {
-    const { copies } = (entry.detail ?? {}) as { readonly copies?: unknown };
-    const isJoin = entry.outcome?.kind === 'done' && kindOf(entry.step, changeOf(entry.detail)) === 'join';
-    const millis = isJoin ? untilNext(entry, journal.slice(i + 1)) : null;
-    if (millis === null || millis <= 0 || millis > LONGEST_SYNC || typeof copies !== 'number') return [];
-    return [{ bytes: copies, millis }];
+    const bytes = entry.outcome?.kind === 'done' ? copiedBy(entry) : null;
+    if (bytes === null) return [];
+    const millis = untilNext(entry, journal.slice(i + 1));
+    return millis === null || millis <= 0 || millis > LONGEST_SYNC ? [] : [{ bytes, millis }];
   });
 }
 
@@ -98,20 +97,14 @@ function initialSyncOf(known: readonly Copy[], bytes: Bytes | null): Expected | 
 export function durationsOf(journal: readonly JournalEntry[]): ReadonlyMap<string, Expected> {
   const known = new Map<string, number[]>();
   journal.forEach((entry, i) => {
-    if (entry.outcome?.kind !== 'done') return;
-    const kind = kindOf(entry.step, changeOf(entry.detail));
-    if (kind === 'join') return;
+    if (entry.outcome?.kind !== 'done' || copiedBy(entry) !== null) return;
+    const kind = entry.step;
     const took = ASYNC_STEPS.has(kind) ? untilNext(entry, journal.slice(i + 1)) : entry.outcome.at - entry.at;
     if (took === null || took < 0 || took > LONGEST) return;
     known.set(kind, [...(known.get(kind) ?? []), took]);
   });
   return new Map([...known].map(([kind, all]) => [kind, { millis: median(all), of: all.length }]));
 }
-
-const changeOf = (detail: unknown): string => {
-  const change = (detail as { readonly change?: unknown } | null)?.change;
-  return typeof change === 'string' ? change : '';
-};
 
 /**
  * Time until the next later step of the same change, excluding waits for windows and locks.

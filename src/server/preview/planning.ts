@@ -4,6 +4,7 @@ import type { StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap } from '../../model/paths.ts';
+import { NO_IMPACT } from '../../mongodb/plan/core/stepDefinition.ts';
 import {
   type DetailedPreview,
   detailedPreview,
@@ -58,7 +59,8 @@ export async function planDocument(
       verb: 'store',
       targets: [name.name],
       detail: `${applied.outcome === 'unchanged' ? 'keep' : 'store'} this ${name.kind}`,
-      impact: 'nothing goes down',
+      impact: NO_IMPACT,
+      effect: 'None' as const,
       reason: 'Requested',
     };
     return {

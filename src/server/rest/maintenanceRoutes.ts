@@ -57,7 +57,7 @@ function taskRoutes(deps: ApiDeps): readonly Route[] {
     await validateTaskRequest(deps.maintenance, request, spec, call.identity);
     const options = { ignoreSwitch: dryRun, ...(request.compat === true ? { compat: YDB_BEHAVIOUR } : {}) };
     const reply = await deps.maintenance.create(spec, request.topology, options);
-    throwUnlessDone(reply.status, reply.issues);
+    throwUnlessDone(reply);
     noteAudit(call.request, { target: `MaintenanceTask/${reply.uid}` });
     return taskResponse(deps.maintenance, reply, request.topology);
   };
@@ -170,7 +170,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       answers: { 200: { description: 'The remaining task, or null' } },
       handle: async (call) => {
         const reply = await maintenance.withdraw(call.param('name'), nameOf(call));
-        throwUnlessDone(reply.status, reply.issues);
+        throwUnlessDone(reply);
         return { task: reply.entry === null ? null : await taskResponse(maintenance, reply) };
       },
     },
@@ -196,8 +196,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
       summary: 'Delete the task and release its locks',
       answers: { 204: { description: 'Deleted' } },
       handle: async (call) => {
-        const { status, issues } = await maintenance.drop(call.param('name'), {}, nameOf(call));
-        throwUnlessDone(status, issues);
+        throwUnlessDone(await maintenance.drop(call.param('name'), {}, nameOf(call)));
         return call.reply.status(204).send();
       },
     },
@@ -222,7 +221,7 @@ function taskChanges(deps: ApiDeps): readonly Route[] {
 async function complete(maintenance: MaintenanceService, call: Call): Promise<Json> {
   const uid = call.param('name');
   const reply = await maintenance.get(uid);
-  throwUnlessDone(reply.status, reply.issues);
+  throwUnlessDone(reply);
   const wanted = selectedActions(reply, call.body as z.infer<typeof COMPLETE>);
   if (wanted.length === 0)
     throw new BelayError('Invalid', `task ${uid} has no locks to release`, {
@@ -230,7 +229,7 @@ async function complete(maintenance: MaintenanceService, call: Call): Promise<Js
       fix: `to delete it: ${belay(null, 'maintenance', 'drop', uid)}`,
     });
   const done = await maintenance.complete(wanted, nameOf(call));
-  throwUnlessDone(done.status, done.issues);
+  throwUnlessDone(done);
   const left = await maintenance.get(uid);
   return {
     completed: done.actions.map(({ id }) => id),
@@ -281,7 +280,7 @@ async function extend(maintenance: MaintenanceService, call: Call): Promise<Json
   // Already validated by the body schema.
   const needed = parsed.ok ? parsed.value : 0;
   const before = await maintenance.get(uid);
-  throwUnlessDone(before.status, before.issues);
+  throwUnlessDone(before);
   requireOwner(call, before);
   const gone = (what: string): BelayError =>
     new BelayError('NotFound', `task ${uid} no longer holds ${what}`, {
@@ -366,7 +365,7 @@ function healthRoute(deps: ApiDeps): Route {
 // ── answers ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 async function answer(maintenance: MaintenanceService, reply: TaskReply): Promise<Json> {
-  throwUnlessDone(reply.status, reply.issues);
+  throwUnlessDone(reply);
   return taskResponse(maintenance, reply);
 }
 

@@ -181,19 +181,23 @@ export const hostJson = (view: HostView, held: Held | null): Json => ({
 });
 
 /** Converts an unsuccessful result to a BelayError. */
-export function throwUnlessDone(status: TaskReply['status'], issues: readonly string[]): void {
+export function throwUnlessDone({
+  status,
+  issues,
+  cause,
+}: Pick<TaskReply, 'status' | 'issues' | 'cause'>): void {
   if (status === 'SUCCESS') return;
   const message = issues.join('; ') || status;
   if (status === 'UNAVAILABLE')
     throw new BelayError('MaintenanceDisabled', message, {
       fix: 'retry later, or have an admin run: belay maintenance switch on',
     });
-  if (/not found|Unknown permission/.test(message))
+  if (cause === 'NotFound')
     throw new BelayError('NotFound', message, {
       retry: 'never',
       fix: 'list tasks: belay maintenance list',
     });
-  if (/already exists/.test(message))
+  if (cause === 'AlreadyExists')
     throw new BelayError('AlreadyExists', message, {
       retry: 'never',
       fix: 'choose another name, or drop the existing task',

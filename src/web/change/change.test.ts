@@ -12,6 +12,7 @@ const step = (verb: string, ...targets: string[]): PlanStep => ({
   detail: '',
   reason: '',
   impact: verb === 'reload' ? '1 member restarts' : 'nothing goes down',
+  effect: verb === 'reload' ? 'Restart' : 'None',
 });
 const plan = (...steps: PlanStep[]): Plan => ({
   steps,
@@ -78,7 +79,11 @@ test('the form keeps comments and other fields, and a version stays a string', (
 
 test('an upgrade counts as a restart, and the configuration that follows it does not', () => {
   const upgrade = { ...step('reload', 'a'), verb: 'upgrade' };
-  const reload = { ...step('reload', 'a'), impact: 'no additional downtime: the member is already down' };
+  const reload = {
+    ...step('reload', 'a'),
+    effect: 'Other' as const,
+    impact: 'no additional downtime: the member is already down',
+  };
   expect([upgrade, reload, step('publish', 'a')].filter(isRestart)).toEqual([upgrade]);
 });
 

@@ -29,9 +29,9 @@ export function journalLabel({
   return title === undefined ? [stepTitle(step), ''] : [title, name];
 }
 
-export const isDisruptive = ({ impact }: PlanStep): boolean => impact !== 'nothing goes down';
-export const isRestart = ({ impact }: PlanStep): boolean => impact.includes('restarts');
-export const isDestructive = ({ impact }: PlanStep): boolean => /cannot be undone|destroys/.test(impact);
+export const isDisruptive = ({ effect }: PlanStep): boolean => effect !== 'None';
+export const isRestart = ({ effect }: PlanStep): boolean => effect === 'Restart';
+export const isDestructive = ({ effect }: PlanStep): boolean => effect === 'Deletion';
 
 /** Whether `fresh` does anything that the reader of `reviewed` has not accepted. Doing less is fine. */
 export function needsNewReview(reviewed: Plan, fresh: Plan): boolean {

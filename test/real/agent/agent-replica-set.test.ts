@@ -341,7 +341,7 @@ test('S6 a volume whose owner marker names another cluster is not started, with 
     expect(victim.facts()?.process).toMatchObject({
       kind: 'exited',
       nextStartAt: null,
-      message: `the data directory belongs to ${victim.goalConfig.member} of another cluster (uid-2)`,
+      message: `the data directory belongs to ${victim.goalConfig.member} of another database`,
     }),
   );
   writeFileSync(marker, JSON.stringify(record));

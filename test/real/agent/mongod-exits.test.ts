@@ -97,8 +97,11 @@ describe.each([
       expect(await run({}, tooNew)).toMatchObject(ended(62, false, /feature ?compatibility/i));
     });
 
-  test('a damaged file is named, with advice', async () => {
+  test('a damaged file is named', async () => {
     writeFileSync(`${dir}/data/WiredTiger.wt`, Buffer.alloc(8192, 'damage'));
-    expect(await run({})).toMatchObject(ended(14, false, /^its data files are damaged.*WiredTiger\.wt.*$/));
+    expect(await run({})).toMatchObject({
+      ...ended(14, false, /^the data files are damaged \(WiredTiger\.wt\)$/),
+      cause: 'dataDamaged',
+    });
   });
 });

@@ -1,5 +1,6 @@
 /** What the console and `belay describe` show first for a healthy, a blocked, a degraded and a down database. */
-import { readdirSync, readlinkSync, writeFileSync } from 'node:fs';
+
+import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -12,6 +13,7 @@ import {
 } from '../../../src/model/summary.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
+import { dataDirectoryOf } from '../../support/hosts.ts';
 import { kill, Stack } from '../../support/stack.ts';
 
 const errors: string[] = [];
@@ -38,11 +40,6 @@ afterAll(async () => {
 
 const stored = async () => (await stack.object('mongodb', 'orders'))!;
 const badge = () => page.locator('.pill[data-solid]').first();
-
-const lockFileOf = (pid: number): string =>
-  readdirSync(`/proc/${pid}/fd`)
-    .map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`))
-    .find((file) => file.endsWith('/mongod.lock'))!;
 
 async function untilLabel(label: StatusLabel): Promise<void> {
   await expect.poll(async () => labelOf(await stored()), { timeout: 120_000 }).toBe(label);
@@ -102,7 +99,7 @@ test('a damaged secondary is Degraded', async () => {
   const member = await orders.member({ state: 'SECONDARY' });
   const pid = orders.pidOf(member)!;
   kill(pid, 'SIGSTOP');
-  writeFileSync(path.join(path.dirname(lockFileOf(pid)), 'WiredTiger.wt'), 'damaged');
+  writeFileSync(path.join(dataDirectoryOf(pid), 'WiredTiger.wt'), 'damaged');
   kill(pid);
   await expect.poll(async () => (await stored()).status, { timeout: 120_000 }).toHaveProperty('remedies');
   await expectCauseAndAction('Degraded');

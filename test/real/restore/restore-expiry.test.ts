@@ -25,7 +25,10 @@ async function expectPaused(of: Database): Promise<void> {
   expect(await sessions(of)).toBe(2);
   expect(await of.status()).toMatchObject({
     expiryPaused: true,
-    warnings: expect.arrayContaining([expect.stringContaining(`belay resume-expiry ${of.name}`)]),
+    warnings: expect.arrayContaining([expect.stringContaining('expiry is paused')]),
+    remedies: expect.arrayContaining([
+      expect.objectContaining({ command: `belay resume-expiry ${of.name} -n default` }),
+    ]),
   });
 }
 

@@ -198,7 +198,7 @@ describe('replica set', () => {
         async () => (await stack.status('shop')).conditions?.find((c) => c.type === 'Blocked')?.message,
         WAIT,
       )
-      .toMatch(/role admin\.typo.*fnid.*spec\.security\.roles/);
+      .toMatch(/role admin\.typo.*fnid/);
     await deleteUser('fine');
     await applyShop();
     await stack.untilReady('shop');

@@ -139,6 +139,6 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     leave(1024 * MIB);
     await expect
       .poll(() => stack.run('events'), { timeout: stack.patience })
-      .toContain('SIGKILL after memory ran out');
+      .toContain('the kernel killed the process because memory ran out');
   });
 });

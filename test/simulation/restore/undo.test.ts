@@ -183,7 +183,9 @@ test('data that members keep without a note gets a Restore, whose deletion frees
   await recover(run, before);
   await run.idle(5 * MINUTE);
   expect([run.setAside, restoreNames(run)]).toEqual([3, ['orders-kept-0']]);
-  expect(run.status?.warnings.join()).toContain('belay restore undo orders-kept-0');
+  expect(run.status?.remedies?.map(({ command }) => command).join()).toContain(
+    'belay restore undo orders-kept-0',
+  );
   await run.sim.userStore.update(
     { kind: 'Restore', namespace: 'default', name: 'orders-kept-0' },
     { delete: true },

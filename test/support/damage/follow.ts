@@ -15,6 +15,7 @@ export const nextRemedy = (
 ): AdvisedRemedy | undefined =>
   status?.remedies?.find(
     (remedy) =>
+      remedy.source === undefined &&
       !NEVER_FOLLOWED.has(remedy.action) &&
       (remedy.action !== 'DeleteDatabase' || status.phase === 'Deleting') &&
       canDo(remedy),

@@ -7,8 +7,6 @@ import type { CheckContext } from './context.ts';
 import { checkLimits } from './limits.ts';
 import { checkMembers, contributes, keysOf, modelOf } from './sets.ts';
 
-export const ALSO_AFFECTED = '; also affected: ';
-
 const EFFECTS: Readonly<Partial<Record<ReasonCode, string>>> = {
   WouldLoseMajority: 'loses its majority',
   NoElectableMember: 'has no electable member left',
@@ -52,7 +50,8 @@ export function withAffectedDatabases(
   if (others.length === 0) return first;
   return {
     ...first,
-    message: `${first.message}${ALSO_AFFECTED}${others.map(({ name, effect }) => `${name} (${effect})`).join(', ')}`,
+    brief: first.message,
+    message: `${first.message}; also affected: ${others.map(({ name, effect }) => `${name} (${effect})`).join(', ')}`,
     by: [...first.by, ...others.flatMap((other) => (other.refusal === null ? [] : other.by))],
   };
 }

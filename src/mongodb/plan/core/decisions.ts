@@ -175,6 +175,8 @@ export type Decision =
       readonly steps: readonly Step[];
       readonly because: Reason;
       readonly detail: string;
+      /** The detail without its member, for a plan, which shows the targets beside it. */
+      readonly change?: string;
     }
   | {
       readonly kind: 'wait';
@@ -185,6 +187,8 @@ export type Decision =
       /** These two are as in `Subject`, for a wait that stalls. */
       readonly replicaSet?: string;
       readonly cause?: string;
+      /** Replaces the advice of its reason if it stalls. */
+      readonly remedy?: Remedy;
     }
   | (Subject & {
       readonly kind: 'blocked';

@@ -1,4 +1,6 @@
 /** Host.spec.failureDomains: spreading new members over domains, and reporting a majority that shares one. */
+import type { Remedy } from '../../../model/remedy.ts';
+import { type StatusWarning, warning } from './notices.ts';
 import { wantedMember } from './topology.ts';
 import type { Desired, Observed, ObservedHost, State } from './types.ts';
 
@@ -15,19 +17,32 @@ export const matchesPlacement = ({ hosts, hostLabels = {} }: Desired, host: Obse
   Object.entries(hostLabels).every(([key, value]) => host.labels?.[key] === value);
 
 /** Hosts of members that lack a label that spec.placement uses. */
-export function labelWarnings(state: State, desired: Desired, { hosts }: Observed): readonly string[] {
+export function labelWarnings(state: State, desired: Desired, { hosts }: Observed): readonly StatusWarning[] {
   const { hostLabels, spreadLabel } = desired;
   return hosts
     .filter(({ name }) => state.members.some((m) => m.host === name))
     .flatMap((host) => [
-      ...(hostLabels === undefined || matchesPlacement(desired, host)
-        ? []
-        : [`host ${host.name} no longer matches spec.placement; move its members with belay move`]),
+      ...(hostLabels === undefined || matchesPlacement(desired, host) ? [] : [misplaced(state, host.name)]),
       ...(spreadLabel === undefined || domainOf(desired, host) !== undefined
         ? []
         : [`host ${host.name} has no ${spreadLabel}, so members may share one`]),
     ]);
 }
+
+const misplaced = ({ members }: State, host: string): StatusWarning =>
+  warning(
+    'PlacementMismatch',
+    `host ${host} no longer matches spec.placement`,
+    ...members
+      .filter((member) => member.host === host)
+      .map(
+        ({ name }): Remedy => ({
+          action: 'MoveMember',
+          member: name,
+          description: `move ${name} to another host`,
+        }),
+      ),
+  );
 
 /** Counts members by domain. `placed` has one host name per member. */
 function countByDomain(

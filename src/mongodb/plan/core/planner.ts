@@ -2,6 +2,7 @@
 
 import type { Millis } from '../../../base/units.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
+import { capabilitiesOf } from '../../../model/platforms.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
 import type {
   Advice,
@@ -18,7 +19,7 @@ import type { MemberView } from './interpret.ts';
 import { RETRY_CAP } from './limits.ts';
 import { memberOf, retryOf } from './state.ts';
 import { stepName, stepText } from './stepNames.ts';
-import type { Desired, Observed, RetryState, State } from './types.ts';
+import type { Desired, MemberState, Observed, RetryState, State } from './types.ts';
 
 /** The planner input. `all` is `views(state, observed)`. */
 export interface PlannerInput {
@@ -41,6 +42,14 @@ export const act = (because: Reason, steps: readonly Step[], detail: string): De
   steps,
   because,
   detail,
+});
+
+export const actOn = (member: string, because: Reason, step: Step, change: string): Decision => ({
+  kind: 'act',
+  steps: [step],
+  because,
+  detail: `${member}: ${change}`,
+  change,
 });
 
 export const wait = (on: WaitReason, until: Millis, detail: string, member?: string): Wait => ({
@@ -87,21 +96,8 @@ export function backingOff(input: PlannerInput, action: string, target: string):
   if (retry === null || isDue(retry, input.now)) return null;
   if (retry.refused !== undefined) return blockForRetry(input, action, target) ?? refusedFor(input, retry);
   const times = retry.failures === 1 ? 'failed once' : `failed ${retry.failures} times`;
-  return wait(
-    'Backoff',
-    retry.nextTryAt,
-    `${stepText(action, target)} ${times}: ${failureText(retry)}`,
-    target,
-  );
+  return wait('Backoff', retry.nextTryAt, `${stepText(action, target)} ${times}: ${retry.message}`, target);
 }
-
-/** The failure message, for a sentence that already names the member. */
-export const failureText = ({ member, message }: Pick<RetryState, 'member' | 'message'>): string =>
-  message.startsWith(`${member} `) ? `it${message.slice(member.length)}` : message;
-
-/** Removes elapsed times, which would change the status on every reconcile. */
-export const withoutElapsedTime = (text: string): string =>
-  text.replace(/ has been running for [^:]*/, ' is in progress');
 
 /** A permanent rejection is retried when the spec or the observation changes (`refusals.ts`). */
 const refusedFor = ({ state }: PlannerInput, retry: RetryState): Decision =>
@@ -113,10 +109,22 @@ const refusedFor = ({ state }: PlannerInput, retry: RetryState): Decision =>
     blocked(
       'Refused',
       'person',
-      `${stepText(retry.action, retry.member)} was refused: ${failureText(retry)}`,
+      `${stepText(retry.action, retry.member)} was refused: ${retry.message}`,
       manual('correct the spec or the reported cause; Belay retries after any change, or within ten minutes'),
     ),
   );
+
+/** A suffix for a member's name. The host of a pod or service has only an internal name. */
+export const onHost = (
+  { observed }: Pick<PlannerInput, 'observed'>,
+  { host }: Pick<MemberState, 'host'>,
+): string => (host === null || observed.capabilities.schedulesMembers ? '' : ` on host ${host}`);
+
+/** The remedy for a silent agent. */
+export const startAgent = ({ desired }: PlannerInput, host: string, member: string): Remedy =>
+  capabilitiesOf(desired).schedulesMembers
+    ? { action: 'StartAgent', host, member, description: `find out why the agent of ${member} does not run` }
+    : { action: 'StartAgent', host, description: `start host ${host} and its agent` };
 
 /** The advice for a member whose disk is full. */
 export function freeDisk({ state, desired }: PlannerInput, member: string): Remedy {
@@ -132,9 +140,7 @@ const POD_VERSION = editSpec(
   'spec.version',
 );
 
-const LOST_CLAIM = manual(
-  'bind the original volume to the claim again; with an empty volume, the member resyncs once its replica set has a primary',
-);
+const LOST_CLAIM = manual('if the original volume was retained, bind it to the claim again');
 
 /** The block for a failing action that retries alone will not fix. */
 export function blockForRetry(input: PlannerInput, action: string, target: string): Decision | null {
@@ -148,17 +154,21 @@ export function blockForFailure(
   code: string,
   target: string,
   detail: string,
-): Block | null {
+): Decision | null {
+  // The operator has deleted the claim on purpose.
+  if (code === 'VolumeNotFound' && memberOf(input.state, target)?.resync?.newVolume)
+    return wait('OperationInProgress', soon(input), `${target} is being replaced`);
   const block = failureBlock(input, code, target, detail);
   return block && { ...subjectOf(input.state, target), ...block };
 }
 
-function lostVolume({ state, observed }: PlannerInput, name: string): Block {
+function lostVolume(input: PlannerInput, name: string): Block {
+  const { state, observed } = input;
   const inPod = observed.capabilities.externalRuntimes;
-  const { host, volumeId } = memberOf(state, name) ?? {};
+  const { host = null, volumeId } = memberOf(state, name) ?? {};
   const cause = inPod
     ? `claim data-${name} no longer holds its data`
-    : `the data volume${host ? ` on host ${host}` : ''} is missing or empty`;
+    : `the data volume${onHost(input, { host })} is missing or empty`;
   const restore = inPod
     ? LOST_CLAIM
     : manual(`restore ${volumeId ? `volume ${volumeId}` : 'the volume'} of ${name} on its host`);

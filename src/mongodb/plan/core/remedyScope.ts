@@ -1,7 +1,7 @@
 /** Formats remedies and commands for `belay` or for `kubectl`, whichever addresses the database. */
 import { belay } from '../../../base/commandLine.ts';
-import { kubectl, kubectlCreate } from '../../../model/kubectl.ts';
-import { type RemedyScope, remedyCommand, remedyText } from '../../../model/remedy.ts';
+import { kubectl } from '../../../model/kubectl.ts';
+import { type Remedy, type RemedyScope, remedyCommand, remedyText } from '../../../model/remedy.ts';
 import type { Block } from './decisions.ts';
 import type { Desired } from './types.ts';
 
@@ -10,17 +10,6 @@ export function scopeOf({ namespace, name, kubernetes, deleting }: Desired): Rem
   // A pod's hostname is POD.SERVICE.NAMESPACE.svc.DOMAIN. A project may belong to another Belay namespace.
   const [, , inHostname, svc] = kubernetes.groups[0]?.processes[0]?.hostname.split('.') ?? [];
   return { namespace, name, kubernetesNamespace: (svc === 'svc' && inHostname) || namespace };
-}
-
-/** The command that raises the feature compatibility version, or restarts all members. */
-export const commandText = (desired: Desired, action: 'RaiseFCV' | 'RestartMembers'): string =>
-  remedyCommand({ action, description: '' }, scopeOf(desired)) ?? '';
-
-export function resumeExpiryText(desired: Desired): string {
-  const { namespace, name, kubernetesNamespace } = scopeOf(desired);
-  return kubernetesNamespace === undefined
-    ? belay(namespace, 'resume-expiry', name)
-    : kubectlCreate(kubernetesNamespace, name, 'Operation', { type: 'ResumeExpiry' });
 }
 
 /** The command that ends a suspension. */
@@ -40,15 +29,16 @@ export function resumeText(desired: Desired): string {
 }
 
 /** The command that takes a backup. */
-export function backUpText(desired: Desired, snapshot = false): string {
-  const { namespace, name, kubernetesNamespace } = scopeOf(desired);
-  return kubernetesNamespace === undefined
-    ? belay(namespace, 'backup', 'create', name, ...(snapshot ? ['--type', 'snapshot'] : []))
-    : kubectlCreate(kubernetesNamespace, name, 'Backup', snapshot ? { type: 'snapshot' } : {});
-}
+export const backUpText = (desired: Desired, snapshot = false): string | null =>
+  remedyCommand(
+    { action: 'CreateBackup', backupType: snapshot ? 'snapshot' : 'logical', description: '' },
+    scopeOf(desired),
+  );
 
-/** A block with its own remedies. Only the status adds those for recovering from damage, which need every feature. */
-export function blockText({ desired }: { readonly desired: Desired }, { detail, advice }: Block): string {
-  const remedies = advice.flatMap((one) => ('recover' in one ? [] : one));
-  return `${detail}; ${remedyText(remedies, scopeOf(desired))}`;
-}
+/** Only the status adds the remedies for recovering from damage, which need every feature. */
+export const ownRemedies = ({ advice }: Block): readonly Remedy[] =>
+  advice.flatMap((one) => ('recover' in one ? [] : one));
+
+/** For errors and the results of Operations, which cannot list remedies. */
+export const blockText = ({ desired }: { readonly desired: Desired }, block: Block): string =>
+  `${block.detail}; ${remedyText(ownRemedies(block), scopeOf(desired))}`;

@@ -1,5 +1,7 @@
 /** The parts that define a step kind. Each feature fills them in its `steps.ts`; the effects are in `mongodb/effects`. */
+
 import type { Bytes, Millis } from '../../../base/units.ts';
+import type { StepEffect } from '../../../protocol/responses.ts';
 import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';
 import type { GuardInput, Refusal } from './guard.ts';
@@ -98,10 +100,14 @@ export interface Disruption {
 /** A step as `belay plan` shows it. */
 export interface Description {
   readonly impact: string;
+  /** Default: that of `effectOf`. */
+  readonly effect?: StepEffect;
   /** Default: the step's target. */
   readonly label?: string;
   /** Default: the planner's detail. */
   readonly detail?: string;
+  /** The step starts an initial sync. */
+  readonly syncs?: true | undefined;
   /** The size of the initial sync that the step starts. */
   readonly copies?: Bytes | undefined;
   /** The member that is down during the step. */
@@ -118,6 +124,11 @@ export const alwaysAllowed = (): null => null;
 export const notDisruptive = (): readonly Disruption[] => [];
 export const strongLock = (member: string, why: string): Disruption => ({ member, why, mode: 'strong' });
 export const NO_IMPACT = 'nothing goes down';
+export const ELECTION = { impact: 'writes pause for an election', effect: 'Election' } as const;
+export const IRREVERSIBLE = { impact: 'cannot be undone', effect: 'Deletion' } as const;
+
+export const effectOf = ({ impact, effect }: Pick<Description, 'impact' | 'effect'>): StepEffect =>
+  effect ?? (impact === NO_IMPACT ? 'None' : 'Other');
 export const noImpact = (): Description => ({ impact: NO_IMPACT });
 
 /** Spread into a definition, which then overrides the state updates it needs. */

@@ -21,6 +21,7 @@ export function withBackupPreview(preview: DetailedPreview, desired: Desired, no
       ...draft,
       number: steps.length + i + 1,
       impact: NO_IMPACT,
+      effect: 'None',
       reason: 'Backup',
       copies: null,
       votes: null,

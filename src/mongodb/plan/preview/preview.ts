@@ -2,12 +2,13 @@
 
 import { check } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
+import type { StepEffect } from '../../../protocol/responses.ts';
 import type { BlockReason, Plan, Step, WaitReason } from '../core/decisions.ts';
 import { views } from '../core/interpret.ts';
 import { RETRY_CAP } from '../core/limits.ts';
 import type { Model } from '../core/prediction/model.ts';
 import { type PreviewVotes, votesOf } from '../core/prediction/votes.ts';
-import type { Disruption } from '../core/stepDefinition.ts';
+import { type Disruption, effectOf } from '../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { planSequential } from '../plan.ts';
 import { definitionOf, guard, predictStep, targetOf } from '../steps.ts';
@@ -21,7 +22,10 @@ export interface PreviewStep {
   readonly detail: string;
   /** The effect on availability, in words. */
   readonly impact: string;
+  readonly effect: StepEffect;
   readonly reason: string;
+  /** The step starts an initial sync. */
+  readonly syncs?: true;
   /** The size of the initial sync; null if there is none or its size is unknown. */
   readonly copies: Bytes | null;
   readonly votes: PreviewVotes | null;
@@ -153,17 +157,17 @@ function describe(
     const batch = action.steps.filter(({ kind }) => kind === step.kind);
     return { verb: step.kind, label: targetOf(step), ...definitionOf(step).describe(step, before, batch) };
   });
-  const { verb, detail = action.detail, impact, copies = null } = all[0]!;
+  const { verb, detail = action.change ?? action.detail, impact, syncs, copies = null } = all[0]!;
   const targets = all.map(({ label }) => label);
-  // A plan shows the targets beside the detail.
-  const subject = `${targets.join(', ')}: `;
   return {
     number,
     verb,
     targets,
-    detail: detail.startsWith(subject) ? detail.slice(subject.length) : detail,
+    detail,
     impact,
+    effect: effectOf(all[0]!),
     reason: action.because,
+    ...(syncs && { syncs }),
     copies,
     votes: votesOf(all, before, after),
   };

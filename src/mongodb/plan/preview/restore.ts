@@ -3,7 +3,7 @@
 import { formatDuration } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
-import { NO_IMPACT } from '../core/stepDefinition.ts';
+import { effectOf, NO_IMPACT } from '../core/stepDefinition.ts';
 import { describeSource, formatTime } from '../protection/restore/checks.ts';
 import { undoObstacles } from '../protection/restore/kept.ts';
 import { hasPrimaries } from '../protection/restore/members.ts';
@@ -58,6 +58,7 @@ export function previewRestore(
     })),
   ].map((step, index) => ({
     ...step,
+    effect: effectOf(step),
     number: index + 1,
     targets: [input.desired.name],
     reason: 'Restoring',

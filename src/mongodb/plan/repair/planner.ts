@@ -11,6 +11,7 @@ import {
   act,
   backingOff,
   blocked,
+  onHost,
   type Planner,
   type PlannerInput,
   soon,
@@ -97,7 +98,7 @@ function report(input: PlannerInput, view: MemberView): Decision | null {
       blocked(
         'MemberUnresponsive',
         'person',
-        `${name} on host ${member.host} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
+        `${name}${onHost(input, member)} is running but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`,
         { action: 'RestartMembers', member: name, description: `kill and restart ${name}` },
       ),
     );

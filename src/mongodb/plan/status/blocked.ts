@@ -9,7 +9,8 @@ import { firstRemedy } from '../core/health/remedies.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
 import { isDiskFull } from '../core/memberFailure.ts';
-import { failureText, freeDisk, recover, subjectOf } from '../core/planner.ts';
+import type { ConditionDraft, StatusWarning } from '../core/notices.ts';
+import { freeDisk, recover, subjectOf } from '../core/planner.ts';
 import { scopeOf } from '../core/remedyScope.ts';
 import { everyMember, isUserAction } from '../core/state.ts';
 import { stepName, stepText } from '../core/stepNames.ts';
@@ -29,7 +30,7 @@ function failingSteps(input: StallInput): readonly Problem[] {
       by: 'KeepsFailing',
       ...subjectOf(input.state, retry.member),
       cause: `step "${stepName(retry.action)}" keeps failing: ${retry.message}`,
-      detail: `${stepText(retry.action, retry.member)} keeps failing (${retry.failures} times): ${failureText(retry)}`,
+      detail: `${stepText(retry.action, retry.member)} keeps failing (${retry.failures} times): ${retry.message}`,
       remedies:
         retry.code === 'DiskFull'
           ? [freeDisk(input, retry.member)]
@@ -83,19 +84,23 @@ export function blockedCondition(
   return { type: 'Blocked', status: 'True', reason: first.reason, message: `${first.message}${more}` };
 }
 
+type RemedySource = Pick<Problem, 'by' | 'remedies'> & { readonly source?: string };
+
 /** Silent agents get advice at once, also when a restore or a deletion hides their waits. */
-function silentAgents(input: StallInput): readonly Pick<Problem, 'by' | 'remedies'>[] {
+function silentAgents(input: StallInput): readonly RemedySource[] {
   const { observed, state, desired } = input;
   return (desired.deleting === null ? state.members : everyMember(state))
     .filter(
-      ({ name, host }) =>
-        holderOf(observed, name) === null && !observed.hosts.some((h) => h.name === host && h.connected),
+      ({ name, host, resync }) =>
+        !resync?.newVolume &&
+        holderOf(observed, name) === null &&
+        !observed.hosts.some((h) => h.name === host && h.connected),
     )
     .map((member) => ({ by: 'AgentNotConnected', remedies: hostRecovery(input, member) }));
 }
 
 /** A full disk also stops the repair of other damage. */
-function fullDisks(input: StallInput): readonly Pick<Problem, 'by' | 'remedies'>[] {
+function fullDisks(input: StallInput): readonly RemedySource[] {
   // A step that is no longer retried says nothing about the disk now.
   const hasFailed = (name: string): boolean =>
     input.state.retries.some(
@@ -107,39 +112,53 @@ function fullDisks(input: StallInput): readonly Pick<Problem, 'by' | 'remedies'>
     .map(({ member }) => ({ by: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
 }
 
-/** From the least to the most destructive. */
+/** The remedies for blocks and faults, from the least to the most destructive, then those for conditions and warnings. */
 export function remediesStatus(
   input: StallInput,
   phase: Phase,
   health: Health,
+  conditions: readonly ConditionDraft[],
+  warnings: readonly StatusWarning[],
 ): Pick<MongoDBStatus, 'remedies'> {
+  const listed = (sources: readonly RemedySource[]): NonNullable<MongoDBStatus['remedies']> =>
+    sources
+      .flatMap(({ by: reason, source, remedies }) =>
+        remedies.map((remedy) => {
+          const command = remedyCommand(remedy, scopeOf(input.desired));
+          return {
+            reason,
+            ...(source === undefined ? {} : { source }),
+            ...remedy,
+            ...(command === null ? {} : { command }),
+            losesData: DATA_RISK[remedy.action] > 0,
+          };
+        }),
+      )
+      .sort((a, b) => DATA_RISK[a.action] - DATA_RISK[b.action]);
+  const notices = [
+    ...conditions,
+    ...warnings.flatMap((one) => (typeof one === 'string' ? [] : { ...one, type: 'Warning' })),
+  ];
+  const remedies = [
+    ...listed(urgentRemedies(input, phase, health)),
+    ...listed(notices.map(({ type, reason, remedies = [] }) => ({ by: reason, source: type, remedies }))),
+  ].filter(
+    (one, i, all) =>
+      all.findIndex((r) => r.description === one.description && r.command === one.command) === i,
+  );
+  return remedies.length === 0 ? {} : { remedies };
+}
+
+function urgentRemedies(input: StallInput, phase: Phase, health: Health): readonly RemedySource[] {
   const settled = phase === 'Ready' || phase === 'Suspended';
   const known = [
     ...(settled ? [] : [...silentAgents(input), ...fullDisks(input)]),
     ...blockingProblems(input),
   ];
-  const first = known.some(({ remedies }) => remedies.length > 0)
-    ? null
-    : firstRemedy(
-        health,
-        input.state.members.map(({ name }) => name),
-      );
-  const remedies = (first === null ? known : [{ by: first.reason, remedies: [first.remedy] }])
-    .flatMap(({ by: reason, remedies }) =>
-      remedies.map((remedy) => {
-        const command = remedyCommand(remedy, scopeOf(input.desired));
-        return {
-          reason,
-          ...remedy,
-          ...(command === null ? {} : { command }),
-          losesData: DATA_RISK[remedy.action] > 0,
-        };
-      }),
-    )
-    .filter(
-      (one, i, all) =>
-        all.findIndex((r) => r.description === one.description && r.command === one.command) === i,
-    )
-    .sort((a, b) => DATA_RISK[a.action] - DATA_RISK[b.action]);
-  return remedies.length === 0 ? {} : { remedies };
+  if (known.some(({ remedies }) => remedies.length > 0)) return known;
+  const first = firstRemedy(
+    health,
+    input.state.members.map(({ name }) => name),
+  );
+  return first === null ? [] : [{ by: first.reason, remedies: [first.remedy] }];
 }

@@ -2,7 +2,7 @@ import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../core/decisions.ts';
 import { views } from '../core/interpret.ts';
 import { runningOperations } from '../core/operations/running.ts';
-import { type PlannerInput, withoutElapsedTime } from '../core/planner.ts';
+import type { PlannerInput } from '../core/planner.ts';
 import { stepText } from '../core/stepNames.ts';
 import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../core/types.ts';
 import { operationProgress, operationWait } from '../operations.ts';
@@ -104,7 +104,7 @@ function concerns(decision: Decision | undefined, member: string): boolean {
 /** Adds the step kind if the detail only lists members. */
 function textOf(held: Decision): string {
   if (held.kind === 'converged') return '';
-  if (held.kind !== 'act') return withoutElapsedTime(held.detail);
+  if (held.kind !== 'act') return held.detail;
   const names = held.steps.map((step) => ('member' in step ? step.member : '')).join(', ');
   return held.detail === names ? stepText(held.steps[0]?.kind ?? '', names) : held.detail;
 }

@@ -1,38 +1,53 @@
 /** Warns about low disk space early, because the members of a replica set fill their disks at about the same time. */
-import { formatBytes } from '../../../base/units.ts';
+
+import { formatBytes, formatList } from '../../../base/units.ts';
 import type { MemberView } from '../core/interpret.ts';
 import { SPACE_WARNING } from '../core/limits.ts';
+import type { ConditionDraft } from '../core/notices.ts';
+import { freeDisk, type PlannerInput } from '../core/planner.ts';
 import type { Observed } from '../core/types.ts';
 
 interface Disk {
   readonly what: string;
+  /** A member that uses it. */
+  readonly member: string;
   readonly totalBytes: number;
   readonly freeBytes: number;
-}
-
-export interface SpaceVerdict {
-  readonly status: 'True' | 'False' | 'Unknown';
-  readonly reason: 'Enough' | 'Low' | 'NotReported';
-  readonly message: string;
 }
 
 /**
  * Checks the data volumes and the hosts' disks, which hold the logs. Whole percentages limit status writes. Belay only
  * warns: a restart or step-down would move the load to members that are just as full.
  */
-export function spaceOf(all: readonly MemberView[], observed: Observed): SpaceVerdict {
-  const disks = [...volumes(all), ...hosts(all, observed)];
+export function diskSpaceCondition(input: PlannerInput): ConditionDraft {
+  const type = 'DiskSpace';
+  const disks = [...volumes(input.all), ...hosts(input)];
   if (disks.length === 0)
-    return { status: 'Unknown', reason: 'NotReported', message: 'no member has reported its disk usage' };
+    return {
+      type,
+      status: 'Unknown',
+      reason: 'NotReported',
+      message: 'no member has reported its disk usage',
+    };
   const low = disks.filter((disk) => disk.freeBytes < disk.totalBytes * SPACE_WARNING);
   if (low.length === 0)
-    return { status: 'True', reason: 'Enough', message: 'all disks have enough free space' };
-  const said = low.map(({ what, totalBytes, freeBytes }) => {
+    return { type, status: 'True', reason: 'Enough', message: 'all disks have enough free space' };
+  const byUsage = Map.groupBy(low, ({ totalBytes, freeBytes }) => {
     const used = Math.floor((1 - freeBytes / totalBytes) * 100);
-    return `${what} is ${used} % full (of ${formatBytes(totalBytes)})`;
+    return `${used} % full (of ${formatBytes(totalBytes)})`;
   });
-  const advice = 'free or add disk space; members stop when the disk is full';
-  return { status: 'False', reason: 'Low', message: `${said.join(', ')}; ${advice}` };
+  const said = [...byUsage].map(
+    ([usage, same]) =>
+      `${formatList(same.map(({ what }) => what))} ${same.length === 1 ? 'is' : 'are'} ${usage}`,
+  );
+  const message = `${said.join(', ')}; members stop when the disk is full`;
+  return {
+    type,
+    status: 'False',
+    reason: 'Low',
+    message,
+    remedies: low.map(({ member }) => freeDisk(input, member)),
+  };
 }
 
 /** Warns about volumes whose requested size exceeds their disk's capacity. */
@@ -53,14 +68,15 @@ const volumes = (all: readonly MemberView[]): readonly Disk[] =>
     const volume = facts?.volume ?? null;
     return volume === null || volume.totalBytes <= 0
       ? []
-      : [{ ...volume, what: `the volume of ${member.name}` }];
+      : [{ ...volume, member: member.name, what: `the volume of ${member.name}` }];
   });
 
-const hosts = (all: readonly MemberView[], observed: Observed): readonly Disk[] => {
-  const carrying = new Set(all.map((v) => v.member.host));
-  return observed.hosts.flatMap(({ name, disk }) =>
-    !carrying.has(name) || disk === undefined || disk.totalBytes <= 0
-      ? []
-      : [{ ...disk, what: `the disk of host ${name}` }],
-  );
+const hosts = ({ all, observed }: PlannerInput): readonly Disk[] => {
+  const carried = new Map(all.map(({ member }) => [member.host, member.name]));
+  return observed.hosts.flatMap(({ name, disk }) => {
+    const member = carried.get(name);
+    if (member === undefined || disk === undefined || disk.totalBytes <= 0) return [];
+    const owner = observed.capabilities.schedulesMembers ? member : `host ${name}`;
+    return [{ ...disk, member, what: `the disk of ${owner}` }];
+  });
 };

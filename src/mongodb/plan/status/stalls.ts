@@ -145,7 +145,7 @@ export interface StallInput extends PlannerInput {
   readonly plan: Plan;
   readonly before: MongoDBStatus | null;
 }
-type Wait = Pick<Plan['waits'][number], 'on' | 'detail' | 'member' | 'replicaSet' | 'cause'>;
+type Wait = Pick<Plan['waits'][number], 'on' | 'detail' | 'member' | 'replicaSet' | 'cause' | 'remedy'>;
 type TimedWait = Wait & Bound & { readonly since: Millis };
 
 /** The timers to store in the status. */
@@ -170,7 +170,7 @@ export const stalledWaits = (
         ...subjectOf(input.state, wait.member ?? wait.replicaSet ?? ''),
         ...(wait.cause === undefined ? {} : { cause: `${stalled}: ${wait.cause}` }),
         detail: `${stalled}: ${wait.detail}`,
-        advice: wait.advice(input, wait),
+        advice: wait.remedy === undefined ? wait.advice(input, wait) : [wait.remedy],
       };
     });
 

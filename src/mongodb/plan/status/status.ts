@@ -5,30 +5,25 @@ import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { Condition, Phase } from '../../../model/meta.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
 import { certificateCondition } from '../changes/tls/certificateStatus.ts';
-import { dataAccessStatus, dataAccessWarnings } from '../changes/users/dataAccess.ts';
+import { dataAccessStatus } from '../changes/users/dataAccess.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
 import type { Plan } from '../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, views } from '../core/interpret.ts';
+import { type ConditionDraft, type StatusWarning, warningText } from '../core/notices.ts';
 import { connectionString, isReplacement, isRouter, wantedMember, wantedMembers } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { activeOverride } from '../core/windows.ts';
-import { adoptionStatus, adoptionWarnings } from '../external/adoption/status.ts';
+import { adoptionStatus } from '../external/adoption/status.ts';
 import { workingRouter } from '../lifecycle/sharding/routers.ts';
-import { pbmVersionWarnings } from '../protection/backup/pbmVersions.ts';
 import { backupCondition, backupSummary } from '../protection/backup/status.ts';
-import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
-import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
 import { blockedCondition, blocksStatus, remediesStatus } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
-import { driftWarnings } from './liveConfig.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
-import { memoryStatusWarnings } from './memory.ts';
 import { operationSummaries } from './operationSummary.ts';
 import { activityOf, type Readiness, readinessOf } from './phase.ts';
-import { overcommitWarnings, spaceOf } from './space.ts';
+import { diskSpaceCondition } from './space.ts';
 import { waitsStatus } from './stalls.ts';
-import { cleanupWarnings, placementWarnings } from './statusWarnings.ts';
-import { unappliedFields } from './unappliedFields.ts';
+import { statusWarnings } from './statusWarnings.ts';
 
 export interface StatusInput {
   readonly observed: Observed;
@@ -37,7 +32,7 @@ export interface StatusInput {
   readonly plan: Plan;
   readonly now: Millis;
   /** Warnings from admission, such as a deprecated version, and from MongoDBUsers. */
-  readonly warnings: readonly string[];
+  readonly warnings: readonly StatusWarning[];
   /** The previous status, for transition times. */
   readonly before: MongoDBStatus | null;
 }
@@ -70,27 +65,17 @@ export function status(input: StatusInput): MongoDBStatus {
   const fcv = fcvs.size === 1 ? ([...fcvs][0] ?? null) : null;
   const balancer = workingRouter(all)?.database?.router?.balancer ?? null;
   const nowDoing = activityOf(plan);
+  const drafts = conditionDrafts(input, { phase, reason, message }, all);
+  const warnings = [...input.warnings, ...statusWarnings({ ...input, all })];
   return {
     // A clone's spec is not in effect until its data is there. A failure must still be visible to clients that wait.
     observedGeneration: awaitsClone(state) && plan.blocks.length === 0 ? 0 : desired.generation,
     phase,
     message,
     health,
-    conditions: conditions(input, { phase, reason, message }, all),
+    conditions: drafts.map((draft) => condition(input, draft)),
     ...(state.restore?.expiry?.paused && { expiryPaused: true }),
-    warnings: [
-      ...new Set([...input.warnings, ...unappliedFields(desired, state, all)]),
-      ...adoptionWarnings(input),
-      ...placementWarnings(input),
-      ...driftWarnings(state, all),
-      ...overcommitWarnings(all, input.observed),
-      ...memoryStatusWarnings(desired, state, input.observed),
-      ...cleanupWarnings(input),
-      ...keptDataWarnings(input),
-      ...expiryWarnings({ state, desired, all }),
-      ...pbmVersionWarnings({ desired, all }),
-      ...dataAccessWarnings(state),
-    ],
+    warnings: [...new Set(warnings.map(warningText))],
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
     ...(fcv === null ? {} : { featureCompatibilityVersion: fcv }),
@@ -111,7 +96,7 @@ export function status(input: StatusInput): MongoDBStatus {
     ...overrideStatus(input),
     ...waitsStatus({ ...input, all }),
     ...blocksStatus({ ...input, all }),
-    ...remediesStatus({ ...input, all }, phase, health),
+    ...remediesStatus({ ...input, all }, phase, health, drafts, warnings),
     ...dataAccessStatus(input),
     ...adoptionStatus(input),
     ...backupSummary({ ...input, all }, plan),
@@ -141,32 +126,31 @@ const counted = (all: readonly MemberView[], state: State, desired: Desired): re
 
 // ── conditions ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-type Draft = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
-
-function conditions(
+function conditionDrafts(
   input: StatusInput,
   { phase, reason, message }: Readiness,
   all: readonly MemberView[],
-): Condition[] {
-  const drafts: readonly Draft[] = [
+): readonly ConditionDraft[] {
+  return [
     { type: 'Ready', status: phase === 'Ready' ? 'True' : 'False', reason, message },
     progressing(input, phase),
     blockedCondition({ ...input, all }),
     systemUsers(input),
     certificateCondition(input, all),
-    { type: 'DiskSpace', ...spaceOf(all, input.observed) },
+    diskSpaceCondition({ ...input, all }),
     backupCondition({ ...input, all }),
     exposedCondition({ ...input, all }),
   ];
-  return drafts.map((draft) => {
-    const old = input.before?.conditions.find((c) => c.type === draft.type);
-    const lastTransitionTime =
-      old && old.status === draft.status ? old.lastTransitionTime : new Date(input.now).toISOString();
-    return { ...draft, lastTransitionTime, observedGeneration: input.desired.generation };
-  });
 }
 
-function progressing(input: StatusInput, phase: Phase): Draft {
+function condition(input: StatusInput, { type, status, reason, message }: ConditionDraft): Condition {
+  const old = input.before?.conditions.find((c) => c.type === type);
+  const lastTransitionTime =
+    old?.status === status ? old.lastTransitionTime : new Date(input.now).toISOString();
+  return { type, status, reason, message, lastTransitionTime, observedGeneration: input.desired.generation };
+}
+
+function progressing(input: StatusInput, phase: Phase): ConditionDraft {
   const { plan } = input;
   if (plan.act)
     return { type: 'Progressing', status: 'True', reason: plan.act.because, message: plan.act.detail };
@@ -192,7 +176,7 @@ function stuckMembers({ plan, state, observed }: StatusInput): ReadonlySet<strin
   return new Set(stuck.map((v) => v.member.name));
 }
 
-function systemUsers(input: StatusInput): Draft {
+function systemUsers(input: StatusInput): ConditionDraft {
   const type = 'ManagedSystemUsers';
   const retry = input.state.retries.find(
     (r) => r.action === 'reconcileSystemUsers' || r.action === 'createFirstUser',

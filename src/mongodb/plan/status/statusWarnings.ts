@@ -1,17 +1,44 @@
-/** Status warnings about member placement and unfinished cleanup of replaced members. */
+/** The warnings of a database's status. */
 
-import { belay } from '../../../base/commandLine.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
+import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
+import { type StatusWarning, warning } from '../core/notices.ts';
+import type { PlannerInput } from '../core/planner.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
-import { foreignVolume, REMOVE_BY_HAND } from '../lifecycle/provisioning/ownership.ts';
+import { adoptionWarnings } from '../external/adoption/status.ts';
+import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
+import { pbmVersionWarnings } from '../protection/backup/pbmVersions.ts';
+import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
+import { expiryWarnings } from '../protection/restore/ttlExpiry.ts';
+import { driftWarnings } from './liveConfig.ts';
+import { memoryStatusWarnings } from './memory.ts';
+import { overcommitWarnings } from './space.ts';
+import { unappliedFields } from './unappliedFields.ts';
 
 interface WarningInput {
   readonly observed: Observed;
   readonly desired: Desired;
   readonly state: State;
+}
+
+export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
+  const { desired, state, observed, all } = input;
+  return [
+    ...unappliedFields(desired, state, all),
+    ...adoptionWarnings(input),
+    ...placementWarnings(input),
+    ...driftWarnings(state, all),
+    ...overcommitWarnings(all, observed),
+    ...memoryStatusWarnings(desired, state, observed),
+    ...cleanupWarnings(input),
+    ...keptDataWarnings(input),
+    ...expiryWarnings(input),
+    ...pbmVersionWarnings(input),
+    ...dataAccessWarnings(state),
+  ];
 }
 
 function sharedHosts({ state, desired }: WarningInput): string[] {
@@ -26,7 +53,7 @@ function sharedHosts({ state, desired }: WarningInput): string[] {
 }
 
 /** Warns about members that share a host or failure domain, and about unknown failure domains. */
-export function placementWarnings(input: WarningInput): string[] {
+export function placementWarnings(input: WarningInput): readonly StatusWarning[] {
   // The Kubernetes scheduler spreads pods, and the control plane does not see their nodes.
   if (capabilitiesOf(input.desired).externalRuntimes) return [];
   const members = input.state.members.filter((m) => !isReplacement(input.state, m));
@@ -50,14 +77,19 @@ export function placementWarnings(input: WarningInput): string[] {
 }
 
 /** Warns about replaced members that cannot be cleaned up now. */
-export function cleanupWarnings({ state, observed }: WarningInput): readonly string[] {
-  return (state.retired ?? []).flatMap((m) => {
-    if (isOnLostHost(observed, m)) return [];
-    if (!observed.hosts.some((h) => h.name === m.host && h.connected))
+function cleanupWarnings({ state, observed }: WarningInput): readonly StatusWarning[] {
+  return (state.retired ?? []).flatMap((m): readonly StatusWarning[] => {
+    const { name, host } = m;
+    if (host === null || isOnLostHost(observed, m)) return [];
+    if (!observed.hosts.some((h) => h.name === host && h.connected))
       return [
-        `${m.name} was removed from the replica set; cleanup finishes when host ${m.host} reconnects. If the host is permanently lost: ${belay(null, 'delete', 'host', m.host ?? '')}`,
+        warning(
+          'CleanupPending',
+          `${name} was removed from the replica set; cleanup finishes when host ${host} reconnects`,
+          { action: 'DeleteHost', host, description: `if host ${host} is permanently lost, delete it` },
+        ),
       ];
     const strange = m.serviceId === null ? foreignVolume({ state, observed }, m) : null;
-    return strange === null ? [] : [`${strange}; ${REMOVE_BY_HAND.description}`];
+    return strange === null ? [] : [warning('OwnershipConflict', strange, removeByHand(m))];
   });
 }

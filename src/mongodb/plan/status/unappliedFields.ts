@@ -6,7 +6,7 @@ import { capabilitiesOf } from '../../../model/platforms.ts';
 import { pendingOplogSize, resizeObstacle } from '../changes/rollout/oplog.ts';
 import { goalHash } from '../core/configInputs.ts';
 import { type MemberView, runsAssignedConfig } from '../core/interpret.ts';
-import { commandText } from '../core/remedyScope.ts';
+import { type StatusWarning, warning, warningText } from '../core/notices.ts';
 import { componentOf } from '../core/topology.ts';
 import type { Desired, State } from '../core/types.ts';
 
@@ -15,27 +15,33 @@ export function unappliedFields(
   desired: Desired,
   state: State,
   all: readonly MemberView[],
-): readonly string[] {
-  const affected = new Map<string, string[]>();
-  for (const view of all.filter((v) => v.member.stage === 'active' && runsAssignedConfig(v))) {
-    for (const warning of warningsOf(desired, state, view))
-      affected.set(warning, [...(affected.get(warning) ?? []), view.member.name]);
-  }
+): readonly StatusWarning[] {
+  const found = all
+    .filter((view) => view.member.stage === 'active' && runsAssignedConfig(view))
+    .flatMap((view) => warningsOf(desired, state, view).map((one) => ({ one, name: view.member.name })));
   return [
     ...(desired.earlierRevision?.warnings ?? []),
-    ...[...affected].map(([warning, names]) => `${warning} (${names.join(', ')})`),
+    ...[...Map.groupBy(found, ({ one }) => warningText(one))].map(([text, group]) => {
+      const message = `${text} (${group.map(({ name }) => name).join(', ')})`;
+      const first = group[0]?.one ?? text;
+      return typeof first === 'string' ? message : { ...first, message };
+    }),
   ];
 }
 
-function warningsOf(desired: Desired, state: State, view: MemberView): readonly string[] {
+const notEnforced = (field: string): StatusWarning =>
+  warning('NotEnforced', `${field}: is not enforced on members that an older agent started`, {
+    action: 'RestartMembers',
+    description: 'upgrade the agents, then restart the members',
+  });
+
+function warningsOf(desired: Desired, state: State, view: MemberView): readonly StatusWarning[] {
   const { member, facts } = view;
-  const warnings: string[] = [];
+  const warnings: StatusWarning[] = [];
   const upToDate = state.goal !== null && member.activated?.configHash === goalHash(state.goal, member);
   const { cpus, memoryBytes, mongodConfig } = componentOf(desired, member) ?? desired;
   if (upToDate && enforcedMechanisms(mongodConfig) !== null && facts?.enforced?.authenticationModes !== true)
-    warnings.push(
-      `spec.security.authentication.modes: is not enforced on members that an older agent started; upgrade the agent, then run ${commandText(desired, 'RestartMembers')}`,
-    );
+    warnings.push(notEnforced('spec.security.authentication.modes'));
   if (
     !capabilitiesOf(desired).schedulesMembers &&
     (cpus !== null || memoryBytes !== null) &&
@@ -50,9 +56,7 @@ function warningsOf(desired: Desired, state: State, view: MemberView): readonly 
     requiresClientCertificates(mongodConfig) &&
     facts?.enforced?.clientCertificates !== true
   )
-    warnings.push(
-      `spec.security.authentication.requireClientTLSAuthentication: is not enforced on members that an older agent started; upgrade the agent, then run ${commandText(desired, 'RestartMembers')}`,
-    );
+    warnings.push(notEnforced('spec.security.authentication.requireClientTLSAuthentication'));
   if (facts?.pbm?.unconfined !== undefined && state.backup?.storagePaths?.length)
     warnings.push(
       `spec.backup: the host cannot confine pbm-agent (${facts.pbm.unconfined}), so administrators of other databases on it can read this one's filesystem backups; allow unprivileged user namespaces, or use S3`,

@@ -16,7 +16,7 @@ import type { Desired, DesiredWindow, MemberState, Observed } from '../core/type
 import { type WindowState, windowAt } from '../core/windows.ts';
 import { plan } from '../plan.ts';
 import { detailedPreview } from '../preview/preview.ts';
-import { spaceOf } from '../status/space.ts';
+import { diskSpaceCondition } from '../status/space.ts';
 import { applyOutcome, startStep } from '../steps.ts';
 import { advance } from '../updateState.ts';
 
@@ -213,7 +213,13 @@ test('STO-06 disk warnings concern only hosts with a member', () => {
   const disk = { totalBytes: 100 * GIB, freeBytes: 5 * GIB };
   const space = (name: string) => {
     const o = { ...set.reading(), hosts: [host('db1'), host(name, { disk }), host('db3')] };
-    return spaceOf(views(set.state, o), o);
+    return diskSpaceCondition({
+      observed: o,
+      desired: set.desired,
+      state: set.state,
+      now: 0,
+      all: views(set.state, o),
+    });
   };
   expect(space('db2')).toMatchObject({ status: 'False', reason: 'Low' });
   expect(space('db9').status).not.toBe('False');

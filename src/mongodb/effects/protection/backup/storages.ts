@@ -107,7 +107,7 @@ function noHostText({ storage }: StorageCommand, preferred: readonly string[]): 
   const text = 'no host that can reach the storage is connected';
   const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
   return storage.type === 'filesystem' && hosts.length > 0
-    ? `${text}; start the agent on ${hosts.join(' or ')}, or run belay host lost for those that will not return`
+    ? `${text}; start the agent on ${hosts.join(' or ')}, or declare the hosts that will not return lost`
     : text;
 }
 
@@ -234,7 +234,12 @@ export class Storages {
       if (result.ok || result.code !== NOT_MOUNTED) return { ...result, host };
     }
     if (hosts.length === 0 || storage.type !== 'filesystem')
-      throw new BelayError('AgentNotConnected', noHostText(command, preferred), { retry: 'later' });
+      throw new BelayError('AgentNotConnected', noHostText(command, preferred), {
+        retry: 'later',
+        ...(storage.type === 'filesystem' && {
+          fix: 'for a host that will not return: belay host lost HOST',
+        }),
+      });
     return { ok: false, code: NOT_MOUNTED, message: noMarkerText(hosts, storage.marker ?? '') };
   }
 

@@ -1,6 +1,5 @@
 /** Makes each member's public route match the admitted allowlist. Deleting a runtime ends its route without a step. */
 
-import { belay } from '../../../../base/commandLine.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
 import type { ExposureFacts } from '../../../../protocol/exposure.ts';
@@ -166,7 +165,7 @@ export function deferral(input: Omit<PlannerInput, 'all'>): Extract<Decision, { 
   const closed = desired.suspend || desired.deleting !== null ? null : deferringWindow(state, desired, now);
   if (closed === null) return null;
   const at = new Date(closed.opensAt).toISOString().slice(0, 16).replace('T', ' ');
-  const detail = `the change to spec.exposure is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC; to apply it now: ${belay(desired.namespace, 'override-windows', desired.name, '--reason', 'change the allowlist')}`;
+  const detail = `the change to spec.exposure is waiting for the maintenance window (${closed.text}), which opens at ${at} UTC`;
   return { kind: 'wait', on: 'MaintenanceWindow', until: closed.opensAt, detail };
 }
 

@@ -1,13 +1,13 @@
 /** The Exposed condition, the public endpoints and the public connection string. */
 
-import { belay } from '../../../../base/commandLine.ts';
 import { PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
-import type { Condition } from '../../../../model/meta.ts';
+import type { Remedy } from '../../../../model/remedy.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { configOf, primaryOf } from '../../core/interpret.ts';
+import type { ConditionDraft } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { blockText } from '../../core/remedyScope.ts';
+import { ownRemedies } from '../../core/remedyScope.ts';
 import { clientsUseTls, memberHost, replicaSetName, stayingMembers } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import {
@@ -23,13 +23,18 @@ import { deferral, exposureFacts, isRouteCurrent, mayBeOpen, routeBlocks } from 
 interface Input extends PlannerInput {
   readonly before: MongoDBStatus | null;
 }
-type Draft = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
-const exposed = (status: Draft['status'], reason: string, message: string): Draft => ({
+const exposed = (
+  status: ConditionDraft['status'],
+  reason: string,
+  message: string,
+  ...remedies: readonly Remedy[]
+): ConditionDraft => ({
   type: 'Exposed',
   status,
   reason,
   message,
+  remedies,
 });
 const namesOf = (members: readonly MemberState[]): string => members.map(({ name }) => name).join(', ');
 const publicMembers = (state: State): readonly MemberState[] =>
@@ -88,16 +93,22 @@ export function exposureStatus(
   };
 }
 
-export function exposedCondition(input: Input): Draft {
+export function exposedCondition(input: Input): ConditionDraft {
   const current =
     isExposed(input.state) && input.desired.deleting === null ? withRoutes(input) : withoutRoutes(input);
   const deferred = deferral(input);
   return deferred === null
     ? current
-    : exposed(current.status, 'MaintenanceWindow', `${current.message}; ${deferred.detail}`);
+    : exposed(
+        current.status,
+        'MaintenanceWindow',
+        `${current.message}; ${deferred.detail}`,
+        ...(current.remedies ?? []),
+        { action: 'OverrideWindows', description: 'apply the change to spec.exposure now' },
+      );
 }
 
-function withoutRoutes(input: Input): Draft {
+function withoutRoutes(input: Input): ConditionDraft {
   const { state, desired } = input;
   const open = state.members.filter((m) => mayBeOpen(input, m));
   if (open.length > 0)
@@ -107,21 +118,22 @@ function withoutRoutes(input: Input): Draft {
     return exposed(
       'Unknown',
       'ListensPublicly',
-      `still listening on a public address: ${namesOf(listening)}; apply the agent's --bind-ip: ${belay(desired.namespace, 'restart', desired.name)}`,
+      `still listening on a public address: ${namesOf(listening)}`,
+      { action: 'RestartMembers', description: "restart the members to apply the agent's --bind-ip" },
     );
   const horizons = Object.keys(desired.horizons?.[0] ?? {}).join(', ');
   const more = horizons === '' ? '' : `; Belay does not route or filter the horizons: ${horizons}`;
   return exposed('False', 'Private', `reachable at the host addresses${more}`);
 }
 
-function withRoutes(input: Input): Draft {
+function withRoutes(input: Input): ConditionDraft {
   const { state, desired, all } = input;
   if (state.suspended)
     return exposed('False', 'Suspended', 'the routes reopen on the same ports when the database resumes');
   const [block] = routeBlocks(input);
   if (block !== undefined) {
     const partly = state.members.some((m) => mayBeOpen(input, m) || exposureFacts(input, m)?.listensPublicly);
-    return exposed(partly ? 'Unknown' : 'False', block.by, blockText(input, block));
+    return exposed(partly ? 'Unknown' : 'False', block.by, block.detail, ...ownRemedies(block));
   }
   const members = publicMembers(state);
   const pending = members.filter(

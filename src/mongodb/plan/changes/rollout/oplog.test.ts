@@ -3,6 +3,7 @@ import { desired, running, seen } from '../../../../../test/support/plan/fixture
 import { withMechanisms } from '../../../../model/mechanisms.ts';
 import type { Step } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
+import { warningText } from '../../core/notices.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { detailedPreview } from '../../preview/preview.ts';
 import { unappliedFields } from '../../status/unappliedFields.ts';
@@ -36,11 +37,11 @@ test('a resize without a reply is undone when the spec is reverted', () => {
 
 test.each<[string, Observed, Desired, State]>([
   ['upgrade the agent to apply it', olderAgents, want, start],
-  ['upgrade the agent, then run belay restart orders -n default', olderAgents, want, start],
+  ['is not enforced on members that an older agent started', olderAgents, want, start],
   ['the next spec change applies it', observation, { ...want, earlierRevision: { warnings: [] } }, start],
 ])('a field that cannot be applied warns and blocks nothing: %s', (warning, observed, goal, state) => {
   expect(detailedPreview(observed, goal, state, 0)).toMatchObject({ steps: [], converges: true });
-  expect(unappliedFields(goal, state, views(state, observed)).join()).toContain(
+  expect(unappliedFields(goal, state, views(state, observed)).map(warningText).join()).toContain(
     `${warning} (orders-0, orders-1, orders-2)`,
   );
 });

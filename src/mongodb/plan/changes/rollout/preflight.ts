@@ -53,6 +53,9 @@ export const CORRECT_OPTION = editSpec(
   'correct that option in additionalMongodConfig, or revert the change; the members keep running',
 );
 
+const placeOf = ({ observed }: PlannerInput, member: string, host: string): string =>
+  observed.capabilities.schedulesMembers ? member : `host ${host}`;
+
 /** The block or wait that holds the rollout; null when every check has passed. */
 export function preflightHold(input: PlannerInput): Decision | null {
   // A failed check of half a change only decides the order.
@@ -74,7 +77,7 @@ export function preflightHold(input: PlannerInput): Decision | null {
           CORRECT_OPTION,
         ),
       );
-    const detail = `host ${host}: ${facts.message}`;
+    const detail = `${placeOf(input, member, host)}: ${facts.message}`;
     return (
       blockForFailure(input, facts.code, member, detail) ??
       about(
@@ -92,5 +95,5 @@ export function preflightHold(input: PlannerInput): Decision | null {
   if (pending === undefined) return awaitResources(input);
   const detail =
     pending.facts.kind === 'running' ? pending.facts.detail : 'waiting for the configuration check';
-  return wait('OperationRunning', soon(input), `host ${pending.host}: ${detail}`);
+  return wait('OperationRunning', soon(input), `${placeOf(input, pending.member, pending.host)}: ${detail}`);
 }

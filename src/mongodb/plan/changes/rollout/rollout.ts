@@ -31,6 +31,7 @@ import { keysIn, keysOf } from '../../core/keyIds.ts';
 import { hasPendingChange, isStale, isUnderWay, needsBinary, needsConfig } from '../../core/pendingChange.ts';
 import {
   act,
+  actOn,
   backingOff,
   behind,
   blocked,
@@ -41,7 +42,6 @@ import {
   verdict,
   wait,
 } from '../../core/planner.ts';
-import { commandText } from '../../core/remedyScope.ts';
 import { pendingOf, retryOf } from '../../core/state.ts';
 import { type Group, groupsOf, isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
@@ -408,7 +408,7 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
         : reloadPurpose(input.state, member, reason);
   const cause =
     reason === 'ConfigurationChanged' && lacks === 'reload' ? restartCause(input.state, view) : '';
-  return act(reason, [step], `${member.name}: ${what} ${role}${cause}`);
+  return actOn(member.name, reason, step, `${what} ${role}${cause}`);
 }
 
 function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {
@@ -549,11 +549,14 @@ function versionObstacle(input: PlannerInput, set: Group, members: readonly Memb
   if (fcv === series) return null;
   // A new shard reports the cluster's FCV a few seconds late.
   if (set.role === 'shardServer' && clusterFcv(input.all, state) === series)
-    return wait(
-      'WaitingForMembers',
-      soon(input),
-      `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}; if this persists: ${commandText(desired, 'RaiseFCV')}`,
-    );
+    return {
+      ...wait(
+        'WaitingForMembers',
+        soon(input),
+        `${set.name} still reports feature compatibility version ${fcv}, but the cluster has ${series}`,
+      ),
+      remedy: { action: 'RaiseFCV', description: 'set the feature compatibility version again' },
+    };
   return blocked(
     'FcvTooOld',
     'person',

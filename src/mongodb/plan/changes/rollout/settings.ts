@@ -15,7 +15,7 @@ import { guardMemberIdle, refuse } from '../../core/guard.ts';
 import { isStopping, type MemberView, runsAssignedConfig, stateOf } from '../../core/interpret.ts';
 import {
   about,
-  act,
+  actOn,
   backingOff,
   blocked,
   type Planner,
@@ -92,7 +92,7 @@ function apply(input: PlannerInput, view: MemberView): Decision {
     configVersion: nextVersion(state, member),
   };
   const options = optionsChange(state, member)?.options.join(', ') || 'the settings';
-  return held ?? act('ConfigurationChanged', [step], `${member.name}: change ${options} without a restart`);
+  return held ?? actOn(member.name, 'ConfigurationChanged', step, `change ${options} without a restart`);
 }
 
 function refusal({ state }: PlannerInput, { member }: MemberView): Decision {

@@ -42,6 +42,7 @@ import {
   CONFLICTS_WITH_BACKUPS,
   type Description,
   type Disruption,
+  ELECTION,
   memberTarget,
   NO_CONFLICTS,
   NO_IMPACT,
@@ -121,7 +122,7 @@ export const ROLLOUT_STEPS: StepTable<RolloutStep> = {
     describe: (step) => ({
       label: step.member,
       detail: 'let a caught-up secondary become primary',
-      impact: 'writes pause for an election',
+      ...ELECTION,
     }),
   },
   applySettings: APPLY_SETTINGS,
@@ -263,6 +264,7 @@ function describeRestart({ member }: Restart, cluster: Cluster): Description {
   return {
     stops: member,
     impact: down ? 'no additional downtime: the member is already down' : '1 member restarts',
+    effect: down ? 'Other' : 'Restart',
   };
 }
 

@@ -17,10 +17,19 @@ import {
 } from '../../core/interpret.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
-import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import {
+  actOn,
+  backingOff,
+  type Planner,
+  type PlannerInput,
+  soon,
+  verdict,
+  wait,
+} from '../../core/planner.ts';
 import { predictElection } from '../../core/prediction/election.ts';
 import { retryOf, withoutRetry, withReplicaSet } from '../../core/state.ts';
 import {
+  ELECTION,
   memberTarget,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
@@ -134,10 +143,11 @@ function decide(input: PlannerInput, { member }: MemberView, operation: RunningO
   const from = primary.member.name;
   return (
     backingOff(input, 'switchover', name) ??
-    act(
+    actOn(
+      name,
       'SwitchoverRequested',
-      [{ kind: 'switchover', replicaSet, member: name, from }],
-      `${name}: take over as primary from ${from}`,
+      { kind: 'switchover', replicaSet, member: name, from },
+      `take over as primary from ${from}`,
     )
   );
 }
@@ -185,6 +195,6 @@ export const SWITCHOVER_STEP: StepDefinition<StepOf<'switchover'>> = {
   onCancel: (state) =>
     withWork(state, 'Switchover', ({ attempts }) => ({ sentAt: null, attempts: attempts - 1 })),
   predict: (model, { replicaSet, from, member }) => predictElection(model, replicaSet, from, member),
-  describe: () => ({ impact: 'writes pause for an election' }),
+  describe: () => ELECTION,
   neverResumed: true,
 };

@@ -1,13 +1,13 @@
 /** The `TLSCertificate` condition: the earliest expiry in the chain, and the progress of renewals. */
 
-import { belay } from '../../../../base/commandLine.ts';
 import { DAY, formatCount, type Millis } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
-import type { Condition } from '../../../../model/meta.ts';
+import { manual, type Remedy } from '../../../../model/remedy.ts';
 import { certificateNeed } from '../../core/certificates/need.ts';
 import { usesTls } from '../../core/certificates/supplied.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
+import type { ConditionDraft } from '../../core/notices.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 
 interface CertificateStatusInput {
@@ -18,16 +18,19 @@ interface CertificateStatusInput {
   readonly now: Millis;
 }
 
-type Draft = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
-
-const draft = (status: Draft['status'], reason: string, message: string): Draft => ({
+const draft = (status: ConditionDraft['status'], reason: string, message: string): ConditionDraft => ({
   type: 'TLSCertificate',
   status,
   reason,
   message,
 });
 
-export function certificateCondition(input: CertificateStatusInput, all: readonly MemberView[]): Draft {
+const rotate = (description: string): Remedy => ({ action: 'RotateCA', description });
+
+export function certificateCondition(
+  input: CertificateStatusInput,
+  all: readonly MemberView[],
+): ConditionDraft {
   const { desired, observed, now } = input;
   if (desired.tlsMode === 'disabled')
     return draft('True', 'TLSDisabled', 'spec.security.tls.mode is disabled');
@@ -36,24 +39,25 @@ export function certificateCondition(input: CertificateStatusInput, all: readonl
   if (ends.length === 0) return draft('Unknown', 'NotReported', 'no member has reported its certificate');
   const leaf = ends.reduce((a, b) => (a.at <= b.at ? a : b));
   const work = underWay(input, all);
-  const rotate = belay(desired.namespace, 'rotate', 'ca', desired.name);
   const authority = observed.authority?.notAfter ?? Number.POSITIVE_INFINITY;
   if (authority - now <= timingOf(input.desired).certificateRenewBefore && authority - leaf.at < DAY) {
-    const fix = `certificates cannot outlive their CA; rotate it with ${rotate}`;
-    return ending('the certificate authority', authority, now, work ?? fix);
+    const expiring = ending('the certificate authority', authority, now, work);
+    return work === null
+      ? { ...expiring, remedies: [rotate('rotate the CA, which certificates cannot outlive')] }
+      : expiring;
   }
   if (leaf.at - now <= timingOf(input.desired).certificateRenewBefore)
     return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
   const until = `valid until ${dateOf(leaf.at)}`;
-  const advice = observed.authority?.shared
-    ? `; uses the control-plane CA, create a dedicated CA with ${rotate}`
-    : '';
-  return work === null
-    ? draft('True', 'Valid', until + advice)
-    : draft('True', 'Rotating', `${until}; ${work}`);
+  if (work !== null) return draft('True', 'Rotating', `${until}; ${work}`);
+  if (!observed.authority?.shared) return draft('True', 'Valid', until);
+  return {
+    ...draft('True', 'Valid', `${until}; uses the control-plane CA`),
+    remedies: [rotate("give the database its own CA instead of the control plane's")],
+  };
 }
 
-function suppliedCondition(input: CertificateStatusInput, all: readonly MemberView[]): Draft {
+function suppliedCondition(input: CertificateStatusInput, all: readonly MemberView[]): ConditionDraft {
   const { observed, state, now } = input;
   const [problem] = Object.values(observed.certificates?.problems ?? {});
   const [first] = state.members
@@ -70,12 +74,10 @@ function suppliedCondition(input: CertificateStatusInput, all: readonly MemberVi
   const work = underWay(input, all);
   if (first.notAfter - now <= timingOf(input.desired).certificateRenewBefore) {
     const what = first.expiringCa === undefined ? `certificate of ${first.name}` : `CA ${first.expiringCa}`;
-    return ending(
-      `the supplied ${what}`,
-      first.notAfter,
-      now,
-      problem?.message ?? work ?? 'renew it and update its Secret',
-    );
+    const expiring = ending(`the supplied ${what}`, first.notAfter, now, problem?.message ?? work);
+    return work === null
+      ? { ...expiring, remedies: [manual('renew the certificate and update its Secret')] }
+      : expiring;
   }
   return work === null
     ? draft('True', 'Valid', `supplied, ${until}`)
@@ -90,7 +92,7 @@ function endings(all: readonly MemberView[]): readonly { readonly name: string; 
   });
 }
 
-function ending(what: string, at: Millis, now: Millis, more: string | null): Draft {
+function ending(what: string, at: Millis, now: Millis, more: string | null): ConditionDraft {
   const days = Math.floor((at - now) / DAY);
   const left = at <= now ? 'expired' : `expires in ${formatCount(days, 'day')},`;
   const message = `${what} ${left} on ${dateOf(at)}${more === null ? '' : `; ${more}`}`;
@@ -110,7 +112,6 @@ function underWay(
   const step = plan.act?.steps[0];
   const doing = step?.kind === 'rotateCertificate' ? step.member : null;
   const waiting = lacking.filter((name) => name !== doing).join(', ');
-  // Omit elapsed times, which would change the status on every reconcile.
   const wait = plan.waits.find((w) => w.on !== 'OperationRunning');
   const held = plan.act === null ? (wait?.detail ?? plan.blocks[0]?.detail) : undefined;
   return [

@@ -5,7 +5,7 @@ import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { guardNoRestart } from '../../core/guard.ts';
 import { hasUnacknowledgedConfig } from '../../core/interpret.ts';
-import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
+import { actOn, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import type { MemberState } from '../../core/types.ts';
 
@@ -37,16 +37,15 @@ export const planSuppliedCertificates: Planner = (input) => {
 
 function update({ state, now }: PlannerInput, member: MemberState): Decision {
   const expired = hasExpired(member, now);
-  return act(
+  return actOn(
+    member.name,
     expired ? 'CertificateExpiring' : 'AuthorityChanged',
-    [
-      {
-        kind: 'rotateCertificate',
-        member: member.name,
-        configVersion: nextVersion(state, member),
-        harmless: true,
-      },
-    ],
-    `${member.name}: ${expired ? 'replace the expired certificate' : 'trust the new CA'} without a restart`,
+    {
+      kind: 'rotateCertificate',
+      member: member.name,
+      configVersion: nextVersion(state, member),
+      harmless: true,
+    },
+    `${expired ? 'replace the expired certificate' : 'trust the new CA'} without a restart`,
   );
 }

@@ -8,7 +8,6 @@ import {
   act,
   backingOff,
   blocked,
-  failureText,
   isDue,
   type Planner,
   type PlannerInput,
@@ -95,7 +94,7 @@ function awaitPropagation({ state, now }: PlannerInput, { name, role }: MemberSt
   const retry = retryOf(state, 'giveLogins', name);
   if (retry?.code !== 'LoginNotConfirmed' || isDue(retry, now)) return null;
   const why = role === 'router' ? 'routers cache users' : 'it has not replicated yet';
-  const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${failureText(retry)}`;
+  const detail = `${name} does not accept the new password yet, because ${why}; retrying: ${retry.message}`;
   return wait('Backoff', retry.nextTryAt, detail, name);
 }
 const CHANGES_CONFIG: ReadonlySet<ReturnType<typeof needOf>> = new Set(['upgrade', 'reload', 'settings']);

@@ -2,9 +2,10 @@
 
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
-import { adoptCommand, isAdoptionAt } from '../../core/activity/adoption.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { configOf, views } from '../../core/interpret.ts';
+import { type StatusWarning, warning } from '../../core/notices.ts';
 import { everyMember } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -29,9 +30,12 @@ export function adoptionStatus(cluster: Cluster): Pick<MongoDBStatus, 'adoption'
   };
 }
 
-export const adoptionWarnings = ({ state, desired }: Cluster): readonly string[] =>
+export const adoptionWarnings = ({ state }: Cluster): readonly StatusWarning[] =>
   isAdoptionAt(state, 'AwaitingFinish')
     ? [
-        `the adoption can still be aborted; when all applications use the new connection string, run ${adoptCommand(desired, 'finish')}`,
+        warning('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
+          action: 'FinishAdoption',
+          description: 'when all applications use the new connection string, finish the adoption',
+        }),
       ]
     : [];

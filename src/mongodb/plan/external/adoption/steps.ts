@@ -10,6 +10,7 @@ import { healthyPeer } from '../../core/prediction/recovery.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import {
   type Disruption,
+  ELECTION,
   NO_CONFLICTS,
   NO_IMPACT,
   NO_STATE_UPDATES,
@@ -88,7 +89,7 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
     disruptions: ({ primary }, cluster) =>
       lockOn(cluster, primary, 'step-down (writes pause for an election)'),
     predict: (model) => predictSet(model, { primary: successor(model) }),
-    describe: () => ({ impact: 'writes pause for an election' }),
+    describe: () => ELECTION,
   },
 };
 

@@ -2,7 +2,7 @@
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedy.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
-import { adoptCommand, isAdoptionAt } from '../../core/activity/adoption.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { findView } from '../../core/cluster.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { runsAssignedConfig } from '../../core/interpret.ts';
@@ -87,8 +87,7 @@ function takeOver(input: PlannerInput, set: SharedSet): Next {
   const seed = seedOf(set);
   const others = outgoing.filter((row) => row !== seed);
   if (others.length === 0) return explicitWriteConcern(input, set) ?? 'done';
-  const kept =
-    seed === undefined ? '' : `; ${seed.host} stays as a seed until ${adoptCommand(desired, 'finish')}`;
+  const kept = seed === undefined ? '' : `; ${seed.host} stays as a seed until the adoption is finished`;
   return reconfigure(input, set, removal(set, others, `remove ${names(set, others)}${kept}`));
 }
 

@@ -377,7 +377,7 @@ test('A6.3 golden: the plan of 3 → 5', () => {
   );
   expect(lines).toMatchInlineSnapshot(`
     [
-      "import orders-3,orders-4 · create service and volume: db1 on the first free port from 27018, db2 on the first free port from 27018 · nothing goes down",
+      "import orders-3,orders-4 · create service and volume: db1, db2 on the first free ports from 27018 · nothing goes down",
       "deploy orders-3,orders-4 · deploy 8.0.32-14 · nothing goes down",
       "publish orders-3,orders-4 · write the configuration and start the processes · nothing goes down",
       "reconfig orders · orders-3, orders-4 join without vote and priority · nothing goes down",

@@ -94,6 +94,7 @@ function change(input: PlannerInput, set: ReplicaSetState, nextWork: typeof work
     via: primary.member.name,
     config: { ...config, version: config.version + 1, members: work.members },
     change: work.change,
+    ...(work.syncs && { syncs: true }),
     ...(work.copies === undefined ? {} : { copies: work.copies }),
   };
   return [act(work.because, [step], work.change)];
@@ -165,6 +166,7 @@ type Work =
       readonly members: readonly ConfigMember[];
       readonly change: string;
       readonly because: Reason;
+      readonly syncs?: true;
       readonly copies?: Bytes;
     }
   /** `members`: the configuration after the step-down. */
@@ -268,6 +270,7 @@ function join(input: PlannerInput, members: readonly MemberView[], config: ReplS
     kind: 'reconfig',
     members: withJoined(input, config.members, rows),
     change: `${joining.map((v) => v.member.name).join(', ')} join without vote and priority`,
+    syncs: true,
     ...copiesFrom(input.all, config),
     because:
       substitute?.member.replacement?.because ??

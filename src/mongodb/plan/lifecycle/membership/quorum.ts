@@ -1,4 +1,4 @@
-import { formatDuration, HOUR, type Millis } from '../../../../base/units.ts';
+import { formatDuration, formatList, HOUR, type Millis } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
@@ -12,6 +12,7 @@ import {
   type Planner,
   type PlannerInput,
   soon,
+  startAgent,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -64,28 +65,28 @@ function isLost(row: ConfigMember, members: readonly MemberView[], up: readonly 
 export function quorumLost(input: PlannerInput, set: string, lost: LostQuorum): Decision {
   const [freshest] = lost.up;
   const newest = freshest?.database?.lastAppliedAt;
-  const who = lost.up.map((v) => v.member.name).join(', ');
-  const write =
-    newest === undefined
-      ? ''
-      : `; the latest write is on ${freshest?.member.name}, ${ageText(input.now - newest)} old`;
+  const age = newest === undefined ? '' : `, last written ${ageText(input.now - newest)} ago`;
+  const detail = `${set} has lost its majority: ${lostText(lost)}. The newest surviving data is on ${freshest?.member.name}${age}`;
+  const [first = manual('bring back the members that are down or unreachable'), ...more] =
+    input.state.members.flatMap((member) => {
+      const { name, host } = member;
+      const isSilent =
+        host !== null && lost.silent.includes(name) && !member.lost && !member.resync?.newVolume;
+      return isSilent && !input.observed.hosts.some((h) => h.name === host && h.connected)
+        ? startAgent(input, host, name)
+        : [];
+    });
   return about(
     { replicaSet: set, members: lost.down },
-    blocked(
-      'QuorumLost',
-      'person',
-      `${set} has lost its majority: ${lostText(lost)}, ${lost.down.length} of ${lost.voters} voters; up: ${who}${write}`,
-      manual('recover one of the members'),
-      { recover: 'replicaSet', name: set },
-    ),
+    blocked('QuorumLost', 'person', detail, first, ...more, { recover: 'replicaSet', name: set }),
   );
 }
 
 function lostText({ down, silent }: LostQuorum): string {
   const ended = down.filter((name) => !silent.includes(name));
   return [
-    ...(ended.length === 0 ? [] : [`${ended.join(', ')} down`]),
-    ...(silent.length === 0 ? [] : [`${silent.join(', ')} not reporting and unreachable`]),
+    ...(ended.length === 0 ? [] : [`${formatList(ended)} down`]),
+    ...(silent.length === 0 ? [] : [`${formatList(silent)} unreachable and not reporting`]),
   ].join(', ');
 }
 

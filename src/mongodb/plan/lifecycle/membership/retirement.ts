@@ -17,7 +17,7 @@ import {
 import { pendingOf } from '../../core/state.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { foreignVolume, REMOVE_BY_HAND } from '../provisioning/ownership.ts';
+import { foreignVolume, removeByHand } from '../provisioning/ownership.ts';
 import { waitingToBeRemoved } from '../removal/removal.ts';
 
 /** Deletes the runtime, then the volume, of members that have left or never joined. */
@@ -77,7 +77,10 @@ function takeDown(input: PlannerInput, member: MemberState, because: Reason): re
   const strange = kind === 'deleteVolume' ? foreignVolume(input, member) : null;
   if (strange !== null)
     return [
-      about({ members: [member.name] }, blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)),
+      about(
+        { members: [member.name] },
+        blocked('OwnershipConflict', 'person', strange, removeByHand(member)),
+      ),
     ];
   const held = backingOff(input, kind, member.name) ?? awaitHost(input, member);
   const help = blockForRetry(input, kind, member.name);

@@ -61,7 +61,12 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
       if (forcedBy === undefined) return next;
       return updateDatabases(next, [{ name: via }], () => ({ state: 'PRIMARY', writablePrimary: true }));
     },
-    describe: (step) => ({ impact: NO_IMPACT, copies: step.copies, reconfigures: step.replicaSet }),
+    describe: (step) => ({
+      impact: NO_IMPACT,
+      syncs: step.syncs,
+      copies: step.copies,
+      reconfigures: step.replicaSet,
+    }),
   },
 };
 

@@ -9,6 +9,8 @@ export type MembershipStep = {
   readonly config: ReplSetConfig;
   /** The change in words. */
   readonly change: string;
+  /** It adds members, which start their initial sync. */
+  readonly syncs?: true;
   /** The data size that each new member has to sync, if known. */
   readonly copies?: Bytes;
   /** Forces the reconfiguration: the uid of the operation in which a user acknowledged that. */

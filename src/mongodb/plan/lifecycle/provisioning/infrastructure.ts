@@ -16,7 +16,6 @@ import {
   primaryOf,
 } from '../../core/interpret.ts';
 import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
-import type { Verdict } from '../../core/planner.ts';
 import {
   about,
   act,
@@ -25,10 +24,12 @@ import {
   blockForFailure,
   blockForRetry,
   freeDisk,
+  onHost,
   type Planner,
   type PlannerInput,
   recover,
   soon,
+  type Verdict,
   verdict,
   wait,
 } from '../../core/planner.ts';
@@ -291,17 +292,15 @@ function starting(
   absenceNote: AbsenceNote,
 ): readonly (Decision | null)[] {
   const { member, facts } = view;
-  const { name, host, serviceId, activated } = member;
+  const { name, serviceId, activated } = member;
   if (serviceId === null || activated === null || member.lost || failedOnOldData(view)) return [];
   const expired = hasExpired(member, input.now) && view.database === null;
   const failure = expired ? null : failureOf(view);
   const block = failure && failureBlock(input, view, failure);
   if (facts === null) {
-    const where = host === null ? '' : ` on host ${host}`;
+    const where = onHost(input, member);
     const detail = `the state of ${name} is unknown: no agent${where} reports it${absenceNote(input, view)}`;
-    const cause = input.observed.capabilities.schedulesMembers
-      ? 'no report from the agent'
-      : `no report from the agent${where}`;
+    const cause = `no report from the agent${where}`;
     return [block, { ...wait('AgentNotConnected', soon(input), detail, name), cause }];
   }
   if (expired) return [wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name)];
@@ -362,8 +361,9 @@ function failureBlock(
   input: PlannerInput,
   { member, facts }: MemberView,
   failure: MemberFailure,
-): Block | null {
-  const { name, host } = member;
+): Decision | null {
+  const { name } = member;
+  const where = onHost(input, member);
   const { cause, message, code } = failure;
   if (!failure.persistent && facts?.process.kind !== 'exited') return null;
   if (failure.rejectsConfig) return rejected(name, message);
@@ -374,14 +374,15 @@ function failureBlock(
       blocked(
         'PortTaken',
         'person',
-        `${name} on host ${host} cannot start: ${message}`,
+        `${name}${where} cannot start: ${message}`,
         manual('stop the process that uses the port; the member then starts automatically within 30 s'),
       ),
     );
   // With a code, the process never ran and the message is the agent's.
-  const refused = `${name} on host ${host} was not started: ${message}`;
+  const refused = `${name}${where} was not started: ${message}`;
   const help = code === undefined ? null : blockForFailure(input, code, name, refused);
-  if (help !== null) return { cause: `not started on host ${host}: ${message}`, ...help };
+  if (help !== null)
+    return help.kind === 'blocked' ? { cause: `not started${where}: ${message}`, ...help } : help;
   if (!failure.persistent || cause === 'Unresponsive') return null;
   const stopped = (by: BlockReason, ...advice: Block['advice']): Block =>
     about(

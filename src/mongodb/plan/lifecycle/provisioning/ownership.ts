@@ -1,10 +1,11 @@
-import { manual } from '../../../../model/remedy.ts';
+import { manual, type Remedy } from '../../../../model/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
   about,
   act,
   blocked,
+  onHost,
   type Planner,
   type PlannerInput,
   soon,
@@ -54,7 +55,7 @@ export function conflict(
         blocked(
           'OwnershipUnreadable',
           'person',
-          `service ${hostname} (${service.id}) exists, but its owner cannot be read`,
+          `service ${hostname} exists, but its owner cannot be read`,
           manual(
             'delete that service so that it is recreated, or reconcile once with a platform token that can read secrets',
           ),
@@ -66,16 +67,17 @@ export function conflict(
       service.id !== member.volumeId &&
       service.id !== member.serviceId
     ) {
-      const owner =
-        service.owner === null ? 'has no owner marker' : `belongs to cluster ${service.owner.clusterUid}`;
+      const owner = service.owner === null ? 'has no owner marker' : 'belongs to another database';
       return about(
         { members: [member.name] },
         blocked(
           'OwnershipConflict',
           'person',
-          `${service.kind} ${service.id} is named ${hostname} and ${owner}`,
+          `a ${service.kind} named ${hostname} exists and ${owner}`,
           member.process === undefined
-            ? manual('move it elsewhere or choose another name; Belay does not adopt resources by name')
+            ? manual(
+                `move ${service.kind} ${service.id} elsewhere or choose another name; Belay does not adopt resources by name`,
+              )
             : manual(
                 `pod ${member.name} has the data of an earlier database; restore that control plane's state, or delete the pod and its claim to discard the data`,
               ),
@@ -102,12 +104,13 @@ export function foreignVolume(
   const listed = input.observed.services?.find((s) => s.kind === 'volume' && s.id === member.volumeId);
   if (member.volumeId === null || listed === undefined || isOwned(input, member, listed.owner)) return null;
   const whose = listed.owner === null ? 'has no readable owner marker' : "has another owner's marker";
-  return `volume ${member.volumeId} of ${member.name} on host ${member.host} ${whose}, so it is not deleted`;
+  return `the volume of ${member.name}${onHost(input, member)} ${whose}, so it is not deleted`;
 }
 
-export const REMOVE_BY_HAND = manual(
-  "inspect the volume, then move it out of volumes/ in the agent's data directory on that host, or delete its Zerops service",
-);
+export const removeByHand = ({ volumeId }: MemberState): Remedy =>
+  manual(
+    `inspect volume ${volumeId}, then move it out of volumes/ in the agent's data directory on that host, or delete its Zerops service`,
+  );
 
 function adoption(input: PlannerInput, member: MemberState, services: readonly ServiceFacts[]): Step | null {
   const ours = services.filter((s) => isOwned(input, member, s.owner));

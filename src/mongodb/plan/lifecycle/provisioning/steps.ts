@@ -39,7 +39,7 @@ import {
 } from '../../core/stepDefinition.ts';
 import { isBeforeInitiate, serviceHostname } from '../../core/topology.ts';
 import type { PendingOperation, State } from '../../core/types.ts';
-import type { Placement, ProvisioningStep } from './types.ts';
+import type { ProvisioningStep } from './types.ts';
 
 export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
   ensureCredentials: {
@@ -63,7 +63,7 @@ export const PROVISIONING_STEPS: StepTable<ProvisioningStep> = {
     predict: predictProvisioned,
     describe: (_, __, batch) => ({
       impact: NO_IMPACT,
-      detail: `create service and volume: ${batch.map((step) => (step.placement === null ? step.member : placementText(step.placement))).join(', ')}`,
+      detail: `create service and volume: ${placementsText(batch)}`,
     }),
   },
   adopt: {
@@ -219,9 +219,14 @@ function predictProvisioned(model: Model, { member, placement }: StepOf<'import'
   return withOperationDone(listed, stepId, { serviceId, volumeId, host, address, port });
 }
 
-function placementText({ host, address, port, portFixed }: Placement): string {
-  const where = host === address ? '' : ` (host ${host})`;
-  return portFixed
-    ? `${hostPort(address, port)}${where}`
-    : `${address} on the first free port from ${port}${where}`;
+function placementsText(batch: readonly StepOf<'import'>[]): string {
+  const places = batch.map(({ member, placement }) => {
+    if (placement === null) return member;
+    const { host, address, port, portFixed } = placement;
+    return `${portFixed ? hostPort(address, port) : address}${host === address ? '' : ` (host ${host})`}`;
+  });
+  const free = batch.flatMap(({ placement }) => (placement?.portFixed === false ? placement.port : []));
+  const ports = free.length === 1 ? 'port' : 'ports';
+  const from = free.length === 0 ? '' : ` on the first free ${ports} from ${Math.min(...free)}`;
+  return `${[...new Set(places)].join(', ')}${from}`;
 }

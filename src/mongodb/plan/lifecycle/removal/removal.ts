@@ -16,7 +16,7 @@ import {
 import { everyMember, pendingOf } from '../../core/state.ts';
 import { serviceHostname } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { foreignVolume, REMOVE_BY_HAND } from '../provisioning/ownership.ts';
+import { foreignVolume, removeByHand } from '../provisioning/ownership.ts';
 
 /** Deletes runtimes, then owned volumes, then secrets, then the state. Failed provisioning does not block it. */
 export const planDeletion: Planner = (input) => {
@@ -128,7 +128,10 @@ function each(
       unreachable(input, member) ??
       (strange === null
         ? null
-        : about({ members: [member.name] }, blocked('OwnershipConflict', 'person', strange, REMOVE_BY_HAND)));
+        : about(
+            { members: [member.name] },
+            blocked('OwnershipConflict', 'person', strange, removeByHand(member)),
+          ));
     if (held !== null) decisions.push(held);
     else steps.push(step(member));
     const help = blockForRetry(input, action, member.name);
@@ -155,6 +158,6 @@ export const waitingToBeRemoved = (input: PlannerInput, { name, host }: MemberSt
   wait(
     'AgentNotConnected',
     soon(input),
-    `host ${host} is not connected; ${name} will be removed when it reconnects`,
+    `${input.observed.capabilities.schedulesMembers ? `the agent of ${name}` : `host ${host}`} is not connected; ${name} will be removed when it reconnects`,
     name,
   );

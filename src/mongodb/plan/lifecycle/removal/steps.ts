@@ -7,6 +7,7 @@ import { everyMember, memberOf, withMember, withoutRetry } from '../../core/stat
 import {
   clusterTarget,
   type Disruption,
+  IRREVERSIBLE,
   memberTarget,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
@@ -25,7 +26,6 @@ import { withoutRuntime } from '../provisioning/runtimes.ts';
 import type { RemovalStep } from './types.ts';
 
 type DeleteRuntime = StepOf<'deleteRuntime'>;
-const IRREVERSIBLE = 'cannot be undone';
 
 export const REMOVAL_STEPS: StepTable<RemovalStep> = {
   setSuspend: {
@@ -53,7 +53,11 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     onCompletion: (state, { member }) => withoutRuntime(withoutRetry(state, 'deploy', member), member),
     predict: (model, { member }, stepId) =>
       withoutService(withFacts(withOperationDone(model, stepId), member, null), 'runtime', member),
-    describe: (step, { state }, batch) => ({ stops: step.member, impact: runtimeImpact(state, batch) }),
+    describe: (step, { state }, batch) => ({
+      stops: step.member,
+      impact: runtimeImpact(state, batch),
+      effect: 'Outage',
+    }),
   },
   deleteVolume: {
     target: memberTarget,
@@ -69,7 +73,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     predict: (model, { member }, stepId) =>
       withoutService(withOperationDone(model, stepId), 'volume', member),
     describe: (_, { state }, batch) => ({
-      impact: IRREVERSIBLE,
+      ...IRREVERSIBLE,
       detail: volumesText(batch.flatMap((step) => memberOf(state, step.member) ?? [])),
     }),
   },
@@ -81,7 +85,7 @@ export const REMOVAL_STEPS: StepTable<RemovalStep> = {
     ...NO_STATE_UPDATES,
     onSuccess: (state) => ({ ...state, secretsDeleted: true }),
     predict: unchanged,
-    describe: () => ({ impact: IRREVERSIBLE }),
+    describe: () => IRREVERSIBLE,
   },
   forget: {
     target: clusterTarget,

@@ -97,7 +97,12 @@ describe('the member', () => {
     f.add('s', 'Waiting', SNAPSHOT);
     expect(backupWarnings(f.scene())).toEqual([]);
     disconnect(f, 2);
-    expect(backupWarnings(f.scene())).toEqual([expect.stringMatching(/^snapshot s .*belay backup create/)]);
+    expect(backupWarnings(f.scene())).toMatchObject([
+      {
+        message: expect.stringMatching(/^snapshot s /),
+        remedies: [{ action: 'CreateBackup', backupType: 'logical' }],
+      },
+    ]);
   });
 
   test('cannot be found for five minutes: BackupReady is False until another backup has succeeded', () => {

@@ -1,12 +1,13 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
 import { formatMoment } from '../../../../base/units.ts';
-import type { Condition, MongoDBStatus, Phase } from '../../../../model/index.ts';
+import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
+import { manual } from '../../../../model/remedy.ts';
 import { snapshotMember } from '../../core/activity/backup.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
+import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { backUpText } from '../../core/remedyScope.ts';
 import {
   backupsOf,
   goodBackups,
@@ -139,9 +140,7 @@ function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['p
   return inventoryOf(input)?.pitr.running === true ? 'Running' : 'Starting';
 }
 
-export function backupCondition(
-  input: PlannerInput,
-): Pick<Condition, 'type' | 'status' | 'reason' | 'message'> {
+export function backupCondition(input: PlannerInput): ConditionDraft {
   const type = 'BackupReady';
   const obstacle =
     unreachableStorage(input) ??
@@ -171,24 +170,33 @@ export function backupCondition(
   return { type, status: 'True', reason: 'Configured', message };
 }
 
-/** No host sees the main storage. Its own status says what to do if it was replaced. */
-function unreachableStorage(input: PlannerInput): Obstacle | null {
-  const obstacle = input.desired.backup && storageObstacle(input, input.desired.backup.storage);
+/** The storage's own message about a missing marker has a command, so it becomes the remedy. */
+function storageNotice(input: PlannerInput, name: string): Notice | null {
+  const obstacle = storageObstacle(input, name);
+  return obstacle?.reason === NOT_MOUNTED
+    ? warning(NOT_MOUNTED, `no host sees the marker file of BackupStorage ${name}`, manual(obstacle.message))
+    : obstacle;
+}
+
+/** No host sees the main storage. */
+function unreachableStorage(input: PlannerInput): Notice | null {
+  const obstacle = input.desired.backup && storageNotice(input, input.desired.backup.storage);
   return obstacle?.reason === NOT_MOUNTED ? obstacle : null;
 }
 
-export const backupWarnings = (input: PlannerInput): readonly string[] => [
+export const backupWarnings = (input: PlannerInput): readonly StatusWarning[] => [
   ...protectionWarnings(input),
   ...encryptionWarnings(input),
 ];
 
-function protectionWarnings(input: PlannerInput): readonly string[] {
+function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
   const { backup, name, deleting } = input.desired;
   if (backup === undefined || deleting !== null) return [];
   if (goodBackups(input).length > 0) return snapshotWarnings(input);
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
-  const command = backUpText(input.desired, prefersSnapshots(input));
-  return [`${name} has no usable backup${unscheduled}; take one with: ${command}`];
+  const backupType = prefersSnapshots(input) ? 'snapshot' : 'logical';
+  const remedy = { action: 'CreateBackup', backupType, description: 'take a backup' } as const;
+  return [warning('NoBackup', `${name} has no usable backup${unscheduled}`, remedy)];
 }
 
 /** The first snapshot for which no member can be locked. */
@@ -199,11 +207,15 @@ function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; r
   return why === null ? null : { backup, why };
 }
 
-function snapshotWarnings(input: PlannerInput): readonly string[] {
+function snapshotWarnings(input: PlannerInput): readonly StatusWarning[] {
   const { name } = stuckSnapshot(input)?.backup ?? {};
   if (name === undefined) return [];
   return [
-    `snapshot ${name} cannot start, and its status says why; take a logical backup with: ${backUpText(input.desired)}`,
+    warning('SnapshotWaiting', `snapshot ${name} cannot start, and its status says why`, {
+      action: 'CreateBackup',
+      backupType: 'logical',
+      description: 'take a logical backup',
+    }),
   ];
 }
 
@@ -215,13 +227,13 @@ function snapshotObstacle(input: PlannerInput): Obstacle | null {
   return { reason: 'SnapshotWaiting', message: `snapshot ${stuck.backup.name} cannot start: ${stuck.why}` };
 }
 
-function policyObstacle(input: PlannerInput): Obstacle | null {
+function policyObstacle(input: PlannerInput): Notice | null {
   const { storage: main = '', schedules = [] } = input.desired.backup ?? {};
   const obstacle =
     configObstacle(input, main) ??
     schedules.flatMap(
       ({ storage = main, type }) =>
-        storageObstacle(input, storage) ??
+        storageNotice(input, storage) ??
         (type === 'snapshot' ? (snapshotRefusal(input, storage) ?? outdatedAgent(input)) : null) ??
         [],
     )[0];

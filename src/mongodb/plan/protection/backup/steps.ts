@@ -9,6 +9,7 @@ import type { Model } from '../../core/prediction/model.ts';
 import {
   alwaysAllowed,
   clusterTarget,
+  IRREVERSIBLE,
   memberTarget,
   NO_CONFLICTS,
   NO_STATE_UPDATES,
@@ -131,7 +132,7 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
         .filter(({ status }) => status.storage === storage)
         .map(({ name }) => name);
       return {
-        impact: 'cannot be undone',
+        ...IRREVERSIBLE,
         detail: `delete the oplog and backups on ${storage}: ${names.join(', ') || 'none'}`,
       };
     },

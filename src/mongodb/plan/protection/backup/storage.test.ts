@@ -108,7 +108,9 @@ describe('a storage with a password', () => {
     expect(f.steps()).toMatchObject([{ kind: 'createBackup', type: 'logical' }]);
     f.storage = { encrypted: true };
     expect(f.steps()).toMatchObject([{ kind: 'createBackup', type: 'snapshot' }]);
-    expect(backupWarnings(f.scene())[0]).toContain('backup create orders --type snapshot');
+    expect(backupWarnings(f.scene())[0]).toMatchObject({
+      remedies: [{ action: 'CreateBackup', backupType: 'snapshot' }],
+    });
   });
 
   test('warns about the oplog, schedules and backups that are not encrypted', () => {

@@ -5,6 +5,11 @@ import { nextCronRun } from '../../core/windows.ts';
 import { timeText } from '../backup/catalog.ts';
 
 export const DRILLS_ANNOTATION = 'belay.dev/drills';
+/** The drill's uid, on its scratch database. Documents cannot set it, so a drill never deletes a user's database. */
+export const SCRATCH_ANNOTATION = 'belay.dev/drill-uid';
+
+export const isScratchDatabase = (annotations: Readonly<Record<string, string>>): boolean =>
+  annotations[SCRATCH_ANNOTATION] !== undefined;
 
 /** The part of the database's status. */
 export function drillSummary(annotations: Readonly<Record<string, string>>): {

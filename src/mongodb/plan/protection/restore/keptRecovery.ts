@@ -1,8 +1,9 @@
 /** Keeps the data from before a restore, and its undo, when the control plane's store is lost or goes back in time. */
-import { belay } from '../../../../base/commandLine.ts';
+
 import { DAY, type Millis, SECOND } from '../../../../base/units.ts';
 import type { DataFacts, KeptNote } from '../../../../protocol/dataDirectory.ts';
 import type { MemberView } from '../../core/interpret.ts';
+import { type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
@@ -130,13 +131,18 @@ export const recreationSteps = ({
     .filter(({ recovered, expired }) => recovered === 'pending' && !expired)
     .map(({ uid, name }) => ({ kind: 'recreateRestore', uid, name }));
 
-export const keptDataWarnings = ({
-  state,
-  desired,
-}: Pick<PlannerInput, 'state' | 'desired'>): readonly string[] =>
+export const keptDataWarnings = ({ state }: Pick<PlannerInput, 'state'>): readonly StatusWarning[] =>
   (state.restore?.kept ?? [])
     .filter(({ unidentified, expired }) => unidentified && !expired)
-    .map(
-      ({ name, until }) =>
-        `the members keep the data from before a restore that the control plane has no record of, until ${formatTime(until)}; to return to it: ${belay(desired.namespace, 'restore', 'undo', name)}; to free the space: ${belay(desired.namespace, 'delete', 'restores', name)}`,
+    .map(({ name, until }) =>
+      warning(
+        'KeptData',
+        `the members keep the data from before a restore that the control plane has no record of, until ${formatTime(until)}`,
+        { action: 'UndoRestore', restore: name, description: 'if the kept data is needed, return to it' },
+        {
+          action: 'DeleteRestore',
+          restore: name,
+          description: 'if the kept data is not needed, free its space',
+        },
+      ),
     );

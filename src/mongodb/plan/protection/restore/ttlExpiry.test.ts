@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import { configInputs } from '../../core/configInputs.ts';
+import { warningText } from '../../core/notices.ts';
 import { finish } from './outcome.ts';
 import { withExpiry, withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
@@ -22,9 +23,11 @@ function inputWith(facts: Partial<MemberFacts>) {
 test('an agent that cannot pause expiry refuses the restore, and is named if it joins later', () => {
   const input = inputWith({ features: [] });
   expect(expiryProblem(input, REQUEST)?.message).toContain('upgrade it');
-  expect(expiryWarnings({ ...input, state: withExpiry(input.state, true, 1) }).join()).toContain(
-    'needs an upgrade',
-  );
+  expect(
+    expiryWarnings({ ...input, state: withExpiry(input.state, true, 1) })
+      .map(warningText)
+      .join(),
+  ).toContain('needs an upgrade');
 });
 
 test('a restore pauses every member before its own steps, and a rollback ends that pause', () => {

@@ -156,7 +156,7 @@ test('A13.3 S4 a volume without the owner marker is not deleted, and the result 
   };
   expect(run(set).at(-1)).toBe('deleteRuntime orders-2');
   expect(endedEarly, 'its process was still to be taken down').toBe(false);
-  const left = 'volume v-orders-2 of orders-2 on host db3 has no readable owner marker, so it is not deleted';
+  const left = 'the volume of orders-2 on host db3 has no readable owner marker, so it is not deleted';
   expect(set.state.ended[0]).toMatchObject({
     state: 'Succeeded',
     message: `orders-3 on host db4 replaced orders-2; ${left}`,
@@ -167,10 +167,8 @@ test('A13.3 S4 a volume without the owner marker is not deleted, and the result 
     ...{ observed: set.reading(), desired: set.desired, state: set.state, plan: decided, now: set.now },
     ...{ warnings: [], before: null },
   });
-  expect([shown.phase, shown.warnings.filter((w) => w.includes('v-orders-2'))]).toEqual([
-    'Ready',
-    [expect.stringContaining(`${left}; inspect the volume`)],
-  ]);
+  expect([shown.phase, shown.warnings.filter((w) => w.includes('orders-2'))]).toEqual(['Ready', [left]]);
+  expect(shown.remedies?.[0]?.description).toContain('inspect volume v-orders-2');
   set.reading = observation;
   expect(run(set, 4)).toEqual(['deleteVolume orders-2']);
   expect(set.state.retired).toBeUndefined();

@@ -10,7 +10,7 @@ import { isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
 import { isHealthy, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
 import { runningWork } from '../../core/operations/running.ts';
-import type { PlannerInput } from '../../core/planner.ts';
+import { type PlannerInput, startAgent } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberFailure, MemberState } from '../../core/types.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
@@ -215,18 +215,13 @@ export function hostRecovery(input: PlannerInput, member: MemberState): readonly
   const { name, host } = member;
   if (host === null || isOnLostHost(input.observed, member)) return [];
   if (capabilitiesOf(input.desired).schedulesMembers)
-    return [
-      {
-        action: 'StartAgent',
-        host,
-        member: name,
-        description: `find out why the agent of ${name} does not run`,
-      },
-      ...memberRecovery(input, name),
-      ...lostPod(input, member, host),
-    ];
-  const start: Remedy = { action: 'StartAgent', host, description: `start host ${host} and its agent` };
-  if (peerInContact(input, member) !== undefined) return [start];
+    return [startAgent(input, host, name), ...memberRecovery(input, name), ...lostPod(input, member, host)];
+  const start = startAgent(input, host, name);
+  // Giving up a host restores no majority, so that choice can wait until the survivors have a primary.
+  const needsMajority = setRecovery(input, member.replicaSet).some(
+    ({ action }) => action === 'ForceReconfig',
+  );
+  if (needsMajority || peerInContact(input, member) !== undefined) return [start];
   return [
     start,
     {

@@ -72,12 +72,11 @@ test('QRM-01 QRM-03 a lost majority is said with who is missing, who is left and
   expect(is.phase).toBe('Degraded');
   const message = is.conditions.find((c) => c.type === 'Blocked')?.message ?? '';
   expect(is.conditions.find((c) => c.type === 'Blocked')?.reason).toBe('QuorumLost');
-  const lost =
-    'orders has lost its majority: orders-2, orders-3, orders-4 not reporting and unreachable, 3 of 5 voters';
+  const lost = 'orders has lost its majority: orders-2, orders-3 and orders-4 unreachable and not reporting';
   expect(message).toContain(lost);
   // The other condition says no more of them than this one.
   expect(is.conditions.find((c) => c.type === 'Ready')?.message).toContain('appear to be stopped');
-  expect(message).toContain('up: orders-1, orders-0; the latest write is on orders-1');
+  expect(message).toContain('The newest surviving data is on orders-1');
   expect(is.blocks).toEqual([
     { reason: 'QuorumLost', replicaSet: 'orders', members: ['orders-2', 'orders-3', 'orders-4'], message },
   ]);
@@ -93,7 +92,7 @@ test('QRM-01 L3 of those that are lost, who is down and who is only not heard of
   play.crash(4);
   play.pass();
   expect(play.status().blocks?.find(({ reason }) => reason === 'QuorumLost')?.message).toContain(
-    'orders-4 down, orders-2, orders-3 not reporting and unreachable, 3 of 5 voters',
+    'orders-4 down, orders-2 and orders-3 unreachable and not reporting',
   );
 });
 

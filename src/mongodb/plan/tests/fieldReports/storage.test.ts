@@ -47,7 +47,7 @@ test('STO-06 a volume is reported before it is full, by name and percent, with w
   expect(tight.conditions.find((c) => c.type === 'DiskSpace')).toMatchObject({
     status: 'False',
     reason: 'Low',
-    message: expect.stringMatching(/^the volume of orders-2 is 93 % full \(of 100 GiB\); free or add/),
+    message: expect.stringMatching(/^the volume of orders-2 is 93 % full \(of 100 GiB\); members stop/),
   });
   const reasons = (before: typeof tight) => eventsFor(before, tight, 0).map((e) => e.reason);
   expect([reasons(roomy), reasons(tight)]).toEqual([['DiskSpaceLow'], []]);
@@ -76,9 +76,7 @@ test('STO-06 S3 all three full: nobody is asked to hand over or restarted, whate
   }
   const almost = filled([1, 1, 1]);
   expect(plan(almost, want, advance(state, want, almost, 0), 0).converged).toBe(true);
-  expect(space(almost)?.message).toMatch(
-    /orders-0 is 99 % full.*orders-1 is 99 % full.*orders-2 is 99 % full/,
-  );
+  expect(space(almost)?.message).toMatch(/orders-0, .*orders-1 and .*orders-2 are 99 % full/);
 });
 
 test('STO-07 the disk with the logs is watched apart from the data volumes', () => {

@@ -1,0 +1,91 @@
+/** Blocks on real servers: one sentence per cause, which stays until the member answers again. */
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Database } from '../../support/database.ts';
+import { dataDirectoryOf, killChild } from '../../support/hosts.ts';
+import { MONGODB_DIR } from '../../support/mongodb.ts';
+import { kill, LONG, lineOf, Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let orders: Database;
+
+beforeAll(async () => {
+  stack = await Stack.up(['--bin-dir', MONGODB_DIR]);
+  orders = new Database(stack, 'orders', {
+    type: 'ReplicaSet',
+    members: 1,
+    maintenance: { interruption: 'Allowed' },
+  });
+  await orders.change({});
+}, LONG);
+afterAll(() => stack?.stop());
+
+/** Restarts the control plane and the agent. */
+async function restartBelay(): Promise<void> {
+  const { process: running, url } = stack.server;
+  await killChild(running);
+  const child = stack.spawn(running.spawnargs.slice(running.spawnargs.indexOf('up')));
+  stack.server = { ...stack.server, process: child };
+  await lineOf(child, url);
+}
+
+/** Any change of the Blocked condition, however brief, would move its transition time. */
+async function diagnosis(): Promise<unknown> {
+  const { conditions, blocks, remedies } = await orders.status();
+  return {
+    blocked: conditions?.find(({ type }) => type === 'Blocked'),
+    blocks,
+    remedies: remedies?.filter(({ action }) => action !== 'StartAgent' && action !== 'DeclareHostLost'),
+  };
+}
+
+async function expectToStay(): Promise<void> {
+  const first = await diagnosis();
+  await restartBelay();
+  // Long enough for several start attempts, and for the status to be written by the new control plane.
+  for (let sample = 0; sample < 100; sample++) {
+    expect(await diagnosis()).toEqual(first);
+    await setTimeout(150);
+  }
+}
+
+test('a refused setting gives one short sentence', { timeout: LONG }, async () => {
+  await orders.apply({ additionalMongodConfig: { setParameter: { transactionLifetimeLimitSeconds: 0 } } });
+  await orders.blocked('SnapshotRejected');
+  const { blocks = [] } = await orders.status();
+  expect(blocks).toMatchObject([
+    { members: ['orders-0'], message: expect.stringMatching(/transactionLifetimeLimitSeconds/) },
+  ]);
+  expect(blocks[0]?.message.length).toBeLessThan(250);
+  await orders.change({ additionalMongodConfig: {} });
+});
+
+test('a frozen member stays blocked through a restart of Belay', { timeout: LONG }, async () => {
+  const pid = orders.pidOf(await orders.member({}))!;
+  kill(pid, 'SIGSTOP');
+  await orders.blocked('MemberUnresponsive');
+  await expectToStay();
+  kill(pid, 'SIGCONT');
+  expect(await orders.ready()).not.toHaveProperty('blocks');
+});
+
+test('damaged files stay diagnosed through start attempts and a restart of Belay', {
+  timeout: LONG,
+}, async () => {
+  const pid = orders.pidOf(await orders.member({}))!;
+  await orders.command({ fsync: 1 });
+  kill(pid, 'SIGSTOP');
+  const file = path.join(dataDirectoryOf(pid), 'WiredTiger.wt');
+  const intact = readFileSync(file);
+  writeFileSync(file, Buffer.alloc(intact.length, 'damage'));
+  kill(pid);
+  expect(await orders.blocked('ProcessFailing')).toMatch(
+    /^orders-0 stopped: the data files are damaged \(WiredTiger\.wt\); .*belay delete mongodb orders/,
+  );
+  await expectToStay();
+  writeFileSync(file, intact);
+  expect(await orders.ready()).not.toHaveProperty('blocks');
+});
