@@ -46,7 +46,7 @@ export interface Situation {
 export function situation(conditions: MemberConditions = {}, count = 3): Situation {
   const want = desired({ namespace: 'shop' }, count);
   const ready = running(want);
-  const initial = initialConfig(ready, want);
+  const initial = initialConfig(ready, want)!;
   const config = {
     ...initial,
     members: initial.members.map((row, i) => ({ ...row, votes: conditions[i]?.votes ?? row.votes })),

@@ -71,7 +71,7 @@ function messageOf(input: Input, phase: Phase, { health, summary }: Assessment):
   if (summary !== null && (phase === 'Degraded' || interrupted || isOnlyMaintenance(health))) return summary;
   const [block] = input.plan.blocks;
   if (block !== undefined)
-    return health.state === 'Healthy' ? `reads and writes work, but ${block.detail}` : block.detail;
+    return health.state === 'Healthy' ? `reads and writes work; ${block.detail}` : block.detail;
   // A failed restore is still cleaning up.
   const hold = phase === 'Failed' || phase === 'Degraded' ? holdOf(input) : undefined;
   return hold?.message ?? activityOf(input.plan) ?? 'waiting';
