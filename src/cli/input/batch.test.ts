@@ -136,3 +136,13 @@ test('delete -f --keep-volumes suspends the database and keeps the other objects
   });
   expect((await cli.belay(['get', 'secrets', '-o', 'name'])).out).toBe('secrets/password\n');
 });
+
+test('a document that is too large is not reported as a problem of its name', async () => {
+  const stdin = set('big').replace(
+    '{name: big}',
+    `{name: big, annotations: {note: ${'x'.repeat(1_500_000)}}}`,
+  );
+  const { code, err } = await cli.belay(['apply', '-f', '-'], { stdin });
+  expect([code, err]).toEqual([4, expect.stringMatching(/larger than|the maximum is/)]);
+  expect(err).not.toContain('metadata.name');
+});

@@ -16,7 +16,7 @@ export const UNRESPONSIVE_LIMIT: Millis = 20 * SECOND;
 /** A process that has never answered may be recovering from its journal. */
 const STARTUP_LIMIT: Millis = 15 * MINUTE;
 
-const FROZEN = `running, but no response for over ${formatDuration(UNRESPONSIVE_LIMIT)}`;
+const FROZEN = `the process runs but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`;
 
 type Members = Pick<PlannerInput, 'state' | 'all'>;
 

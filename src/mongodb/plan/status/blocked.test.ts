@@ -40,7 +40,7 @@ test('members with one cause share a block and a log, and the condition counts t
     {
       reason: 'ProcessFailing',
       members: ['orders-4', 'orders-5'],
-      message: 'orders-4 and orders-5: a fatal error occurred',
+      message: 'on orders-4 and orders-5, a fatal error occurred',
     },
     {
       reason: 'ProcessFailing',
@@ -48,10 +48,18 @@ test('members with one cause share a block and a log, and the condition counts t
       message: 'orders-6 stopped: the data files are damaged',
     },
   ]);
-  expect(blockedMessage(status)).toBe('orders-4 and orders-5: a fatal error occurred (and 1 other problem)');
+  expect(blockedMessage(status)).toBe(
+    'on orders-4 and orders-5, a fatal error occurred (and 1 other problem)',
+  );
   expect(actions(status).filter((action) => action === 'ReadLogs')).toHaveLength(2);
   expect(actions(status).filter((action) => action === 'ResyncMember')).toHaveLength(3);
   expect(JSON.stringify({ ...status, remedies: [] })).not.toMatch(/belay [a-z]/);
+});
+
+test('a lost majority has no general advice beside that for each lost member', () => {
+  const status = history(3)({ 1: DAMAGED, 2: DAMAGED });
+  expect(status.blocks?.map(({ reason }) => reason)).toEqual(['ProcessFailing', 'QuorumLost']);
+  expect(actions(status)).toEqual(['ReadLogs', 'ForceReconfig']);
 });
 
 test.each([

@@ -149,11 +149,20 @@ export function remediesStatus(
   return remedies.length === 0 ? {} : { remedies };
 }
 
+/** A lost majority needs no general advice if each lost member has a block of its own. */
+function withoutGeneralAdvice(problem: Problem, _: number, all: readonly Problem[]): Problem {
+  const hasOwn = (name: string): boolean =>
+    all.some((other) => other !== problem && other.members?.includes(name));
+  return problem.by === 'QuorumLost' && problem.members?.every(hasOwn)
+    ? { ...problem, remedies: problem.remedies.filter(({ action }) => action !== 'Manual') }
+    : problem;
+}
+
 function urgentRemedies(input: StallInput, phase: Phase, health: Health): readonly RemedySource[] {
   const settled = phase === 'Ready' || phase === 'Suspended';
   const known = [
     ...(settled ? [] : [...silentAgents(input), ...fullDisks(input)]),
-    ...blockingProblems(input),
+    ...blockingProblems(input).map(withoutGeneralAdvice),
   ];
   if (known.some(({ remedies }) => remedies.length > 0)) return known;
   const first = firstRemedy(

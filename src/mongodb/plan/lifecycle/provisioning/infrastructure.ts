@@ -300,7 +300,7 @@ function starting(
   if (facts === null) {
     const where = onHost(input, member);
     const detail = `the state of ${name} is unknown: no agent${where} reports it${absenceNote(input, view)}`;
-    const cause = `no report from the agent${where}`;
+    const cause = `the agent${where} does not report`;
     return [block, { ...wait('AgentNotConnected', soon(input), detail, name), cause }];
   }
   if (expired) return [wait('ProcessStarting', soon(input), `the certificate of ${name} has expired`, name)];
@@ -382,7 +382,9 @@ function failureBlock(
   const refused = `${name}${where} was not started: ${message}`;
   const help = code === undefined ? null : blockForFailure(input, code, name, refused);
   if (help !== null)
-    return help.kind === 'blocked' ? { cause: `not started${where}: ${message}`, ...help } : help;
+    return help.kind === 'blocked'
+      ? { cause: `the process was not started${where}: ${message}`, ...help }
+      : help;
   if (!failure.persistent || cause === 'Unresponsive') return null;
   const stopped = (by: BlockReason, ...advice: Block['advice']): Block =>
     about(

@@ -22,17 +22,20 @@ export function grouped<T extends Problem>(problems: readonly T[]): readonly T[]
 function merged<T extends Problem>(group: readonly [T, ...T[]]): T {
   const [first] = group;
   if (group.length === 1) return first;
-  const members = [...new Set(group.flatMap(({ members = [] }) => members))];
+  const members = [...new Set(group.flatMap(({ members = [] }) => members))].sort(byIndex);
   const isShared = first.cause !== undefined && members.length > 1;
   return {
     ...first,
     members,
-    detail: isShared ? `${formatList(members)}: ${first.cause}` : first.detail,
+    detail: isShared ? `on ${formatList(members)}, ${first.cause}` : first.detail,
     remedies: group
       .flatMap(({ remedies }) => remedies)
       .filter((remedy, i, all) => all.findIndex((other) => serves(other, remedy)) === i),
   };
 }
+
+/** orders-2 comes before orders-10. */
+const byIndex = (a: string, b: string): number => a.length - b.length || (a < b ? -1 : 1);
 
 /** One member's log shows a shared cause. */
 const serves = (one: Remedy, other: Remedy): boolean =>
