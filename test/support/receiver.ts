@@ -1,4 +1,4 @@
-/** A webhook receiver on loopback. */
+/** A webhook receiver on loopback, or on the address at which the pods of the test cluster reach their node. */
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -19,15 +19,15 @@ export interface Receiver {
   close(): Promise<void>;
 }
 
-export async function startReceiver(): Promise<Receiver> {
+export async function startReceiver(address = '127.0.0.1'): Promise<Receiver> {
   const server = createServer(async (request, response) => {
     const { status, headers } = receiver.answer;
     receiver.requests.push({ status, headers: request.headers, body: (await json(request)) as Notification });
     response.writeHead(status, headers).end(request.url);
   });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+  await once(server.listen(0, address), 'listening');
   const receiver: Receiver = {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/hooks/${URL_SECRET}`,
+    url: `http://${address}:${(server.address() as AddressInfo).port}/hooks/${URL_SECRET}`,
     requests: [],
     answer: { status: 200 },
     close: () =>

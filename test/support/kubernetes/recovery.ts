@@ -32,12 +32,13 @@ export const s3Keys = ({ accessKeyId, secretAccessKey }: TestS3): object => ({
   stringData: { accessKeyId, secretAccessKey },
 });
 
-export const s3Storage = ({ bucket, endpointUrl }: TestS3): object =>
+export const s3Storage = ({ bucket, endpointUrl }: TestS3, fields: object = {}): object =>
   resource('BackupStorage', 'main', {
     type: 'S3',
     bucket,
     endpointUrl,
     credentialsSecretRef: { name: 's3-keys' },
+    ...fields,
   });
 
 /** Runs a command as pasted into a POSIX shell. */
