@@ -17,6 +17,8 @@ export interface MemberCondition {
   readonly lagMillis?: number;
   readonly votes?: 0;
   readonly locked?: boolean;
+  /** Its agent cannot read the replica set configuration. */
+  readonly loggedOut?: boolean;
   readonly replication?: ReplicationFacts;
   readonly persisted?: Partial<MemberState>;
 }
@@ -77,6 +79,7 @@ export function situation(conditions: MemberConditions = {}, count = 3): Situati
       usersExist: true,
       authenticated: true,
       ...(replication && { replication }),
+      ...(conditions[i]?.loggedOut && { config: null, peers: [], authenticated: null }),
     });
     return process === undefined ? report : { ...report, process, database: null };
   };

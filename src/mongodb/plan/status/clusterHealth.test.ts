@@ -57,6 +57,16 @@ test.each(CASES)('L6 %j of %i members: %s', (conditions, count, expected, messag
   expect([`${status.phase} ${health.state} ${health.writes}`, status.message]).toEqual([expected, message]);
 });
 
+test('a configuration that the agents have not read yet is no lost majority', () => {
+  const out = { loggedOut: true };
+  const healthOf = (conditions: MemberConditions, count: number) =>
+    statusOf(situation(conditions, count)).health;
+  expect(healthOf({ 0: out }, 1)).toMatchObject({ state: 'Healthy', writes: 'Available' });
+  expect(healthOf({ 0: out, 1: out, 2: out }, 3)).toMatchObject({ writes: 'Available' });
+  expect(healthOf({ 0: out }, 3)).toMatchObject({ writes: 'Available' });
+  expect(healthOf({ 0: { ...out, ...ELECTING } }, 1)).toMatchObject({ state: 'Unknown' });
+});
+
 test('problems name their members once, and the lock that explains them', () => {
   const lock = { task: 'kernel', owner: 'ops' };
   expect(statusOf(situation({ 0: LOCKED, 1: LOCKED })).health).toMatchObject({

@@ -89,7 +89,8 @@ function rowOf(
 export function serviceOf(set: ServingSet): Service {
   const { views, model } = set;
   const config = views[0] && latestConfigOf(views[0], views);
-  if (!config || !views.some(isReporter)) return withoutReports(set);
+  if (!views.some(isReporter)) return withoutReports(set);
+  if (!config) return withoutConfig(views);
   const witness = witnessOf(views);
   // The model lists the members in the order of the configuration.
   const rows = config.members.flatMap((entry, i) => {
@@ -107,6 +108,12 @@ function withoutReports({ views, shared }: ServingSet): Service {
     ? { reads: 'Unknown', writes: 'Unknown', outage: 'NotObserved' }
     : { reads: 'Unavailable', writes: 'Unavailable', outage: 'MajorityLost' };
 }
+
+/** An agent that has not logged in yet, as just after the users are created, knows only its member's state. */
+const withoutConfig = (views: readonly MemberView[]): Service =>
+  primaryOf(views) === null
+    ? { reads: 'Unknown', writes: 'Unknown', outage: 'NotObserved' }
+    : { reads: 'Available', writes: 'Available', inferred: true };
 
 const isStuck = ({ database }: NonNullable<MemberView['facts']>): boolean =>
   database?.kind === 'unreachable' && database.stuck === true;
