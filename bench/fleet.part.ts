@@ -1,6 +1,7 @@
 /**
- * The played fleet's world: hosts, clusters of three members spread over them, one user each. Everything follows from the
- * size and the uids the store gave, so that the control plane's record and the played agents tell the same story.
+ * The fake fleet: hosts, and three-member databases with one user each. Everything is derived from the size and the
+ * uids, so that the stored state matches the fake agents' reports. As after an upgrade from 0.1.0, the databases
+ * share the control-plane CA.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -27,10 +28,10 @@ export interface FleetSize {
 }
 
 export const MEMBERS = 3;
-/** Objects made at once: the store syncs once for many. */
+/** Concurrent writes, which the store commits together. */
 const AT_ONCE = 128;
 
-/** What the player needs to be the agents of all hosts. */
+/** The input of the fake agents. */
 export interface FleetFile {
   readonly urls: readonly string[];
   readonly size: FleetSize;
@@ -44,7 +45,7 @@ export interface FleetFile {
 
 export const hostName = (index: number): string => `host-${String(index).padStart(4, '0')}`;
 export const clusterName = (index: number): string => `c${String(index).padStart(5, '0')}`;
-/** Members of a cluster are on different hosts, and every host carries as many. */
+/** A cluster's members are on different hosts, and all hosts have equally many. */
 export const hostOf = ({ hosts }: FleetSize, cluster: number, member: number): number =>
   (cluster * MEMBERS + member) % hosts;
 
@@ -65,7 +66,7 @@ export const userDocument = (
 
 // ── one cluster ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The record of a running cluster: placed, initiated, with all its users. */
+/** The state of a running cluster: placed, initiated and with all its users. */
 export function recordOf(size: FleetSize, cluster: number, want: Desired): State {
   const state = running(want);
   const members = state.members.map((member, i) => {
@@ -77,7 +78,7 @@ export function recordOf(size: FleetSize, cluster: number, want: Desired): State
   return { ...state, members };
 }
 
-/** What agents report of the members of a running cluster; the first one is primary. */
+/** The agents' reports of a running cluster. The first member is the primary. */
 export function itemsOf(state: State, want: Desired): readonly MemberItem[] {
   const { members } = seen(state, want, ['PRIMARY', 'SECONDARY', 'SECONDARY'], {
     setName: want.name,
@@ -109,10 +110,7 @@ export const clusterSpec = (): unknown => admitted(replicaSet('c', { version: DE
 
 // ── the store ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/**
- * Puts the fleet into the store of a control plane that is stopped: objects, records, and the secrets that a change of a
- * user needs. Identities of the agents are signed by its authority.
- */
+/** Writes the objects, states and secrets to a stopped control plane's store, and signs the agents' certificates. */
 export async function fillStore(
   dataDir: string,
   size: FleetSize,
@@ -188,7 +186,7 @@ async function fillUser(
   return { uid, username, db, hash: userHash(declared, { state, desired: want }) };
 }
 
-/** Calls for 0 to count - 1, many at once, results in order. */
+/** Calls `call` concurrently for 0 to count - 1, and returns the results in order. */
 async function each<T>(count: number, call: (index: number) => Promise<T>): Promise<readonly T[]> {
   const results: T[] = new Array(count);
   let next = 0;
@@ -202,7 +200,7 @@ async function each<T>(count: number, call: (index: number) => Promise<T>): Prom
   return results;
 }
 
-/** Where the player reads it. */
+/** Returns the path of the file for the fake agents. */
 export function writeFleet(dir: string, fleet: FleetFile): string {
   const file = path.join(dir, 'fleet.json');
   writeFileSync(file, JSON.stringify(fleet), { mode: 0o600 });

@@ -1,4 +1,4 @@
-/** What the record learns of its members from a reading, and what it must not. */
+/** How an observation updates the state of members. */
 import { expect, test } from 'vitest';
 import { desired, placed, running, seen } from '../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../test/support/plan/play.ts';
@@ -31,7 +31,7 @@ const pending = (action: PendingOperation['action']): PendingOperation => ({
 const stages = (state: State): readonly string[] => state.members.map((m) => m.stage);
 const third = (state: State): MemberState => memberOf(state, 'orders-2') as MemberState;
 
-test('A6.7 A9.1 A8.1 of a runtime that was taken away, or has vanished, nothing is remembered but its volume; its port where a set knows it', () => {
+test('A6.7 A9.1 A8.1 of a removed or lost runtime, only the volume is remembered, and the port if its set uses it', () => {
   const before = { unanswered: [7], deployedVersion: '8.0.32-14', port: 27019 };
   for (const [make, port] of [
     [running, 27019],
@@ -61,7 +61,7 @@ test('A6.7 A9.1 A8.1 of a runtime that was taken away, or has vanished, nothing 
     };
     const vanished = advance(had, d, unheard as Observed, 1);
     expect(third(vanished), make.name).toMatchObject({ stage: 'planned', ...gone, port });
-    // What is under way for it tells by itself how it ended.
+    // Its pending operation reports its own outcome.
     const busy = advance({ ...had, pending: [pending('upgrade')] }, d, unheard as Observed, 1);
     expect(third(busy), make.name).toMatchObject({
       serviceId: third(had).serviceId,
@@ -70,7 +70,7 @@ test('A6.7 A9.1 A8.1 of a runtime that was taken away, or has vanished, nothing 
   }
 });
 
-/** The third member says that it is in no set, and the primary does not list it. */
+/** The third member reports no set, and the primary does not list it. */
 function removed(state: State): Observed {
   const o = seen(state, d, HEALTHY);
   const members = o.members.map((m) => {
@@ -83,7 +83,7 @@ function removed(state: State): Observed {
   return { ...o, members };
 }
 
-test('S1 A13.3 A9.1 left out of its set comes back like a new one, with nothing of how it kept up before; not while it leaves, is replaced, or its set is being made', () => {
+test('S1 A13.3 A9.1 a member outside its set rejoins as new, unless it is leaving, replaced or not yet initiated', () => {
   const after = (state: State): MemberState => third(advance(state, d, removed(state), 1));
   const known = withMember(running(d), 'orders-2', { caughtUpSince: 5 });
   expect(after(known)).toMatchObject({ stage: 'healthy', caughtUpSince: null });
@@ -103,14 +103,14 @@ test('S1 A13.3 A9.1 left out of its set comes back like a new one, with nothing 
   expect(after({ ...state, members: [...state.members, substitute] }).stage).toBe('active');
 });
 
-test('A6.3 S1 who has its vote is a full member, and nothing of how it got it is kept', () => {
+test('A6.3 S1 a member with its vote becomes a full member, and its joining state is cleared', () => {
   const joining = { stage: 'syncing', caughtUpSince: 5, voteSent: true } as const;
   const state = withMember(running(d), 'orders-2', joining);
   const learnt = third(advance(state, d, seen(state, d, HEALTHY), 1));
   expect(learnt).toMatchObject({ stage: 'active', caughtUpSince: null, voteSent: false });
 });
 
-test('A9.1 S2 who is back with what it was given last has no open answers left', () => {
+test('A9.1 S2 a member that runs its last config has no unanswered configs', () => {
   const state = withMember(running(d), 'orders-2', {
     stage: 'reloading',
     unanswered: [2],
@@ -123,7 +123,7 @@ test('A9.1 S2 who is back with what it was given last has no open answers left',
   expect(third(advance(state, d, { ...o, members }, 1))).toMatchObject({ stage: 'active', unanswered: [] });
 });
 
-test('DEL-04 A14.3 a set that is being deleted neither grows nor shrinks, and nobody is called back', () => {
+test('DEL-04 A14.3 a set that is being deleted does not scale, and recalls no leaving member', () => {
   const deleting = { deleting: { keepVolumes: false } };
   const after = (want: Desired, state = running(d)) =>
     stages(advance(state, want, seen(state, d, HEALTHY), 1));
@@ -137,7 +137,7 @@ test('DEL-04 A14.3 a set that is being deleted neither grows nor shrinks, and no
   ]);
 });
 
-test('A14.2 A6.4 going to sleep calls back who was to leave, and changes nothing of who restarts', () => {
+test('A14.2 A6.4 a suspension recalls leaving members, and leaves restarting ones unchanged', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'removing' });
   play.state = withMember(play.state, 'orders-1', { stage: 'reloading', unanswered: [9] });
@@ -145,7 +145,7 @@ test('A14.2 A6.4 going to sleep calls back who was to leave, and changes nothing
   expect(stages(asleep)).toEqual(['active', 'reloading', 'active']);
 });
 
-test('S1 A6.4 nobody is let go while a runtime of the set is being taken away', () => {
+test('S1 A6.4 no member is removed while a runtime of the set is being deleted', () => {
   const state = { ...running(d), pending: [pending('deleteRuntime')] };
   const fewer = desired({}, 1);
   const running1 = { s: { kind: 'running', detail: '' } } as const;
@@ -172,7 +172,7 @@ test('L1 A6.4 one that is to restart and is not well may leave at once', () => {
   ]);
 });
 
-/** orders-2 under way, as the given reading shows it. */
+/** orders-2 in the middle of a change, as the given observation shows it. */
 function stageAfter(stage: 'reloading' | 'upgrading', change: (o: Observed) => Observed): string | undefined {
   const base = running(d);
   const activated = { ...base.members[2]!.activated!, configVersion: 2 };
@@ -235,7 +235,7 @@ test('A9.1 a new goal gets a new version, the same one keeps it', () => {
   expect(advance(changed, desired({ mongodConfig: { a: 1 } }), o, 0).configVersion).toBe(2);
 });
 
-test('an unchanged world gives the same record back, so that nothing is written', () => {
+test('an unchanged observation returns the same state, so that nothing is written', () => {
   const o = seen(running(d), d, HEALTHY);
   const state = advance(running(d), d, o, 0);
   expect(advance(state, d, o, 1_000)).toBe(state);

@@ -48,10 +48,10 @@ export interface Bench {
   readonly agents: AgentServer;
   readonly ca: TestCa;
   readonly dataDir: string;
-  /** What an agent in another process needs to know. */
+  /** The settings of an agent in another process. */
   readonly url: string;
   agent: RunningAgent;
-  /** Starts the agent again after its end; what is reported from then on is this one's. */
+  /** Restarts the agent after it has ended. Later reports come from the new process. */
   startAgent(): Promise<void>;
   operate(operation: HostOperation): Promise<Readonly<Record<string, string | number>>>;
   close(): Promise<void>;
@@ -254,7 +254,7 @@ export const configOf = (...members: readonly TestMember[]) => ({
   })),
 });
 
-/** What reconciliation brings to a new set. */
+/** The steps that a reconcile runs on a new set. */
 export const systemUsers = (): Extract<MemberCommand, { kind: 'reconcileUsers' }> => ({
   kind: 'reconcileUsers',
   as: login('userAdmin'),

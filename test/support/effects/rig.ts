@@ -67,7 +67,7 @@ export function makeRig(hosts: readonly string[] = ['db1', 'db2', 'db3']): Rig {
   return { clock, store, fleet, start };
 }
 
-/** One authority for all rigs, and equal requests get equal certificates: making keys is what takes time here. */
+/** All rigs share one CA and equal requests share a certificate, because generating keys is slow. */
 let authority: Promise<CertificateAuthority> | null = null;
 const issued = new Map<string, Promise<IssuedCertificate>>();
 /** How often each was asked for in one rig: the next is another one. */

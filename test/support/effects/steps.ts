@@ -1,4 +1,4 @@
-/** Single steps of the provider: agents and platform that answer as told, and all that was said to them. */
+/** Runs single steps of the provider against scripted agents and a scripted platform, and records their calls. */
 import { randomBytes } from 'node:crypto';
 import type { Precondition } from '../../../src/channel/agents.ts';
 import { Informer } from '../../../src/engine/informer.ts';
@@ -39,7 +39,7 @@ export const refused = (kind: 'credentials' | 'transient' | 'permanent'): Comman
   class: kind,
 });
 
-/** One cluster whose members are placed, agents that answer as told, and all that was said to them. */
+/** One cluster with placed members, scripted agents and their recorded calls. */
 export async function scene(
   answer: (command: MemberCommand) => CommandOutcome | Promise<CommandOutcome> = () => DONE,
   over: Partial<Platform> = {},

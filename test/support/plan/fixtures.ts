@@ -1,4 +1,4 @@
-/** Small worlds for the tests of this room. */
+/** Specs, states and observations for the planner's tests. */
 
 import { DAY } from '../../../src/base/units.ts';
 import { configFingerprint, goalOf } from '../../../src/mongodb/plan/core/configInputs.ts';
@@ -144,7 +144,7 @@ export const facts = (
   volume: null,
 });
 
-/** A reading of members in the given states; null: not connected. An initiated set when any state is beyond STARTUP. */
+/** An observation of members in these states; null is disconnected. Any state beyond STARTUP initiates the set. */
 export function seen(
   state: State,
   want: Desired,
@@ -188,7 +188,7 @@ export function seen(
   });
 }
 
-/** A sharded cluster as wanted: two shards of three, three config servers, two routers unless said otherwise. */
+/** A sharded spec. By default: two shards of three members, three config servers and two routers. */
 export const sharded = (
   change: Partial<Desired> = {},
   counts: {
@@ -230,7 +230,7 @@ export const requested = (spec: OperationRequest['spec']): OperationRequest => (
   cancelRequested: false,
 });
 
-/** What marks a service as this member's. */
+/** The owner marker of this member's services. */
 export const markerOf = (clusterUid: string, member: string): OwnerMarker => ({
   installation: 'i',
   clusterUid,

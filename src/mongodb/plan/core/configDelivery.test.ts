@@ -24,7 +24,7 @@ function begun(change: Partial<Desired> = {}) {
 test('S2 A3.1 whose config was sent without an answer is given one again before another member is touched', () => {
   const { play, wanted, step, sent } = begun();
   const state = applyOutcome(sent, step, 's1', UNKNOWN, 16_000);
-  // It looks as before: healthy, with what it had. It may be on its way down all the same.
+  // It still looks healthy on its old config, but may be about to restart.
   const later = advance(state, wanted, play.reading(), 20_000);
   expect(later.members.find((m) => m.name === step.member)?.stage).toBe('reloading');
   expect(plan(play.reading(), wanted, later, 20_000).act?.steps).toMatchObject([
@@ -32,7 +32,7 @@ test('S2 A3.1 whose config was sent without an answer is given one again before 
   ]);
 });
 
-test('S2 CFG-01 such a member comes before a primary that is to be hidden and hands over for that', () => {
+test('S2 CFG-01 such a member comes before the step-down of a primary that is to be hidden', () => {
   const { play, wanted, step, sent } = begun();
   const state = applyOutcome(sent, step, 's1', UNKNOWN, 16_000);
   const members = wanted.members.map((m, i) => (i === 0 ? { ...m, hidden: true, priority: 0 } : m));
@@ -41,12 +41,12 @@ test('S2 CFG-01 such a member comes before a primary that is to be hidden and ha
   expect(plan(play.reading(), hidden, later, 20_000).act?.steps).toMatchObject([
     { kind: 'reload', member: step.member },
   ]);
-  // Whoever has had what it was sent holds nobody up.
+  // A member that has applied its config delays no other.
   const had = withMember(later, step.member, { stage: 'active', unanswered: [] });
   expect(plan(play.reading(), hidden, had, 20_000).act?.steps).toMatchObject([{ kind: 'stepDown' }]);
 });
 
-test('S2 A9.1 the same when what was sent is not wanted any more, and when the control plane died before it heard', () => {
+test('S2 A9.1 the same if the sent config is obsolete, or the control plane crashed before the response', () => {
   const { play, sent, step } = begun();
   const before = desired({ generation: 3 });
   const later = advance(sent, before, play.reading(), 20_000);
@@ -54,7 +54,7 @@ test('S2 A9.1 the same when what was sent is not wanted any more, and when the c
   expect(next).toMatchObject({ kind: 'rotateCertificate', member: step.member });
 });
 
-test('S2 A9.1 who says that it has what it was sent is given the same again, so that it is known what it runs with', () => {
+test('S2 A9.1 a member that reports the sent config gets it again, so that its config is known', () => {
   const { play, wanted, step, sent } = begun();
   const took = tookIt(play, step);
   const later = advance(sent, wanted, took, 20_000);
@@ -69,7 +69,7 @@ test('S2 A9.1 who says that it has what it was sent is given the same again, so 
   });
 });
 
-test('S15 A9.1 who took what nobody wants any more is given what is wanted, also when it does not come up with it', () => {
+test('S15 A9.1 a member that applied an obsolete config gets the current one, even if it fails to start', () => {
   const { play, sent, step } = begun();
   const before = desired({ generation: 3 });
   for (const down of [false, true]) {
@@ -84,7 +84,7 @@ test('S15 A9.1 who took what nobody wants any more is given what is wanted, also
   }
 });
 
-test('A3.1 what was refused before it was sent leaves its member as it was', () => {
+test('A3.1 a config that was refused before sending leaves the member unchanged', () => {
   const { play, wanted, step, sent } = begun();
   const later = advance(cancelStep(sent, step, 's1'), wanted, play.reading(), 2000);
   expect(later.members.find((m) => m.name === step.member)).toMatchObject({
@@ -93,7 +93,7 @@ test('A3.1 what was refused before it was sent leaves its member as it was', () 
   });
 });
 
-test('A3.1 S2 what was sent before and never answered is not forgotten when something later is refused', () => {
+test('A3.1 S2 an unanswered config is remembered when a later one is refused', () => {
   const { step, sent } = begun();
   const again = { ...step, configVersion: step.configVersion + 1 };
   const twice = startStep(sent, again, 's2', 2000);
@@ -102,7 +102,7 @@ test('A3.1 S2 what was sent before and never answered is not forgotten when some
     expect(memberOf(after, step.member)?.unanswered).toEqual([step.configVersion]);
 });
 
-test('S15 STK-11 before a set is initiated too: who may have taken another configuration is given the wanted one', () => {
+test('S15 STK-11 before initiation too, a member that may have another config gets the current one', () => {
   const want = desired();
   const state = advance(placed(want), want, seen(placed(want), want, ['STARTUP', 'STARTUP', 'STARTUP']), 1);
   const step = { kind: 'publish', member: 'orders-2', configVersion: 2 } as const;
@@ -117,7 +117,7 @@ test('S15 STK-11 before a set is initiated too: who may have taken another confi
   expect(publishes(cancelStep(sent, step, 's1'))).not.toContain('publish orders-2');
 });
 
-test('S2 A9.1 one that did not take what nobody wants any more is not restarted where it takes certificates online; where it cannot, or is down, it is', () => {
+test('S2 A9.1 a member that missed an obsolete config restarts only if it is down or cannot reload certificates', () => {
   const back = desired({ generation: 3 });
   const next = (play: Play, state: State) =>
     plan(play.reading(), back, advance(state, back, play.reading(), 20_000), 20_000).act?.steps[0];
@@ -137,7 +137,7 @@ test('S2 A9.1 one that did not take what nobody wants any more is not restarted 
   };
   const refused = { ...plain.sent, retries: [{ ...retry, member: plain.step.member }] };
   expect(next(plain.play, refused)).toMatchObject({ kind: 'reload', member: plain.step.member });
-  // Of one that nobody reports nothing is done.
+  // A member without a report is left alone.
   const away = begun();
   away.play.lose('db3');
   expect(next(away.play, away.sent)).toBeUndefined();
@@ -152,7 +152,7 @@ test('A8.1 S2 one whose answer is open and that is to have another binary gets t
   ]);
 });
 
-/** Its agent says that it has what it was sent. */
+/** Its agent reports the config that was sent. */
 function tookIt(play: Play, { member, configVersion }: { member: string; configVersion: number }): Observed {
   const read = play.reading();
   const members = read.members.map((m) =>
@@ -184,13 +184,13 @@ test('S6 INI-07 whose initiation was not answered is asked again himself, whatev
   expect(guard(other, seen(sent, changed, up), changed, again, 20_000)).toMatchObject({
     reason: 'AlreadyInitiated',
   });
-  // Refused for good, anybody may be asked.
+  // After a permanent refusal, any member can be next.
   const refused = { kind: 'failed', code: 'X', message: 'no', retry: 'later' } as const;
   const free = applyOutcome(sent, step, 's1', refused, 2);
   expect(free.replicaSets[0]).toMatchObject({ initiating: false, initiatedVia: null });
 });
 
-test('S3 L1 one whose answer is open and that has been elected since hands over before it is given it again', () => {
+test('S3 L1 a member with an unanswered config that became primary steps down before it is resent', () => {
   const { play, wanted, step, sent } = begun();
   const state = applyOutcome(sent, step, 's1', UNKNOWN, 16_000);
   play.states = ['SECONDARY', 'SECONDARY', 'PRIMARY'];

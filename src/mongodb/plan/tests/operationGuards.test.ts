@@ -1,4 +1,4 @@
-/** What operations, replacements and rotations brought to the guard. */
+/** The guards of operations, replacements and rotations. */
 import { expect, test } from 'vitest';
 import { desired, host, observed, running, seen, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
@@ -54,7 +54,7 @@ test('QRM-03 S5 a forced step is refused for another operation than the one it w
   expect(reasonOf(step, { ...state, operation }, o, play.desired)).toBe('NotAcknowledged');
   const later = { ...step, config: { ...step.config, version: step.config.version + 1 } };
   expect(reasonOf(later, state, o, play.desired)).toBe('Stale');
-  // Whoever answers stays, the one with the newest write above all.
+  // Every member that responds stays, above all the one with the newest write.
   for (const { host } of step.config.members.filter((row) => row.votes === 1)) {
     const members = step.config.members.filter((row) => row.host !== host);
     const less = { ...step, config: { ...step.config, members } };
@@ -62,7 +62,7 @@ test('QRM-03 S5 a forced step is refused for another operation than the one it w
   }
 });
 
-test('S3 S5 A13.3 a reconfiguration never drops the primary of now and never gives an eighth vote', () => {
+test('S3 S5 A13.3 a reconfiguration never removes the current primary or grants an eighth vote', () => {
   const without = new Play(d);
   const base = { kind: 'reconfig', replicaSet: 'orders', via: 'orders-0', change: '' } as const;
   const two = { ...without.config, version: 2, members: without.config.members.slice(1) };
@@ -90,7 +90,7 @@ function certified(notAfter: number): State {
   };
 }
 
-test('A9.4 S2 a certificate is taken online by a member that runs, beside nobody under way and among healthy peers, unless it has run out', () => {
+test('A9.4 S2 an online certificate change needs a running member and idle, healthy peers, unless it has expired', () => {
   const step: Step = { kind: 'rotateCertificate', member: 'orders-2', configVersion: 2 };
   const state = certified(9_000);
   expect(reasonOf(step, state)).toBeNull();
@@ -127,7 +127,7 @@ test('CRD-11 passwords are given in a config in which nothing else is new: neith
   expect(reasonOf(step, goes)).toBe('OperationPending');
 });
 
-test('S7 FCV is raised to nothing but what the running operation asks for', () => {
+test('S7 FCV is raised only to the version that the running operation requests', () => {
   const state = {
     ...running(d),
     operation: runs({ kind: 'RaiseFCV', version: '8.0', told: [] }, 'RaiseFCV'),
@@ -137,7 +137,7 @@ test('S7 FCV is raised to nothing but what the running operation asks for', () =
   expect(reasonOf({ ...step, version: '8.1' }, state)).toBe('Stale');
 });
 
-test('A14.3 S4 neither record nor a member’s volume goes while something of it is left, and a suspension is not set on what is being deleted', () => {
+test('A14.3 S4 state and volumes outlast their members, and a deleted cluster is not suspended', () => {
   const deleting = desired({ deleting: { keepVolumes: false } });
   const base = running(d);
   const members = base.members.map((m) => ({ ...m, serviceId: null }));
@@ -176,7 +176,7 @@ test('A8.3 S14 no member of a set is taken down before the balancer was stopped;
   const reload = (member: string): Step => ({ kind: 'reload', member, configVersion: 2 });
   expect(reasonOf(reload(shard), state, observation, want)).toBe('BalancerRuns');
   expect(reasonOf(reload(router), state, observation, want)).not.toBe('BalancerRuns');
-  // A stop that nobody has answered yet is none.
+  // An unanswered stop does not count.
   const asked = { ...state, balancer: { wasEnabled: true, confirmed: false } };
   expect(reasonOf(reload(shard), asked, observation, want)).toBe('BalancerRuns');
   const rests = { ...state, balancer: { wasEnabled: true, confirmed: true } };

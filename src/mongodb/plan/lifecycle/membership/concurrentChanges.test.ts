@@ -1,4 +1,4 @@
-/** Members that come and go while something else happens: what the deterministic world found. */
+/** Members that join and leave during other changes. The simulation found these cases. */
 import { expect, test } from 'vitest';
 import { desired, markerOf, ref, requested, serviceOf } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
@@ -29,7 +29,7 @@ const reconfigTo = (play: Play, members: readonly ConfigMember[]) =>
     change: '',
   }) as const;
 
-test('L1 A6.3 A6.2 an only member that is to be hidden waits until those who could lead have their votes', () => {
+test('L1 A6.3 A6.2 an only member is hidden only after electable members have their votes', () => {
   const play = new Play(desired({}, 1));
   play.desired = desired({ members: [hidden, ...desired({}, 2).members], generation: 2 });
   const lines = play.toTheEnd().filter((line) => !line.startsWith('wait'));
@@ -40,7 +40,7 @@ test('L1 A6.3 A6.2 an only member that is to be hidden waits until those who cou
   expect(handsOver).toBeGreaterThan(votes);
 });
 
-test('L3 a primary that is to lead no more and one that leaves are told apart', () => {
+test('L3 a primary that becomes unelectable is distinguished from one that leaves', () => {
   const play = new Play(desired());
   const wait = (): string | undefined =>
     plan(play.reading(), play.desired, advance(play.state, play.desired, play.reading(), 1), 1).waits.find(
@@ -52,7 +52,7 @@ test('L3 a primary that is to lead no more and one that leaves are told apart', 
   expect(wait()).toBe('orders-0 is primary and must step down, but no electable secondary is caught up');
 });
 
-test('S1 L1 A14.2 who is to leave and has not left yet sleeps and comes back with the others, and leaves then', () => {
+test('S1 L1 A14.2 a member that has yet to leave is suspended and resumed with the others, then leaves', () => {
   const play = new Play(desired());
   play.desired = desired({ generation: 2 }, 1);
   play.crash(2);
@@ -71,7 +71,7 @@ test('S1 L1 A14.2 who is to leave and has not left yet sleeps and comes back wit
   expect(play.state.members.map((m) => m.name)).toEqual(['orders-0']);
 });
 
-test('A6.4 who is out of its set when all go to sleep does not come back', () => {
+test('A6.4 a member that is outside its set at a suspension is not resumed', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'removing' });
   without(play, 2);
@@ -79,14 +79,14 @@ test('A6.4 who is out of its set when all go to sleep does not come back', () =>
   expect(stageOf(asleep, 'orders-2')).toBe('removing');
 });
 
-test('S1 A6.4 nobody is let go while some are not back from a suspension that ended half way', () => {
+test('S1 A6.4 no member is removed while others are still down from a partial suspension', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-1', { stage: 'deployed', activated: null });
   const state = advance(play.state, desired({ generation: 2 }, 1), play.reading(), 1);
   expect(state.members.filter((m) => m.stage === 'removing')).toEqual([]);
 });
 
-test('S1 S2 A14.2 nobody is restarted beside one whose runtime is still being removed for a suspension that was taken back', () => {
+test("S1 S2 A14.2 no member restarts while a reverted suspension is still removing another's runtime", () => {
   const play = new Play(desired({ version: '8.0.29-13' }));
   const removal = { kind: 'deleteRuntime', member: 'orders-1' } as const;
   const sent = startStep(play.state, removal, 'd1', play.now);
@@ -97,14 +97,14 @@ test('S1 S2 A14.2 nobody is restarted beside one whose runtime is still being re
   } as const;
   const state = advance(sent, want, seen, play.now);
   const { act, waits } = plan(seen, want, state, play.now);
-  // It looks as well as ever, and its turn would come: it is left alone too.
+  // It still looks healthy and is next in order, but is not restarted either.
   expect(act).toBeNull();
   expect(waits).toContainEqual(expect.objectContaining({ on: 'OperationRunning', member: 'orders-1' }));
   const upgrade = (member: string) => ({ kind: 'upgrade', member, version: '8.0.32-14' }) as const;
   expect(guard(upgrade('orders-2'), seen, want, state, play.now)?.reason).toBe('OperationPending');
 });
 
-test('S1 S2 who was taken out of the set by hand comes back like a new one', () => {
+test('S1 S2 a member that was removed with rs.remove() rejoins like a new one', () => {
   const play = new Play(desired());
   without(play, 2);
   const o = play.reading();
@@ -125,7 +125,7 @@ test('S1 S2 who was taken out of the set by hand comes back like a new one', () 
   expect(plan(observation, play.desired, state, 1).act?.detail).toBe(
     'orders-2 join without vote and priority',
   );
-  // Its own word alone, or the primary's alone, may be from before it joined.
+  // Its own report or the primary's alone may predate its joining.
   const full = {
     ...play.config,
     members: [...play.config.members, { _id: 2, host: 'db3:27017', votes: 1, priority: 1 }],
@@ -136,7 +136,7 @@ test('S1 S2 who was taken out of the set by hand comes back like a new one', () 
       : m,
   );
   expect(stageOf(advance(play.state, play.desired, { ...o, members: known }, 1), 'orders-2')).toBe('active');
-  // One that says that it has never been in a set, and is in none, is one too.
+  // The same applies to an uninitiated member that is in no set.
   expect(stageOf(advance(play.state, play.desired, o, 1), 'orders-2')).toBe('healthy');
   const reloading = withMember(play.state, 'orders-2', { stage: 'reloading' });
   expect(stageOf(advance(reloading, play.desired, o, 1), 'orders-2')).toBe('healthy');
@@ -154,7 +154,7 @@ test('A13.7 S1 a substitute that was given up too late, when the old one is out,
   expect(state.retired?.map((m) => m.name)).toEqual(['orders-0']);
 });
 
-test('S1 S2 who has been sent its vote is a voter for everybody, before any reading shows it', () => {
+test('S1 S2 a member counts as a voter once its vote is sent, before an observation shows it', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'syncing' });
   withRow(play, 2, { votes: 0, priority: 0 });
@@ -171,13 +171,13 @@ test('S1 S2 who has been sent its vote is a voter for everybody, before any read
   expect(guard(publish, play.reading(), changed, play.state, 1)).toBeNull();
   expect(first(sent)).not.toBe('publish');
   expect(guard(publish, play.reading(), changed, sent, 1)).toMatchObject({ reason: 'OperationPending' });
-  // What was not sent, or refused, leaves it a newcomer.
+  // A vote that was not sent, or was refused, leaves it joining.
   const refused = { kind: 'failed', code: 'X', message: 'no', retry: 'later' } as const;
   for (const after of [cancelStep(sent, step, 's1'), applyOutcome(sent, step, 's1', refused, 1)])
     expect(memberOf(after, 'orders-2')?.voteSent).toBe(false);
 });
 
-test('S2 nobody else is touched while a voter has not taken over what it was given', () => {
+test('S2 no other member is changed while a voter has not applied its config', () => {
   const play = new Play(desired({ mongodConfig: { operationProfiling: { slowOpThresholdMs: 50 } } }));
   const want = desired({ generation: 2 });
   const state = advance(play.state, want, play.reading(), 1);
@@ -198,7 +198,7 @@ test('S2 nobody else is touched while a voter has not taken over what it was giv
   );
 });
 
-test('A6.4 L1 who never joined and is to leave is not restarted for a configuration it will not live to see', () => {
+test('A6.4 L1 a leaving member that never joined is not restarted for a config change', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'removing' });
   without(play, 2);
@@ -211,7 +211,7 @@ test('A6.4 L1 who never joined and is to leave is not restarted for a configurat
   expect(steps).not.toContainEqual(expect.objectContaining({ kind: 'reload', member: 'orders-2' }));
 });
 
-test('A6.4 L1 S13 who is down is let go without a grant: its vote serves nobody', () => {
+test('A6.4 L1 S13 a down member is removed without a lock', () => {
   const asked = (down: boolean): readonly string[] => {
     const play = new Play(desired({}, 5));
     if (down) play.crash(4);
@@ -236,7 +236,7 @@ test('A6.3 a newcomer gets its vote also when the clock has gone back since it w
   expect(at(200_000)).toContain('make orders-2 a voting member');
 });
 
-test('A13.6 L1 a set that can spare nobody grows while an operation waits for that; a larger one keeps its members', () => {
+test('A13.6 L1 a set without fault tolerance can grow while an operation waits for that; a larger one cannot', () => {
   const members = (play: Play): readonly string[] => play.state.members.map((m) => m.name);
   const few = new Play(desired({}, 1));
   few.requests = [requested({ type: 'RotateUsers', ...ref, users: [] })];
@@ -279,7 +279,7 @@ test('A13.3 L1 a substitute that votes already and is given a certificate meanwh
   expect(play.state.members.map((m) => m.name)).toEqual(['orders-1']);
 });
 
-test('A14.2 S4 who was to leave and never got a config sleeps as what it is', () => {
+test('A14.2 S4 a leaving member that never got a config keeps its stage through a suspension', () => {
   const play = new Play(desired());
   play.state = withMember(play.state, 'orders-2', { stage: 'removing', activated: null });
   play.states = [null, null, null];
@@ -289,7 +289,7 @@ test('A14.2 S4 who was to leave and never got a config sleeps as what it is', ()
   expect(asleep(withMember(play.state, 'orders-2', { deployedVersion: null }))).toBe('imported');
 });
 
-test('S1 S13 nothing is taken down or out by a reading from before the set took its last configuration', () => {
+test('S1 S13 no member is stopped or removed on an observation from before the last reconfiguration', () => {
   const play = new Play(desired({}, 4));
   const config = { ...play.config, term: 3 };
   play.config = config;
@@ -312,7 +312,7 @@ test('S1 S13 nothing is taken down or out by a reading from before the set took 
   expect(decided()).toMatchObject({ act: null, waits: [{ on: 'ObservationStale' }] });
   for (const one of [reload, again])
     expect(guard(one, play.reading(), changed, taken, 3)).toMatchObject({ reason: 'Stale' });
-  // The reading has it, or it was lost with its primary.
+  // The observation has that configuration, or it was lost with its primary.
   for (const now of [step.config, { ...config, term: 4 }]) {
     play.config = now;
     expect(decided()).not.toMatchObject({ act: null });
@@ -320,7 +320,7 @@ test('S1 S13 nothing is taken down or out by a reading from before the set took 
   }
 });
 
-test('S4 nobody is out of a set by a reading from before it took the configuration in which he is in', () => {
+test('S4 an observation from before a member was added does not show it as outside the set', () => {
   const play = new Play(desired());
   const leaving = withMember(play.state, 'orders-2', { stage: 'removing' });
   without(play, 2);
@@ -343,7 +343,7 @@ test('S4 nobody is out of a set by a reading from before it took the configurati
   expect(may(taken(version + 1))).not.toBeNull();
 });
 
-test('A13.6 L1 a restart does not wait for those who are not in the set yet, who may be waiting for its end', () => {
+test('A13.6 L1 a restart does not wait for joining members, which may be waiting for it', () => {
   const play = new Play(desired({}, 4));
   without(play, 3);
   play.state = withMember(play.state, 'orders-3', { stage: 'healthy' });
@@ -362,7 +362,7 @@ test('A13.6 L1 a restart does not wait for those who are not in the set yet, who
   expect(waits.waits.map((w) => w.on)).not.toContain('WouldLoseMajority');
 });
 
-test('A14.2 A13.1 a cluster is suspended when nothing of it runs, what is left of replaced members included, where it can be reached', () => {
+test('A14.2 A13.1 a cluster is Suspended once nothing reachable runs, including replaced members', () => {
   const play = new Play(desired());
   const asleep = (connected: boolean): boolean => {
     const one = memberOf(play.state, 'orders-2');
@@ -383,7 +383,7 @@ test('A14.2 A13.1 a cluster is suspended when nothing of it runs, what is left o
   expect(asleep(false)).toBe(true);
 });
 
-test('A6.7 A4.6 S4 who is to leave and was never heard to be placed is looked for before he is forgotten', () => {
+test('A6.7 A4.6 S4 a leaving member with an unconfirmed placement is searched for before it is forgotten', () => {
   const play = new Play(desired());
   const nowhere = {
     stage: 'removing',

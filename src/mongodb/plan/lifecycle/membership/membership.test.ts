@@ -14,7 +14,7 @@ import { advance } from '../../updateState.ts';
 const withoutWaits = (lines: readonly string[]): readonly string[] =>
   lines.filter((l) => !l.startsWith('wait'));
 
-test('A6.1 A6.3 S5 3 → 5: new indexes, joined without vote, promoted one by one after two readings; nobody reloads', () => {
+test('A6.1 A6.3 S5 3 → 5: new members join without votes and are promoted in turn, without restarts', () => {
   const play = new Play(desired());
   play.desired = desired({}, 5);
   expect(withoutWaits(play.toTheEnd())).toEqual([
@@ -31,7 +31,7 @@ test('A6.1 A6.3 S5 3 → 5: new indexes, joined without vote, promoted one by on
   );
 });
 
-test('A6.7 S10 members that are taken back before anything was sent for them are never made; one whose import is on its way is', () => {
+test('A6.7 S10 a reverted scale-up creates only the members whose provisioning has begun', () => {
   const play = new Play(desired());
   play.hosts = [];
   play.desired = desired({ generation: 2 }, 5);
@@ -44,11 +44,11 @@ test('A6.7 S10 members that are taken back before anything was sent for them are
   expect(plan(none, play.desired, back, 1)).toMatchObject({ act: null, converged: true });
   // The highest first, where some stay.
   expect(advance(before, desired({ generation: 3 }, 4), none, 1).members[3]?.name).toBe('orders-3');
-  // Nobody tells what is on the hosts: it is asked, and nothing else is done.
+  // The hosts' services are unknown, so they are listed and nothing else is done.
   const untold = { ...play.reading(), services: null };
   const asking = advance(before, play.desired, untold, 1);
   expect(plan(untold, play.desired, asking, 1)).toMatchObject({ act: null, converged: false, blocks: [] });
-  // S10: what was sent may be there; it is seen to its end, and leaves then.
+  // S10: a provisioning that was sent may have happened. It completes, and then the member leaves.
   const placement = { host: 'db4', address: 'db4', port: 27_017, portFixed: false };
   const sent = startStep(before, { kind: 'import', member: 'orders-3', placement }, 'i1', 1);
   const kept = advance(sent, play.desired, none, 2).members;
@@ -96,7 +96,7 @@ test('A6.4 S4 5 → 3: the highest index first, out of the set, then its runtime
   expect(withoutWaits(play.toTheEnd())[6]).toBe('import orders-5');
 });
 
-test('S3 A6.4 a primary that leaves hands over first, to a member that stays', () => {
+test('S3 A6.4 a leaving primary first steps down for a member that stays', () => {
   const play = new Play(desired({}, 5));
   play.states = ['SECONDARY', 'SECONDARY', 'SECONDARY', 'SECONDARY', 'PRIMARY'];
   play.desired = desired();
@@ -144,13 +144,13 @@ test('A6.4 S1 both majorities count, before the change and after it, for the pla
   }
 });
 
-test('S3 A6.4 a primary that leaves is not asked to hand over to another that leaves', () => {
+test('S3 A6.4 a leaving primary does not step down for another leaving member', () => {
   const play = new Play(desired({}, 5));
   play.states = ['SECONDARY', 'SECONDARY', 'SECONDARY', 'SECONDARY', 'PRIMARY'];
   const members = play.config.members.map((row) => (row._id < 3 ? { ...row, priority: 0 } : row));
   play.config = { ...play.config, members };
   play.desired = desired();
-  // Who stays is first given what makes it a successor.
+  // A member that stays is made electable first.
   expect([play.pass(), play.pass()]).toEqual([
     'update the settings of orders-0, orders-1, orders-2',
     'stepDown orders-4',
@@ -172,7 +172,7 @@ test('S3 A6.4 a primary that leaves is not asked to hand over to another that le
   expect(few.states[0]).toBe('PRIMARY');
 });
 
-test('S3 A6.4 a hand-over whose scale-down has to wait is not asked for: one election, when it is of use', () => {
+test('S3 A6.4 the primary does not step down while its scale-down has to wait', () => {
   const play = new Play(desired({}, 5));
   play.states = ['SECONDARY', 'SECONDARY', 'SECONDARY', 'SECONDARY', 'PRIMARY'];
   play.crash(0);
@@ -188,7 +188,7 @@ test('S3 A6.4 a hand-over whose scale-down has to wait is not asked for: one ele
   expect(lines.at(-1)).toBe('converged');
 });
 
-test('S3 S5 who may be primary is changed from one to another: the new one first, then one hand-over', () => {
+test('S3 S5 moving electability makes the new member electable first, then steps down once', () => {
   const [a, b, c] = desired().members as [DesiredMember, DesiredMember, DesiredMember];
   const none = (m: DesiredMember): DesiredMember => ({ ...m, priority: 0 });
   const play = new Play(desired({ members: [a, none(b), none(c)] }));
@@ -202,7 +202,7 @@ test('S3 S5 who may be primary is changed from one to another: the new one first
   ]);
 });
 
-test('A6.3 two readings in a row: one that is behind in between begins anew', () => {
+test('A6.3 a member must be caught up in two consecutive observations', () => {
   const play = new Play(desired());
   play.desired = desired({}, 4);
   for (let i = 0; i < 4; i++) play.pass();
@@ -220,7 +220,7 @@ test('A6.3 two readings in a row: one that is behind in between begins anew', ()
   expect(play.pass()).toContain('make orders-3 a voting member');
 });
 
-test('STK-09 a new member gets an _id of its own where a person has used its index', () => {
+test('STK-09 a new member gets another _id if a user has taken its index', () => {
   const play = new Play(desired());
   const members = play.config.members.map((row, i) => (i === 2 ? { ...row, _id: 3 } : row));
   play.config = { ...play.config, members };
@@ -349,7 +349,7 @@ test('S4 A14.2 resumed with fewer members: all come back on their volumes, then 
   ]);
 });
 
-test('S4 the volume of a member that may be in the configuration stays while no primary says otherwise', () => {
+test("S4 a member's volume is kept until a primary's configuration omits it", () => {
   const play = new Play(desired());
   const record = withMember(play.state, 'orders-2', { stage: 'removing', serviceId: null, activated: null });
   const o = play.reading();
@@ -453,7 +453,7 @@ test('A7.4 one that is to leave and still votes is missed when it is down', () =
   expect([is.phase, play.config.members.length]).toEqual(['Degraded', 4]);
 });
 
-test('A6.3 what a new member has to copy goes with the step that lets it in, as far as somebody has counted it', () => {
+test('A6.3 the step that adds a member carries the size of its initial sync, if known', () => {
   const copiesOf = (used: readonly (number | undefined)[]) => {
     const play = new Play(desired());
     play.desired = desired({ generation: 2 }, 5);

@@ -18,7 +18,7 @@ const hosts = ['db1', 'db2', 'db3'].map((name) => host(name, { executables }));
 const created = (want: Desired): DetailedPreview =>
   detailedPreview(observed({ hosts }), want, initialState(want), 0);
 
-/** What follows when the spec changes in a running cluster. */
+/** The steps that follow a spec change in a running cluster. */
 const changed = (before: DetailedPreview, want: Desired): DetailedPreview =>
   detailedPreview(before.observed, { ...want, generation: 2 }, before.state, 1_000_000);
 
@@ -28,7 +28,7 @@ const CONFIG = 'events-cfg-0 events-cfg-1 events-cfg-2';
 const SHARDS = 'events-s0-0 events-s0-1 events-s0-2 events-s1-0 events-s1-1 events-s1-2';
 const ROUTERS = 'events-mongos-0 events-mongos-1';
 
-test('A5.1 A5.3 a sharded cluster: shards come up side by side, routers start when the config servers have users, each shard is registered once', () => {
+test('A5.1 A5.3 shards start in parallel, routers wait for config server users, and each shard registers once', () => {
   const plan = created(sharded());
   expect([plan.refusals, plan.converges]).toEqual([[], true]);
   expect(lines(plan)).toEqual([
@@ -55,12 +55,12 @@ test('A6.5 A6.7 A2.3 a shard that is taken back before anything of it was made i
   expect(back.replicaSets).toEqual(before.state.replicaSets);
   expect(back.members).toEqual(before.state.members);
   expect(plan(listed, sharded(), back, 2_000).converged).toBe(true);
-  // What lies on the platform under its name is looked for before it is forgotten.
+  // The platform is searched for its services before it is forgotten.
   const unread = advance(grown, sharded(), { ...listed, services: null }, 2_000);
   expect(unread.members.filter((m) => m.stage === 'removing')).toHaveLength(6);
 });
 
-test('A6.7 S4 what an import on its way still makes of a shard that was taken back is taken down; what holds data stays', () => {
+test("A6.7 S4 a reverted shard's pending runtimes are removed, and anything with data stays", () => {
   const before = created(sharded());
   const name = 'events-s2-0';
   const grown = advance(before.state, sharded({}, { shards: 3 }), before.observed, 1_000);
@@ -74,7 +74,7 @@ test('A6.7 S4 what an import on its way still makes of a shard that was taken ba
   expect(plan(arrived, sharded(), there, 3_000).act?.steps).toEqual([
     { kind: 'deleteRuntime', member: name },
   ]);
-  // One that is there already, however that came, is nobody's to delete.
+  // An existing shard is never deleted, however it was created.
   const placed = withMember(grown, name, {
     stage: 'imported',
     host: 'db1',
@@ -85,7 +85,7 @@ test('A6.7 S4 what an import on its way still makes of a shard that was taken ba
   expect(kept.members.filter((m) => m.stage === 'removing')).toEqual([]);
 });
 
-test('A4.3 one that got the port of a member that comes back to its place moves away, while no set knows it by that port', () => {
+test("A4.3 a member that took a returning member's port gets another, unless its set uses that port", () => {
   const before = created(sharded());
   const want = sharded({}, { shards: 3 });
   const { host, address, port } = before.state.members.find((m) => m.name === 'events-s1-0') as MemberState;
@@ -194,14 +194,14 @@ const worked = (verb: string): string[] => [
   `${verb} events-mongos-0`,
 ];
 
-test('A8.2 A8.3 S7 S14 binaries: balancer off, config servers, shards, routers, each set secondaries first, balancer back on', () => {
+test('A8.2 A8.3 S7 S14 upgrade order: balancer off, config servers, shards, routers, balancer on; secondaries first', () => {
   const plan = changed(created(sharded({ version: '8.0.29-13' })), sharded({ version: '8.0.32-14' }));
   expect(plan.converges).toBe(true);
   expect(lines(plan)).toEqual(['stopBalancer cluster', ...worked('upgrade'), 'startBalancer cluster']);
   expect(plan.state.balancer).toBeNull();
 });
 
-test('A8.3 S14 SHD-09 a balancer that a person switched off is off afterwards too', () => {
+test('A8.3 S14 SHD-09 a balancer that a user stopped stays stopped afterwards', () => {
   const before = created(sharded({ version: '8.0.29-13' }));
   const off: DetailedPreview = {
     ...before,
@@ -216,7 +216,7 @@ test('A8.3 S14 SHD-09 a balancer that a person switched off is off afterwards to
   expect(modes).toEqual(['off', 'off']);
 });
 
-test('A13.1 S14 a person switches the balancer off; an upgrade later leaves it off', () => {
+test('A13.1 S14 a user stops the balancer, and a later upgrade leaves it stopped', () => {
   const before = created(sharded({ version: '8.0.29-13' }));
   const request = {
     uid: 'op-1',
@@ -286,7 +286,7 @@ test('A13.1 A13.6 S1 a restart of the only router is refused at once where that 
   expect(refusal(sharded(), [])).toBeNull();
 });
 
-test('A14.1 A14.2 routers go before shards, config servers last; what was suspended comes back config servers first', () => {
+test('A14.1 A14.2 routers stop first and config servers last; config servers resume first', () => {
   const before = created(sharded());
   const gone = changed(before, sharded({ deleting: { keepVolumes: false } }));
   expect(lines(gone).slice(0, 3)).toEqual([
@@ -312,7 +312,7 @@ function withRouters(o: Observed, change: (router: RouterFacts) => RouterFacts):
   return { ...o, members };
 }
 
-test('A8.2 A6.5 S7 what is made while a version changes begins with the binary of those before it, and gets the new one in its turn', () => {
+test('A8.2 A6.5 S7 a member created during an upgrade starts on the old binary and is upgraded in order', () => {
   const before = created(sharded({ version: '7.0.43-23' }));
   const plan = changed(before, sharded({ version: '8.0.32-14' }, { shards: 3, routers: 3 }));
   expect(plan.converges).toBe(true);
@@ -368,7 +368,7 @@ test('A8.2 S7 a member whose data a newer binary has run on begins with no older
   );
   expect(firstVersion(want, { ...state, members: half }, router)).toBe('7.0.43-23');
   expect(firstVersion(want, { ...state, members: half }, shard)).toBe('8.0.32-14');
-  // Config servers that leave get no other binary, and nobody waits for them.
+  // Leaving config servers are not upgraded or waited for.
   const members = state.members.map(
     (m): MemberState =>
       m.role !== 'configServer'
@@ -378,12 +378,12 @@ test('A8.2 S7 a member whose data a newer binary has run on begins with no older
           : { ...m, stage: 'removing' },
   );
   expect(firstVersion(want, { ...state, members }, shard)).toBe('8.0.32-14');
-  // A set that is no shard yet is in nobody's way.
+  // A set that is not a shard yet blocks nothing.
   const replicaSets = state.replicaSets.map((r) => ({ ...r, registered: false }));
   expect(firstVersion(want, { ...state, members: half, replicaSets }, router)).toBe('8.0.32-14');
 });
 
-test('A13.3 A13.7 a router is replaced like any member: the new one serves before the old one goes, also when its host is gone', () => {
+test('A13.3 A13.7 a new router serves before the replaced one is removed, also if its host is lost', () => {
   const want = sharded();
   const before = created(want);
   const spec = {
@@ -468,7 +468,7 @@ test('A13.3 L1 a router on its way to a place that is given a configuration mean
   expect(after.members.find((m) => m.name === 'events-mongos-1')?.stage).toBe('healthy');
 });
 
-/** The member is down by its own process; `change` says what its agent tells besides. */
+/** The member's process has exited. `change` adds to its agent's report. */
 function withDown(o: Observed, name: string, change: Partial<MemberFacts> = {}): Observed {
   const process = {
     kind: 'exited',
@@ -487,7 +487,7 @@ function withDown(o: Observed, name: string, change: Partial<MemberFacts> = {}):
   return { ...o, members };
 }
 
-test('A8.2 STK-04 who is down takes another binary before its turn only where that is taken back, and not for a configuration that is refused', () => {
+test('A8.2 STK-04 a down member changes its binary out of order only for a revert, not for a rejected config', () => {
   const running = created(sharded({ version: '8.0.29-13' }));
   const upgrades = (
     name: string,
@@ -509,13 +509,13 @@ test('A8.2 STK-04 who is down takes another binary before its turn only where th
     // It has served with its binary: it was killed, and comes back with it.
     expect(upgrades(name, '8.0.12-4', {}, false), name).toEqual([]);
   }
-  // Nobody comes before config servers.
+  // Config servers come first.
   expect(upgrades('events-cfg-1', '8.0.32-14')).toEqual(['events-cfg-1']);
 });
 
 test('S1 A6.5 the only router that serves is given its first configuration again when another one serves', () => {
   const { state: made, observed: now } = created(sharded());
-  // Its answer was lost: nobody remembers that it has one.
+  // The response was lost, so the state does not record it.
   const lost = (s: State, name: string): State => withMember(s, name, { stage: 'deployed', activated: null });
   const state = lost(lost(made, 'events-mongos-0'), 'events-mongos-1');
   const published = (seen: Observed, from = state) =>
@@ -547,7 +547,7 @@ test('A6.7 L1 whose runtime is gone is done with before the next has to leave', 
   expect(act?.steps).toEqual([{ kind: 'deleteVolume', member: 'events-mongos-2' }]);
 });
 
-test('A6.2 A6.5 S1 a router leaves after the last one has heard of new config servers: alone it could not be told', () => {
+test('A6.2 A6.5 S1 a router is removed only after the remaining one has the new config servers', () => {
   const before = created(sharded());
   const next = changed(before, sharded({}, { config: 5, routers: 1 }));
   expect([next.refusals, next.converges]).toEqual([[], true]);

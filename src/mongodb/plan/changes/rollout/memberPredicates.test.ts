@@ -1,4 +1,4 @@
-/** Who restarts any moment, who counts already, who is out: the small predicates that planners and guard share. */
+/** The predicates that planners and guards share: whether a member is about to restart, votes, or is outside its set. */
 import { expect, test } from 'vitest';
 import {
   desired,
@@ -46,7 +46,7 @@ const pending = (name: string, action: PendingOperation['action']): State => ({
   ...running(d),
   pending: [{ action, member: name, stepId: 's', operationId: 's', version: null, startedAt: 0 }],
 });
-/** The third member, with what its agent and its server say. */
+/** The third member, with the reports of its agent and its server. */
 function third(state: State, change: (facts: NonNullable<MemberView['facts']>) => object = () => ({})) {
   const o = seen(state, d, HEALTHY);
   const members = o.members.map((m) =>
@@ -56,7 +56,7 @@ function third(state: State, change: (facts: NonNullable<MemberView['facts']>) =
   return { all, view: all[2] as MemberView };
 }
 
-test('S2 A9.1 only what was sent after what is known to be there leaves open what a member runs with', () => {
+test("S2 A9.1 only a config newer than the acknowledged one makes a member's config uncertain", () => {
   const cases: readonly (readonly [readonly number[] | undefined, number | null, boolean])[] = [
     [undefined, 1, false],
     [[], null, false],
@@ -71,12 +71,12 @@ test('S2 A9.1 only what was sent after what is known to be there leaves open wha
     const { unanswered: _, ...plain } = member({ activated });
     const is = unanswered === undefined ? plain : { ...plain, unanswered };
     expect(hasUnacknowledgedConfig(is), JSON.stringify([unanswered, version])).toBe(open);
-    // Who was never given anything runs with nothing else.
+    // A member that never got a config cannot run another.
     expect(needsConfig(running(d), is), JSON.stringify([unanswered, version])).toBe(open && version !== null);
   }
 });
 
-test('S2 a voter that has not taken over what it was given holds others back; one without a vote, or unknown, does not', () => {
+test('S2 a voter that has not applied its config delays others; a non-voter or unknown member does not', () => {
   const of = (version: number, has: number, votes: 0 | 1 = 1): boolean => {
     const state = withMember(running(d), 'orders-2', { activated: given(version) });
     const config = initialConfig(state, d) as ReplSetConfig;
@@ -94,14 +94,14 @@ test('S2 a voter that has not taken over what it was given holds others back; on
   expect(isVoterApplyingConfig(all[2] as MemberView, all)).toBe(false);
 });
 
-test('STK-05 S15 a process has ended when its agent says so; of one that is unknown, starting or running nobody says it', () => {
+test('STK-05 S15 a process has ended only if its agent reports that, not if it is unknown, starting or running', () => {
   const of = (kind: string): boolean => hasEnded(third(running(d), () => ({ process: { kind } })).view);
   expect(['exited', 'absent', 'starting', 'running'].map(of)).toEqual([true, true, false, false]);
   const [, , away] = views(running(d), seen(running(d), d, ['PRIMARY', 'SECONDARY', null]));
   expect(hasEnded(away as MemberView)).toBe(false);
 });
 
-test('S2 who goes down any moment: its binary or its change is under way and not there yet', () => {
+test('S2 a member is about to restart while its new binary or config is pending', () => {
   const about = (state: State, change?: Parameters<typeof third>[1]): boolean =>
     isAboutToRestart(third(state, change).view, state);
   const with2 = (change: Partial<MemberState>): State => withMember(running(d), 'orders-2', change);
@@ -117,14 +117,14 @@ test('S2 who goes down any moment: its binary or its change is under way and not
   expect(about(with2({ stage: 'reloading', activated: given(2) }), () => ({ configVersion: 2 }))).toBe(false);
   expect(about(with2({ stage: 'reloading', unanswered: [2] }))).toBe(true);
   expect(about(with2({ stage: 'active', unanswered: [2], activated: given(2) }))).toBe(false);
-  // Who is down already, or unknown, is counted on by nobody anyway.
+  // A member that is down or unknown already counts as unavailable.
   const behind = with2({ stage: 'reloading', activated: given(2) });
   expect(about(behind, () => ({ database: null }))).toBe(false);
   const away = views(behind, seen(behind, d, ['PRIMARY', 'SECONDARY', null]))[2] as MemberView;
   expect(isAboutToRestart(away, behind)).toBe(false);
 });
 
-test('S4 who is out of its set: by the word of its own primary, everybody before there is a set, and routers always', () => {
+test("S4 a member is outside its set by its primary's report, before initiation, or as a router", () => {
   const state = running(d);
   const out = (record: State, o: Observed): readonly boolean[] =>
     record.members.map((m) => isOutsideSet({ all: views(record, o), state: record }, m));
@@ -155,7 +155,7 @@ test('S4 who is out of its set: by the word of its own primary, everybody before
   expect(['events-cfg-0', 'events-s0-0', 'events-mongos-0'].map(seenOut)).toEqual([true, false, true]);
 });
 
-test('S1 S2 STK-11 a config goes directly to who counts in no set, and to nobody without a service', () => {
+test('S1 S2 STK-11 a config goes directly to a member that counts in no set, and never to one without a service', () => {
   const ask = (state: State, change: Partial<MemberState>) => {
     const record = withMember(state, 'orders-2', change);
     const step = { kind: 'publish', member: 'orders-2', configVersion: 2 } as const;
@@ -169,7 +169,7 @@ test('S1 S2 STK-11 a config goes directly to who counts in no set, and to nobody
   expect(guard(nobody, seen(running(d), d, HEALTHY), d, running(d), 0)?.reason).toBe('NotPlaced');
 });
 
-test('A6.4 L1 who leaves and is out needs nothing any more; who leaves and still votes does', () => {
+test('A6.4 L1 a leaving member needs changes only while it still votes', () => {
   const changed = desired({ mongodConfig: { a: 1 }, generation: 2 }, 2);
   const play = new Play(d);
   play.state = withMember(play.state, 'orders-2', { stage: 'removing' });
@@ -185,7 +185,7 @@ test('A6.4 L1 who leaves and is out needs nothing any more; who leaves and still
   expect(need()).toBeNull();
 });
 
-test('S2 a member is under way while it restarts, gets its binary, or is a voter about to take over what it was given', () => {
+test('S2 a member is in progress while it restarts, upgrades, or is a voter about to apply its config', () => {
   const under = (state: State): readonly boolean[] => {
     const all = views(state, seen(state, d, HEALTHY));
     return state.members.map((m) => isUnderWay({ all, state } as Parameters<typeof isUnderWay>[0], m));
@@ -202,7 +202,7 @@ test('S2 a member is under way while it restarts, gets its binary, or is a voter
   expect(under(pending('orders-2', 'growVolume'))).toEqual([false, false, false]);
 });
 
-test('S2 the roller begins with nobody while a voter has not taken over what it was given, though it needs nothing more', () => {
+test('S2 a rollout starts no member while a voter is still applying its config', () => {
   const changed = desired({ mongodConfig: { a: 1 }, generation: 2 });
   const play = new Play(d);
   const o = play.reading();
@@ -222,7 +222,7 @@ test('S2 the roller begins with nobody while a voter has not taken over what it 
   expect(steps(8)).toEqual([]);
 });
 
-test('S1 S5 a reading is from before the last configuration when its term is less, or its version in the same term; without one nothing is said', () => {
+test('S1 S5 an observation is stale if its config has an older term, or an older version in the same term', () => {
   const behind = (
     reconfigured: { version: number; term: number | null } | undefined,
     version: number,
