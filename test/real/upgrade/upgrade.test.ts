@@ -132,10 +132,11 @@ describe('a control plane and an agent', () => {
   });
 
   test('a database on the control-plane CA says so, is refused the control plane’s names, and starts to move', async () => {
-    const { conditions } = await orders.status();
+    const { conditions, remedies } = await orders.status();
     expect(conditions?.find(({ type }) => type === 'TLSCertificate')?.message).toContain(
-      'belay rotate ca orders',
+      'uses the control-plane CA',
     );
+    expect(remedies?.map(({ command }) => command)).toContain('belay rotate ca orders -n default');
     await expect(
       orders.apply({ security: { tls: { additionalCertificateDomains: [hostname()] } } }),
     ).rejects.toMatchObject({

@@ -169,7 +169,10 @@ const condition = (set: Play): unknown => {
   const planned = plan(observed, wanted, state, now);
   const is = status({ observed, desired: wanted, state, plan: planned, now, warnings: [], before: null });
   const { status: value, reason, message } = is.conditions.find((c) => c.type === 'TLSCertificate') ?? {};
-  return `${value} ${reason}: ${message}`;
+  const commands = is.remedies?.flatMap(
+    ({ source, command }) => (source === 'TLSCertificate' && command) || [],
+  );
+  return [`${value} ${reason}: ${message}`, ...(commands ?? [])].join('; ');
 };
 
 test('A9.4 TLS-05 the condition says how many days are left, who gets a new certificate and what the others wait for', () => {
@@ -187,7 +190,7 @@ test('A9.4 TLS-05 the condition says how many days are left, who gets a new cert
   set.authority = { trust: 'A', issuer: 'A', notAfter: 40 * DAY, rotating: false };
   given(set, 'A', 40 * DAY);
   expect(condition(set)).toMatch(
-    /^False ExpiresSoon: the certificate authority expires in 19 days, .*belay rotate ca/,
+    /^False ExpiresSoon: the certificate authority expires in 19 days, on [\d-]+; belay rotate ca orders/,
   );
 });
 
