@@ -134,3 +134,20 @@ test('A13.6 L1 a restart that waits for a vote which somebody took away gets it 
   expect(told[0]).toBe('update the settings of orders-1: votes 2 → 3, majority 2 → 2');
   expect(set.state.ended).toMatchObject([{ state: 'Succeeded', message: '3 members were restarted' }]);
 });
+
+test('S18 a member that is removed during a restart is not counted as restarted', () => {
+  const set = play(asked());
+  while (set.state.operation?.completed.length !== 2) set.pass();
+  set.state = {
+    ...set.state,
+    members: set.state.members.map((m) => (m.index === 0 ? { ...m, stage: 'removing' } : m)),
+  };
+  set.pass();
+  expect(set.state.ended).toMatchObject([
+    {
+      state: 'Succeeded',
+      message: '2 members were restarted; skipped orders-0, which is being removed',
+      completed: ['orders-1', 'orders-2'],
+    },
+  ]);
+});

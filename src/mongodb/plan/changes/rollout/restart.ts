@@ -29,10 +29,15 @@ export const RESTART: OperationRule = {
   },
   progress: ({ state }, operation) => {
     const completed = operation.members.filter((name) => isRestarted(state, operation, name));
-    const over = completed.length === operation.members.length;
-    const text =
+    const rest = operation.members.filter((name) => !completed.includes(name));
+    if (!rest.every((name) => isLeaving(state, name))) return { completed, ended: null };
+    const restarted =
       completed.length === 1 ? '1 member was restarted' : `${completed.length} members were restarted`;
-    return { completed, ended: over ? { state: 'Succeeded', message: text } : null };
+    const skipped =
+      rest.length === 0
+        ? ''
+        : `; skipped ${rest.join(', ')}, which ${rest.length === 1 ? 'is' : 'are'} being removed`;
+    return { completed, ended: { state: 'Succeeded', message: restarted + skipped } };
   },
   // The rollout finishes the current member. The remaining ones keep their tokens.
   cancel: ({ state }) => state,
@@ -58,8 +63,13 @@ const wanted = ({ spec }: OperationRequest): readonly string[] =>
   spec.type === 'Restart' ? spec.members : [];
 
 /** A removed or excluded member needs no restart. */
+function isLeaving(state: State, name: string): boolean {
+  const member = state.members.find((m) => m.name === name);
+  return member === undefined || member.stage === 'removing' || member.excluded === true;
+}
+
 function isRestarted(state: State, operation: RunningOperation, name: string): boolean {
   const member = state.members.find((m) => m.name === name);
-  if (member === undefined || member.stage === 'removing' || member.excluded) return true;
+  if (member === undefined || isLeaving(state, name)) return operation.completed.includes(name);
   return member.stage === 'active' && member.activated?.restartToken === restartToken({ operation }, member);
 }
