@@ -1,6 +1,7 @@
 /** The phase, the Ready condition and the message: health first, then progress. */
 import type { Health } from '../../../model/kinds/health.ts';
 import type { Phase } from '../../../model/meta.ts';
+import { brief } from '../core/brief.ts';
 import type { Cluster } from '../core/cluster.ts';
 import type { Plan } from '../core/decisions.ts';
 import type { Assessment } from '../core/health/health.ts';
@@ -74,7 +75,7 @@ function messageOf(input: Input, phase: Phase, { health, summary }: Assessment):
     return health.state === 'Healthy' ? `reads and writes work; ${block.detail}` : block.detail;
   // A failed restore is still cleaning up.
   const hold = phase === 'Failed' || phase === 'Degraded' ? holdOf(input) : undefined;
-  return hold?.message ?? activityOf(input.plan) ?? 'waiting';
+  return hold?.message ?? brief(activityOf(input.plan) ?? 'waiting');
 }
 
 /** Summarizes the current action, block or wait, without elapsed times. */

@@ -7,6 +7,7 @@ import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/ex
 import { certificateCondition } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus } from '../changes/users/dataAccess.ts';
 import { awaitsClone } from '../core/activity/restore.ts';
+import { brief } from '../core/brief.ts';
 import type { Plan } from '../core/decisions.ts';
 import { isHealthy, type MemberView, primaryOf, views } from '../core/interpret.ts';
 import { type ConditionDraft, type StatusWarning, warningText } from '../core/notices.ts';
@@ -153,10 +154,10 @@ function condition(input: StatusInput, { type, status, reason, message }: Condit
 function progressing(input: StatusInput, phase: Phase): ConditionDraft {
   const { plan } = input;
   if (plan.act)
-    return { type: 'Progressing', status: 'True', reason: plan.act.because, message: plan.act.detail };
+    return { type: 'Progressing', status: 'True', reason: plan.act.because, message: brief(plan.act.detail) };
   const stuck = stuckMembers(input);
   const wait = plan.waits.find((w) => w.member === undefined || !stuck.has(w.member));
-  if (wait) return { type: 'Progressing', status: 'True', reason: wait.on, message: wait.detail };
+  if (wait) return { type: 'Progressing', status: 'True', reason: wait.on, message: brief(wait.detail) };
   const [block] = plan.blocks;
   if (block) return { type: 'Progressing', status: 'False', reason: block.by, message: block.detail };
   return {

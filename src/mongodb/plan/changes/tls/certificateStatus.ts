@@ -3,6 +3,7 @@
 import { DAY, formatCount, type Millis } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { brief } from '../../core/brief.ts';
 import { certificateNeed } from '../../core/certificates/need.ts';
 import { usesTls } from '../../core/certificates/supplied.ts';
 import type { Plan } from '../../core/decisions.ts';
@@ -49,7 +50,7 @@ export function certificateCondition(
   if (leaf.at - now <= timingOf(input.desired).certificateRenewBefore)
     return ending(`certificate of ${leaf.name}`, leaf.at, now, work);
   const until = `valid until ${dateOf(leaf.at)}`;
-  if (work !== null) return draft('True', 'Rotating', `${until}; ${work}`);
+  if (work !== null) return draft('True', 'Rotating', brief(`${until}; ${work}`));
   if (!observed.authority?.shared) return draft('True', 'Valid', until);
   return {
     ...draft('True', 'Valid', `${until}; uses the control-plane CA`),
@@ -81,7 +82,7 @@ function suppliedCondition(input: CertificateStatusInput, all: readonly MemberVi
   }
   return work === null
     ? draft('True', 'Valid', `supplied, ${until}`)
-    : draft('True', 'Rotating', `${until}; ${work}`);
+    : draft('True', 'Rotating', brief(`${until}; ${work}`));
 }
 
 /** Uses the certificate that the agent reports, or else the one last sent. */
@@ -96,7 +97,7 @@ function ending(what: string, at: Millis, now: Millis, more: string | null): Con
   const days = Math.floor((at - now) / DAY);
   const left = at <= now ? 'expired' : `expires in ${formatCount(days, 'day')},`;
   const message = `${what} ${left} on ${dateOf(at)}${more === null ? '' : `; ${more}`}`;
-  return draft('False', at <= now ? 'Expired' : 'ExpiresSoon', message);
+  return draft('False', at <= now ? 'Expired' : 'ExpiresSoon', brief(message));
 }
 
 /** Null if all certificates are current. */

@@ -83,10 +83,17 @@ const memberObstacle = (input: PlannerInput, view: MemberView, storage: string):
 export function snapshotWait(input: PlannerInput, storage: string): string | null {
   const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
   if (obstacle !== null) return obstacle.message;
-  const reasons = candidates(input, storage).map((view) => memberObstacle(input, view, storage));
-  return reasons.includes(null)
-    ? null
-    : `no member can be locked (${reasons.join('; ')}); a logical backup needs no lock`;
+  // A reason that applies to several members is given once.
+  const reasons = new Map<string, string>();
+  for (const view of candidates(input, storage)) {
+    const { name } = view.member;
+    const reason = memberObstacle(input, view, storage);
+    if (reason === null) return null;
+    const key = reason.replace(name, '');
+    const known = reasons.get(key);
+    reasons.set(key, known === undefined ? reason : `${known}, also ${name}`);
+  }
+  return `no member can be locked (${[...reasons.values()].join('; ')}); a logical backup needs no lock`;
 }
 
 const snapshotName = (uid: string, now: Millis): string =>

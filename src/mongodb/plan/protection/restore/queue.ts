@@ -1,6 +1,5 @@
 /** Restores that have not begun: what they wait for, and when they are rejected. */
 
-import { belay } from '../../../../base/commandLine.ts';
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { planRollout } from '../../changes/rollout/rollout.ts';
 import { runningBackup } from '../../core/activity/backup.ts';
@@ -10,7 +9,6 @@ import { isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { resumeText } from '../../core/remedyScope.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
@@ -126,7 +124,7 @@ export function abandonBackup(input: PlannerInput): State {
 
 function databaseObstacle({ state, desired }: PlannerInput): string | null {
   if (desired.paused) return 'the database is paused';
-  if (desired.suspend) return `the database is suspended; run ${resumeText(desired)}`;
+  if (desired.suspend) return 'the database is suspended; resume it first';
   if (state.restore?.active !== undefined) return `restore ${state.restore.active.name} is running`;
   if (state.replicaSets.some(({ role, stage }) => role !== 'shardServer' && stage !== 'ready'))
     return 'the database is being created';
@@ -200,7 +198,7 @@ function switchObstacle(input: PlannerInput): string | null {
     if (absent.length === members.length && !absent.some(({ member }) => member.lost))
       return input.observed.capabilities.externalRuntimes
         ? `no pod of ${name} is running; follow status.remedies of the MongoDB`
-        : `no member of ${name} is reachable; start the agent on ${hosts.join(' or ')}, or declare a host lost: ${belay(null, 'host', 'lost', hosts[0] ?? '')}`;
+        : `no member of ${name} is reachable; start the agent on ${hosts.join(' or ')}, or declare a host lost`;
     if (runsWithoutAgents(members, absent))
       return `a majority of ${name} is running without its agents and would keep serving the old data; start the agents on ${hosts.join(', ')}`;
   }
