@@ -29,16 +29,27 @@ import type {
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
 import type { ExternalCommand } from '../../src/protocol/external.ts';
+import { isPbmCommand, type PbmCommand } from '../../src/protocol/pbm.ts';
 import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { runExternal } from './adoption/inspection.ts';
 import { noServer, runCommand } from './commands.ts';
 import { dataFacts, mustSwitch, switchDirectory } from './dataDirectories.ts';
+import { applySettings } from './extended/settings.ts';
+import { MemberBackups } from './extended/snapshots.ts';
 import type { Machine, Run, Volume } from './machine.ts';
 import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
 import { type OperationFaults, simulatedHost } from './operations.ts';
 import { certificateOf, type Startup, simulatedProcess } from './process.ts';
 import { isRouterQuiet, readRouter, runRouterCommand } from './routerCommands.ts';
+
+export const EXTENDED_FEATURES = [
+  'backups',
+  'snapshots',
+  'applySettings',
+  'resizeOplog',
+  'switchover',
+] as const;
 
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
 /** Changes within this time share a report. */
@@ -93,6 +104,7 @@ interface Member {
   readonly supervisor: Supervisor;
   readonly lags: Lags;
   readonly commands: CommandQueue;
+  readonly backups: MemberBackups | undefined;
   goal: Goal['kind'];
   startup: Startup | null;
   database: DatabaseFacts | null;
@@ -195,7 +207,10 @@ export class Agent {
     });
     const changed = (): void => this.#changed(serviceId);
     const supervisor = new Supervisor({ serviceId, control, clock: this.#clock, log, changed });
+    const machine = this.#machine;
+    const { storage } = machine;
     const member: Member = {
+      backups: storage && new MemberBackups({ machine, storage, serviceId, clock: this.#clock, changed }),
       serviceId,
       supervisor,
       lags: new Map(),
@@ -330,7 +345,7 @@ export class Agent {
     const facts =
       run.process.kind === 'router'
         ? readRouter(run.process, goalConfig)
-        : readDatabase(run.process, goalConfig, member.lags, now);
+        : readDatabase(run.process, goalConfig, member.lags, now, member.backups !== undefined);
     this.#identify(member, facts.replicaSetId, facts.setName, goalConfig);
     if (run.process.kind !== 'router') this.#noteRun(member, facts.binaryVersion);
     this.#show(member, facts);
@@ -399,7 +414,7 @@ export class Agent {
     return { clusterUid: record.owner?.clusterUid ?? null, facts: this.#facts(member) };
   }
 
-  #facts({ serviceId, supervisor, database }: Member): MemberFacts {
+  #facts({ serviceId, supervisor, database, backups }: Member): MemberFacts {
     const run = this.#machine.runs.get(serviceId) ?? null;
     const { facts: process, configVersion, configError } = supervisor;
     const silent: DatabaseFacts = { kind: 'unreachable', message: 'its port does not answer yet' };
@@ -414,6 +429,7 @@ export class Agent {
       data: dataFacts(this.#machine, serviceId),
       enforced: { authenticationModes: true, resourceLimits: true },
       newestRun: this.#volumeOf({ serviceId })?.newestRun ?? null,
+      ...(backups && { features: EXTENDED_FEATURES, ...backups.facts }),
     };
   }
 
@@ -467,6 +483,8 @@ export class Agent {
   run(serviceId: string, command: MemberCommand, options: RunOptions): Promise<CommandOutcome> {
     return this.#fences.pass(options.fence, (signal) => {
       const member = this.#member(serviceId);
+      if (isPbmCommand(command) && member.backups)
+        return this.#runBackup(serviceId, member.backups, command, options);
       if (isRepairCommand(command)) {
         const { disk, runs } = this.#machine;
         return runRepair(
@@ -489,6 +507,16 @@ export class Agent {
         () => new Promise((end) => this.#runNow(member, command, options, signal, end)),
       );
     });
+  }
+
+  async #runBackup(
+    serviceId: string,
+    backups: MemberBackups,
+    command: PbmCommand,
+    { stepId, fence }: RunOptions,
+  ): Promise<CommandOutcome> {
+    this.#hooks.onEffect(this.#machine, { kind: 'run', serviceId, command, stepId, fence });
+    return backups.run(command);
   }
 
   #runNow(
@@ -531,6 +559,16 @@ export class Agent {
       finish(this.#rotateCertificates(member, run, command.configVersion));
       return;
     }
+    if (command.kind === 'applySettings') {
+      const { goalConfigs } = this.#machine.disk;
+      const publish = (config: MemberGoalConfig): void => {
+        this.#machine.write(goalConfigs, serviceId, config);
+        this.#reload(member, true);
+      };
+      const config = goalConfigs.get(serviceId) as MemberGoalConfig;
+      finish(applySettings({ run, config, supervisor: member.supervisor, publish }, command));
+      return;
+    }
     const { listening, network } = this.#machine.env;
     const reaches = (host: string): boolean => {
       const target = listening.get(host);
@@ -538,7 +576,7 @@ export class Agent {
     };
     const context = {
       timeline,
-      alive: () => open && !signal.aborted,
+      alive: () => open && !signal.aborted && !(this.#dead && command.kind === 'switchover'),
       reaches,
       newSetId: this.#hooks.newSetId,
     };

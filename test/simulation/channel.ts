@@ -28,6 +28,7 @@ import type {
   ServiceFacts,
 } from '../../src/mongodb/plan/index.ts';
 import type { ExternalCommand, ExternalMemberFacts, InspectRequest } from '../../src/protocol/external.ts';
+import type { StorageCommand, StorageResult } from '../../src/protocol/pbm.ts';
 import { inspect } from './adoption/inspection.ts';
 import type { Agent, MemberItem } from './agent.ts';
 import type { Machine } from './machine.ts';
@@ -372,6 +373,11 @@ export class Channel implements Agents {
     );
   }
 
+  storage(host: string, command: StorageCommand): Promise<StorageResult> {
+    const storage = this.#options.machines.get(host)?.storage;
+    return this.#query(host, () => storage?.run(command) ?? NO_STORAGE);
+  }
+
   services(host: string): Promise<readonly ServiceFacts[]> {
     return this.#query(host, (agent) => agent.services());
   }
@@ -454,5 +460,7 @@ export class Channel implements Agents {
     });
   }
 }
+
+const NO_STORAGE: StorageResult = { ok: false, code: 'StorageUnavailable', message: 'there is no storage' };
 
 const never = (): Promise<never> => new Promise(() => {});

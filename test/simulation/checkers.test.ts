@@ -45,10 +45,10 @@ class Fixture {
     const { disk, machines, listening, injector } = this;
     const network = { reaches: () => true };
     const sim = { trace: { fail }, timeline, machines, listening, queryCache: null, network };
-    const faultsEnded = { rates: {}, faults: [] };
+    const noFaults = { rates: {}, faults: [] };
     return make({
       sim: { ...sim, installation: { disk }, planes: [{ alive: true }] },
-      scenario: faultsEnded,
+      scenario: noFaults,
       users: { edits: [] },
       injector,
       clients: this.clients,
@@ -591,6 +591,33 @@ test.each([
   const spec = { owner: { clusterUid: 'uid-c', member: 'c-mongos-0' }, product: 'mongos' };
   fixture.watcher('A5.3').effect?.(machine, operate({ kind: 'deploy', serviceId: 's-c-mongos-0', spec }));
   expect(fixture.broken).toEqual(violated);
+});
+
+test.each([
+  ['a run-time setting', 'c-1', { kind: 'run', serviceId: 's-c-1', command: { kind: 'applySettings' } }],
+  ['a restart of a peer', 'c-2', { kind: 'stop', why: 'restart' }],
+])('SNAPSHOT detects %s while a member is under fsyncLock', (_, name, fields) => {
+  const fixture = replicaSet();
+  const machine = fixture.machines.get(`host-${name}`)!;
+  const [run, record] = [machine.runs.get(`s-${name}`), machine.disk.services.get(`s-${name}`)];
+  const send = (): void => fixture.watcher('SNAPSHOT').effect?.(machine, effect({ ...fields, run, record }));
+  send();
+  expect(fixture.broken).toEqual([]);
+  Object.assign(fixture.listening.get('c-1:1')!, { fsyncLocked: true });
+  send();
+  expect(fixture.broken).toEqual(['SNAPSHOT']);
+});
+
+test('SNAPSHOT detects a successful snapshot that is not in the storage', () => {
+  const fixture = new Fixture();
+  fixture.object('Backup', 'b', {}, { state: 'Succeeded', pbmName: 'snapshot-1' });
+  fixture.watcher('SNAPSHOT').end?.();
+  expect(fixture.broken).toEqual(['SNAPSHOT']);
+});
+
+test('A13 detects a successful switchover to a member that was never primary', () => {
+  expect(succeeded({ type: 'Switchover', member: 'c-0' }, nothing)).toEqual([]);
+  expect(succeeded({ type: 'Switchover', member: 'c-1' }, nothing)).toEqual(['A13']);
 });
 
 test('the tests above made every checker fire', () => {

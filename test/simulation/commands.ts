@@ -16,6 +16,7 @@ import type {
   ReplSetConfig,
 } from '../../src/mongodb/plan/index.ts';
 import type { Change, StoredUser } from './data.ts';
+import { switchover } from './extended/switchover.ts';
 import type { Answer, Mongod } from './mongod.ts';
 import { machineConfig, plainConfig } from './observer.ts';
 import type { Timeline } from './timeline.ts';
@@ -85,6 +86,12 @@ export function runCommand(context: CommandContext, command: MemberCommand, end:
       return;
     case 'stepDown':
       stepDown(context, command, end);
+      return;
+    case 'switchover':
+      switchover(context, command, end);
+      return;
+    case 'resizeOplog':
+      end(login(context.mongod, command.as) ?? resizeOplog(context.mongod, command.sizeMB));
       return;
     case 'setDefaultConcerns':
       setDefaultConcerns(context, command, end);
@@ -205,6 +212,11 @@ function setFcv({ mongod, timeline }: CommandContext, command: Of<'setFcv'>, end
     if (answer.kind === 'done') end(done({ version: command.version }));
     else end(answer.kind === 'lost' ? unknown('the connection broke') : byServer(answer.refusal));
   });
+}
+
+function resizeOplog({ data }: Mongod, sizeMB: number): CommandOutcome {
+  data.oplogSizeMB = sizeMB;
+  return done();
 }
 
 function setDefaultConcerns(

@@ -59,9 +59,12 @@ function partDiffers(sim: Simulation, object: StoredObject, part: Part): string 
   if (isSet && rows !== wanted) return `the configuration of ${name} has ${rows} members`;
   for (const { mongod, router, machine, record } of members) {
     const process = mongod ?? router;
-    const config = machine.disk.goalConfigs.get(record.id)?.userConfig;
+    const config = machine.runs.get(record.id)?.userConfig;
     const what = process === null ? null : optionsDiffer(object, part, process.options, config);
     if (what !== null) return `${record.hostname} ${what}`;
+    const { oplogSizeMB } = (configWanted(object, part)['replication'] ?? {}) as { oplogSizeMB?: number };
+    if (oplogSizeMB !== undefined && mongod?.data.oplogSizeMB !== oplogSizeMB)
+      return `${record.hostname} has an oplog of ${mongod?.data.oplogSizeMB} MB, not ${oplogSizeMB}`;
   }
   return null;
 }

@@ -60,6 +60,8 @@ export class DataDirectory {
   cloning = false;
   corrupt = false;
   rbid = 1;
+  /** Null until it is resized. */
+  oplogSizeMB: number | null = null;
   /** The initial FCV; null if no server has opened it. */
   firstFcv: string | null = null;
   fcv: string | null = null;

@@ -1,9 +1,12 @@
+import { extend } from './extended/scenario.ts';
 import { withTasks } from './maintainedScenario.ts';
 import { drawSets, type Scenario, type ScenarioKind } from './scenario.ts';
 import { drawShardedScenario } from './shardedScenario.ts';
 
 /** Draws the scenario of a seed. */
-export function drawScenario(seed: number, kind: ScenarioKind = 'replicaSets'): Scenario {
+export const drawScenario = (seed: number, kind: ScenarioKind): Scenario => extend(drawBasic(seed, kind));
+
+function drawBasic(seed: number, kind: ScenarioKind): Scenario {
   switch (kind) {
     case 'replicaSets':
       return drawSets(seed);

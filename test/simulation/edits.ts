@@ -14,7 +14,13 @@ export type EditKind =
   | { readonly kind: 'recreate' }
   | { readonly kind: 'roles'; readonly name: string }
   | { readonly kind: 'members'; readonly members: number }
-  | { readonly kind: 'config'; readonly value: number; readonly bad: boolean }
+  | {
+      readonly kind: 'config';
+      readonly value: number;
+      readonly bad: boolean;
+      readonly options?: Readonly<Record<string, unknown>>;
+    }
+  | { readonly kind: 'snapshot' | 'cancelSnapshot'; readonly name: string }
   | { readonly kind: 'tls'; readonly mode: ClusterPlan['tlsMode'] }
   | { readonly kind: 'memory'; readonly gib: number }
   | { readonly kind: 'version'; readonly version: string }
@@ -53,7 +59,7 @@ export const OPERATION_TYPES = [
   'Suspend',
   'Resume',
 ] as const;
-type OperationType = (typeof OPERATION_TYPES)[number] | 'StartBalancer' | 'StopBalancer';
+type OperationType = (typeof OPERATION_TYPES)[number] | 'StartBalancer' | 'StopBalancer' | 'Switchover';
 
 export type Edit = EditKind & { readonly at: Millis; readonly cluster: string };
 

@@ -70,6 +70,10 @@ export class FaultInjector implements FaultModel {
     };
   }
 
+  get storeWorks(): boolean {
+    return this.#storeState === 'good';
+  }
+
   store(write: boolean, batch: Batch | null): StoreFaults {
     const { storeAnswerLost, storeSlow, peerCrashes } = this.#rates;
     const intent = batch?.intents?.find(({ step }) => TAKES_DOWN.has(step));

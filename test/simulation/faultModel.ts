@@ -10,6 +10,8 @@ import type { OperationFaults } from './operations.ts';
 export interface FaultModel {
   /** The faults have ended. */
   readonly faultsEnded: boolean;
+  /** No fault keeps control planes from writing to the store, or slows them down. */
+  readonly storeWorks: boolean;
   request(host: string, what: string): RequestFaults;
   store(write: boolean, batch: Batch | null): StoreFaults;
   operation(machine: Machine, operation: HostOperation): OperationFaults;

@@ -6,8 +6,9 @@ import { BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';
 import { GIB } from '../../src/base/units.ts';
 import type { HostFacts, MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
-import { Agent, type AgentHooks } from './agent.ts';
+import { Agent, type AgentHooks, EXTENDED_FEATURES } from './agent.ts';
 import type { DataDirectory } from './data.ts';
+import type { BackupRecord, Storage } from './extended/snapshots.ts';
 import type { Environment, Mongod } from './mongod.ts';
 import type { Router } from './router.ts';
 
@@ -26,6 +27,7 @@ export interface HostDisk {
   readonly goalConfigs: Map<string, MemberGoalConfig>;
   readonly operations: Map<string, Entry>;
   readonly runRecords: Map<string, RunRecord>;
+  readonly backups: Map<string, BackupRecord>;
   /** Newest epoch seen per lease (S9). */
   epochs: Readonly<Record<string, number>>;
 }
@@ -34,6 +36,8 @@ export interface HostDisk {
 export interface Run {
   readonly process: Mongod | Router;
   certificate: MemberFacts['certificate'];
+  /** The options that are in effect. */
+  userConfig: MemberGoalConfig['userConfig'];
 }
 
 export interface MachineOptions {
@@ -42,6 +46,8 @@ export interface MachineOptions {
   readonly env: Environment;
   readonly rng: Rng;
   readonly hooks: AgentHooks;
+  /** With a storage, the agent has the features of an extended run. */
+  readonly storage?: Storage | undefined;
 }
 
 export class Machine {
@@ -49,12 +55,14 @@ export class Machine {
   readonly address: string;
   readonly env: Environment;
   readonly rng: Rng;
+  readonly storage: Storage | undefined;
   readonly disk: HostDisk = {
     services: new Map(),
     volumes: new Map(),
     goalConfigs: new Map(),
     operations: new Map(),
     runRecords: new Map(),
+    backups: new Map(),
     epochs: {},
   };
   readonly runs = new Map<string, Run>();
@@ -71,6 +79,7 @@ export class Machine {
     this.versions = options.versions;
     this.env = options.env;
     this.rng = options.rng;
+    this.storage = options.storage;
     this.#hooks = options.hooks;
     this.agent = new Agent(this, options.hooks);
   }
@@ -87,7 +96,8 @@ export class Machine {
   }
 
   removeService(id: string): void {
-    for (const table of [this.disk.services, this.disk.goalConfigs, this.disk.runRecords]) table.delete(id);
+    for (const table of [this.disk.services, this.disk.goalConfigs, this.disk.runRecords, this.disk.backups])
+      table.delete(id);
   }
 
   get facts(): HostFacts {
@@ -95,7 +105,7 @@ export class Machine {
       name: this.name,
       address: this.address,
       agentVersion: '0',
-      features: ['adoption'],
+      features: ['adoption', ...(this.storage ? EXTENDED_FEATURES : [])],
       os: 'linux',
       cpus: 8,
       // Memory is not simulated.

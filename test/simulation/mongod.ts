@@ -106,6 +106,8 @@ export class Mongod {
   readonly #requests = new Map<number, (reply: PeerReply, entries: readonly Entry[]) => void>();
   readonly #batches = new Map<number, readonly Entry[]>();
   readonly #log;
+  /** Under `fsyncLock`, the writes that wait for the unlock; otherwise null. */
+  #blocked: (() => void)[] | null = null;
   #busy = false;
   #tickAt: Millis | null = null;
   #cancelTick: () => void = () => {};
@@ -221,6 +223,39 @@ export class Mongod {
     return this.responds && isWritable(this.machine);
   }
 
+  get syncSource(): string | null {
+    return this.machine.sync.source;
+  }
+
+  get fsyncLocked(): boolean {
+    return this.#blocked !== null && this.phase === 'listening';
+  }
+
+  /** Blocks writes, replication and voting. */
+  fsyncLock(): void {
+    this.#blocked ??= [];
+    this.options.changed();
+  }
+
+  fsyncUnlock(): void {
+    const blocked = this.#blocked;
+    if (blocked === null) return;
+    this.#blocked = null;
+    for (const write of blocked) write();
+    this.options.changed();
+  }
+
+  #whenUnlocked(write: () => void): void {
+    if (this.#blocked === null) write();
+    else this.#blocked.push(write);
+  }
+
+  /** Another member, if this one can use it. */
+  peer(host: string): Mongod | null {
+    const peer = this.#env.listening.get(host);
+    return peer !== undefined && this.canUse(peer) ? peer : null;
+  }
+
   command(command: Command, answer: (answer: Answer) => void): void {
     this.#ask(answer, (id) => ({ kind: 'command', id, command }));
   }
@@ -229,6 +264,10 @@ export class Mongod {
   write(change: Change, deadline: Millis | null, answer: (answer: Answer) => void): void {
     if (!this.writable) {
       answer({ kind: this.phase === 'listening' ? 'refused' : 'lost', refusal: NOT_PRIMARY } as Answer);
+      return;
+    }
+    if (this.#blocked !== null) {
+      this.#blocked.push(() => this.write(change, deadline, answer));
       return;
     }
     const op = this.#append(change, this.machine.term);
@@ -293,7 +332,7 @@ export class Mongod {
     this.#env.timeline.after(NOOP_INTERVAL, () => {
       if (this.phase === 'gone') return;
       const idle = this.#env.timeline.now - this.data.last.wall >= NOOP_INTERVAL;
-      if (idle && this.writable) this.#append({ kind: 'noop' }, this.machine.term);
+      if (idle && this.writable && !this.fsyncLocked) this.#append({ kind: 'noop' }, this.machine.term);
       this.#idleNoop();
     });
   }
@@ -365,11 +404,12 @@ export class Mongod {
       case 'apply': {
         const batch = this.#batches.get(output.token) ?? [];
         this.#batches.delete(output.token);
-        this.#env.timeline.after(1, () => {
+        const apply = (): void => {
           if (this.phase === 'gone') return;
           for (const entry of batch) data.append(entry);
           this.#feed(this.#applied());
-        });
+        };
+        this.#env.timeline.after(1, () => this.#whenUnlocked(apply));
         return;
       }
       case 'rollback':
@@ -468,7 +508,7 @@ export class Mongod {
   }
 
   #receive(request: PeerRequest, answer: (reply: PeerReply, entries: readonly Entry[]) => void): void {
-    if (this.phase !== 'listening') return;
+    if (this.phase !== 'listening' || (this.fsyncLocked && request.kind === 'vote')) return;
     const id = this.#nextId++;
     this.#requests.set(id, (reply, entries) => {
       this.#requests.delete(id);

@@ -14,6 +14,7 @@ import type {
   PeerFacts,
   ReplSetConfig,
 } from '../../src/mongodb/plan/index.ts';
+import type { ReplicationFacts } from '../../src/protocol/facts.ts';
 import type { Mongod } from './mongod.ts';
 
 /** The lags of earlier observations, which suppress the noise of an idle set. */
@@ -25,6 +26,7 @@ export function readDatabase(
   goalConfig: MemberGoalConfig,
   lags: Lags,
   now: Millis,
+  withReplication = false,
 ): Extract<DatabaseFacts, { kind: 'reachable' }> {
   const { machine, data } = mongod;
   const { config } = machine;
@@ -55,6 +57,15 @@ export function readDatabase(
     initialSyncPercent: machine.initialSync === null ? null : 50,
     authenticated,
     usersExist,
+    ...(withReplication && authenticated && { replication: replicationFacts(mongod) }),
+  };
+}
+
+function replicationFacts(mongod: Mongod): ReplicationFacts {
+  const { fsyncLocked, syncSource } = mongod;
+  return {
+    ...(fsyncLocked && { fsyncLocked }),
+    ...(syncSource !== null && syncSource !== primaryHost(mongod) && { syncSource }),
   };
 }
 
@@ -70,9 +81,17 @@ function primaryHost({ machine, host }: Mongod): string | null {
   return peerOf(machine, machine.primaryId)?.host ?? null;
 }
 
-function peers(mongod: Mongod, config: ReplicaSetConfig, lags: Lags, now: Millis): readonly PeerFacts[] {
+interface PeerState {
+  readonly member: ReplicaSetConfig['members'][number];
+  readonly state: MemberStateName;
+  readonly healthy: boolean;
+  readonly op: OpTime | null;
+}
+
+/** The members as this one's heartbeats show them. */
+export function peerStates(mongod: Mongod, config: ReplicaSetConfig): readonly PeerState[] {
   const { machine } = mongod;
-  const rows = config.members.map((member, index) => {
+  return config.members.map((member, index) => {
     if (index === machine.self)
       return { member, state: mongod.state as MemberStateName, healthy: true, op: machine.applied.op };
     const peer = peerOf(machine, member.id);
@@ -80,6 +99,10 @@ function peers(mongod: Mongod, config: ReplicaSetConfig, lags: Lags, now: Millis
     const state = healthy ? stateName(peer.state) : peer?.up === false ? 'DOWN' : 'UNKNOWN';
     return { member, state, healthy, op: peer?.position.op ?? null };
   });
+}
+
+function peers(mongod: Mongod, config: ReplicaSetConfig, lags: Lags, now: Millis): readonly PeerFacts[] {
+  const rows = peerStates(mongod, config);
   const ahead = rows.find((row) => row.state === 'PRIMARY')?.op ?? null;
   return rows.map(({ member, state, healthy, op }): PeerFacts => {
     const memory = settleLag(lags.get(member.id) ?? { shown: null, doubtSince: null }, lag(ahead, op), now);

@@ -7,6 +7,7 @@ import type { Millis } from '../../src/base/units.ts';
 import type { MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';
 import type { ProcessIdentity } from '../../src/system/procfs.ts';
 import type { DataDirectory } from './data.ts';
+import { refusedSetting } from './extended/settings.ts';
 import type { Machine, Run } from './machine.ts';
 import { type Exit, Mongod } from './mongod.ts';
 import { Router } from './router.ts';
@@ -44,7 +45,11 @@ export function simulatedProcess(machine: Machine, serviceId: string, hooks: Hoo
         if (machine.agent === parent) on.exit({ code, signal });
         machine.agent?.processEnded(serviceId);
       });
-      runs.set(serviceId, { process, certificate: certificateOf(startup.goalConfig) });
+      runs.set(serviceId, {
+        process,
+        certificate: certificateOf(startup.goalConfig),
+        userConfig: startup.goalConfig.userConfig,
+      });
       return find();
     },
     isAlive: ({ pid }) => find()?.pid === pid,
@@ -73,7 +78,7 @@ function spawn(
     keyFile: goalConfig.keyFile.reveal(),
     tlsMode: goalConfig.tlsMode,
     caPem: goalConfig.caPem,
-    refuses: badOption(goalConfig.userConfig),
+    refuses: badOption(goalConfig.userConfig) ?? refusedSetting(goalConfig.userConfig),
     certificateExpired: () =>
       (machine.runs.get(record.id)?.certificate?.notAfter ?? Number.POSITIVE_INFINITY) <=
       machine.env.timeline.now,

@@ -6,10 +6,12 @@
 import { MINUTE, type Millis, SECOND } from '../../src/base/units.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { Operation } from '../../src/model/index.ts';
+import type { Backup } from '../../src/model/kinds/backup.ts';
 import { hasEnded } from '../../src/mongodb/effects/core/operationObjects.ts';
 import type { DamageCase } from '../support/damage/cases.ts';
 import { Balancer } from './balancer.ts';
 import { CHECKERS } from './checkers/index.ts';
+import { watchStatus } from './checkers/status/index.ts';
 import { Client } from './client.ts';
 import { differs } from './convergence.ts';
 import { runDamage } from './damage/run.ts';
@@ -104,7 +106,7 @@ class Run {
       injectors.push(injector);
       return injector;
     };
-    const sim = new Simulation({ seed, hosts, planes, faultModel });
+    const sim = new Simulation({ seed, hosts, planes, faultModel, extended: scenario.extended === true });
     const clients = new Map(scenario.clusters.map(({ name }) => [name, new Client(sim, name)]));
     for (const { name, sharded } of scenario.clusters)
       if (sharded !== null) sim.balancers.set(name, new Balancer(sim, name));
@@ -119,6 +121,7 @@ class Run {
       stopRequestedAt: new Map(),
     };
     for (const checker of Object.values(CHECKERS)) sim.watch(checker(this.ctx));
+    watchStatus(sim);
     sim.watch({
       effect: () => {
         this.#effects++;
@@ -144,6 +147,7 @@ class Run {
   #schedule(): void {
     const { scenario, users, injector, faultEndsAt } = this.ctx;
     const { timeline, planes } = this.#sim;
+    if (scenario.clusters.some(({ snapshots }) => snapshots)) users.createStorage();
     for (const cluster of scenario.clusters) {
       if (cluster.nameTaken) addForeignService(this.#sim, cluster.name);
       timeline.after(cluster.createdAt, () => users.create(cluster));
@@ -229,7 +233,15 @@ class Run {
       const why = this.#unsettledCluster(object);
       if (why !== null) return `${object.metadata.name} ${why}`;
     }
-    return this.#unsettledOperation() ?? this.#maintenanceClients.left;
+    return this.#unsettledOperation() ?? this.#runningBackup() ?? this.#maintenanceClients.left;
+  }
+
+  /** A queued backup may wait for hours. */
+  #runningBackup(): string | null {
+    const backup = objectsOf(this.#sim, 'Backup').find(
+      ({ status }) => (status as Backup['status'])?.state === 'Running',
+    );
+    return backup === undefined ? null : `backup ${backup.metadata.name} is running`;
   }
 
   /** Operations must end, unless their database is blocked or suspended and they say so. */

@@ -25,6 +25,8 @@ export interface ClusterPlan {
   readonly sharded: ShardedPlan | null;
   /** The spec allows interruptions. */
   readonly interruption: boolean;
+  /** It has a backup storage for snapshots. */
+  readonly snapshots?: boolean;
 }
 
 export interface ShardedPlan {
@@ -48,6 +50,8 @@ export interface Scenario {
   readonly edits: readonly Edit[];
   readonly faults: readonly Fault[];
   readonly rates: Rates;
+  /** The agents support snapshots, run-time settings and switchovers. */
+  readonly extended?: true;
   /** Maintenance tasks. */
   readonly tasks?: readonly TaskPlan[];
   /** When faults and edits end. All times are relative to the start. */

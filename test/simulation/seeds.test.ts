@@ -1,4 +1,5 @@
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { EXTENDED_FROM } from './extended/scenario.ts';
 import { replayCommand } from './replay.ts';
 import type { RunKind } from './scenario.ts';
 import { REGRESSION_SEEDS } from './seeds.ts';
@@ -31,6 +32,17 @@ describe('the invariants hold', { timeout: 120_000 }, () => {
   test.each([14, 35, 53, 100, 371])(
     'A12.7 for a damaged sharded cluster whose user follows the remedies, seed %i',
     (seed) => expectToPass(seed, 'damagedSharded'),
+  );
+  test.each<[RunKind, number]>([
+    ['replicaSets', 2],
+    ['replicaSets', 6],
+    ['replicaSets', 26],
+    ['replicaSets', 28],
+    ['maintained', 10],
+    ['damaged', 0],
+  ])(
+    'L6 S18 with snapshots, run-time settings, switchovers and long outages: %s, extended seed %i',
+    (kind, offset) => expectToPass(EXTENDED_FROM + offset, kind),
   );
   test.each(REGRESSION_SEEDS)('for regression seed $seed: $showed', ({ seed, kind = 'replicaSets' }) =>
     expectToPass(seed, kind),

@@ -333,6 +333,18 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     found: 'a certificate rotation waited for a new member that could not join until it ended',
   },
   { seed: 12_250_650, found: 'two killed members are locked together for their restarts, which is safe' },
+  { seed: 31_000_509, found: 'a restart counted a member that was being replaced as restarted' },
+  {
+    seed: 100_000_016,
+    kind: 'sharded',
+    found: 'a switchover named a primary whose host had just failed silently',
+  },
+  {
+    seed: 100_000_032,
+    kind: 'maintained',
+    found: 'a wait for a lock gave a status message of 431 characters',
+  },
+  { seed: 100_000_060, found: 'a waiting snapshot repeated one reason for each member' },
   { seed: 920_198, kind: 'damaged', found: 'a backup that finished without a report was not advised' },
   { seed: 920_642, kind: 'damaged', found: 'a restore began before a lost host had timed out' },
   { seed: 920_693, kind: 'damaged', found: 'a restore began on a lost host that still appeared connected' },

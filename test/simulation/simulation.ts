@@ -6,12 +6,15 @@ import type { Millis } from '../../src/base/units.ts';
 import type { Agents } from '../../src/channel/agents.ts';
 import type { Batch, Store } from '../../src/engine/store.ts';
 import type { RunningProvider } from '../../src/mongodb/effects/setup.ts';
+import type { Alert } from '../../src/protocol/notifications.ts';
 import { openMemoryStore } from '../support/store/memory.ts';
 import { memoryDisk } from '../support/store/memoryTables.ts';
 import type { AgentEffect, AgentHooks } from './agent.ts';
+import { Alerting } from './alerting.ts';
 import type { Balancer } from './balancer.ts';
 import { newCaState } from './certificateAuthority.ts';
 import { ControlPlane, type Installation } from './controlPlane.ts';
+import { Storage } from './extended/snapshots.ts';
 import type { FaultModel } from './faultModel.ts';
 import { QueryCache } from './groundTruth.ts';
 import { Machine } from './machine.ts';
@@ -32,6 +35,8 @@ export interface Watcher {
   member?(mongod: Mongod, outputs: readonly Output[]): void;
   /** A control-plane process started. Its provider may be wrapped. */
   started?(plane: ControlPlane, provider: RunningProvider['provider']): void;
+  /** An alert fired or resolved. */
+  alert?(alert: Alert): void;
   /** Every virtual second. */
   second?(): void;
   /** The run ended without a violation. */
@@ -42,6 +47,8 @@ export interface SimulationOptions {
   readonly seed: number;
   readonly hosts: readonly { readonly name: string; readonly versions: readonly string[] }[];
   readonly planes: number;
+  /** The agents support snapshots, run-time settings and switchovers. */
+  readonly extended?: boolean;
   readonly faultModel: (sim: Simulation) => FaultModel;
 }
 
@@ -54,6 +61,8 @@ export class Simulation {
   readonly machines = new Map<string, Machine>();
   readonly planes: ControlPlane[] = [];
   readonly installation: Installation;
+  /** Only in an extended run. */
+  readonly storage: Storage | undefined;
   /** The store as users reach it, without faults. */
   readonly userStore: Store;
   readonly #watchers: { readonly [K in keyof Watcher]-?: Watcher[] } = {
@@ -62,10 +71,12 @@ export class Simulation {
     logged: [],
     member: [],
     started: [],
+    alert: [],
     second: [],
     end: [],
   };
   readonly faultModel: FaultModel;
+  readonly alerting = new Alerting(this, (alert) => this.send(alert));
   readonly listening: Map<string, Mongod> = new Map();
   readonly routers: Map<string, Router> = new Map();
   readonly partitions: Set<(a: string, b: string) => boolean> = new Set();
@@ -82,6 +93,7 @@ export class Simulation {
   constructor(options: SimulationOptions) {
     const { seed, hosts, planes } = options;
     this.seed = seed;
+    this.storage = options.extended ? new Storage() : undefined;
     this.rng = makeRng(seed);
     this.trace = new Trace(this.timeline);
     this.network = new Network(this.rng.fork('network'));
@@ -101,7 +113,10 @@ export class Simulation {
     const env = this.#environment();
     for (const { name, versions } of hosts) {
       const rng = this.rng.fork(`host ${name}`);
-      this.machines.set(name, new Machine({ name, versions, env, rng, hooks: this.#hooks() }));
+      this.machines.set(
+        name,
+        new Machine({ name, versions, env, rng, hooks: this.#hooks(), storage: this.storage }),
+      );
     }
     for (let index = 0; index < planes; index++) this.planes.push(this.#plane(`plane${index + 1}`));
     this.#eachSecond();
@@ -117,6 +132,11 @@ export class Simulation {
     }
   }
 
+  send(alert: Alert): void {
+    this.log('alert', `${alert.type} of ${alert.name} is ${alert.state}: ${alert.message}`);
+    for (const watcher of this.#watchers.alert) watcher.alert?.(alert);
+  }
+
   end(): void {
     for (const watcher of this.#watchers.end) watcher.end?.();
   }
@@ -125,6 +145,7 @@ export class Simulation {
     this.timeline.after(1000, () => {
       this.queryCache = new QueryCache();
       for (const watcher of this.#watchers.second) watcher.second?.();
+      this.alerting.tick();
       this.queryCache = null;
       this.#eachSecond();
     });
@@ -244,6 +265,7 @@ export class Simulation {
     }
     for (const { reason, message } of batch.events ?? []) this.log(plane, `event ${reason}: ${message}`);
     for (const watcher of this.#watchers.committed) watcher.committed?.(plane, batch);
+    if (batch.status?.some(({ key }) => key.kind === 'MongoDB')) this.alerting.observe();
   }
 }
 

@@ -5,6 +5,7 @@ import { secret } from '../../src/base/secret.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import { type MongoDBSpec, validate } from '../../src/model/index.ts';
 import { unsupportedFeatures } from '../../src/model/platforms.ts';
+import { CURRENT_REVISION, REVISION_ANNOTATION } from '../../src/model/specRevision.ts';
 import {
   CANCEL_ANNOTATION,
   OPERATION_FINALIZER,
@@ -73,7 +74,11 @@ export class Users {
       case 'members':
         return this.#change(cluster, { members: edit.members });
       case 'config':
-        return this.#change(cluster, configOf(plan, config(edit.value, edit.bad)));
+        return this.#change(cluster, configOf(plan, { ...config(edit.value, edit.bad), ...edit.options }));
+      case 'snapshot':
+        return this.#create('Backup', edit.name, { mongodbResourceRef: { name: cluster }, type: 'snapshot' });
+      case 'cancelSnapshot':
+        return this.#cancel('Backup', edit.name);
       case 'tls':
         return this.#changeSecurity(cluster, { tls: { mode: edit.mode } });
       case 'memory':
@@ -89,27 +94,37 @@ export class Users {
       case 'changeType':
         return this.#put('MongoDB', cluster, clusterSpec({ ...plan, sharded: null, members: 3 }));
       case 'operation':
-        return this.#ask(cluster, edit);
+        return this.#request(cluster, edit);
       case 'cancel':
-        return this.#sim.userStore.update(key('Operation', edit.name), {
-          annotations: { [CANCEL_ANNOTATION]: 'somebody' },
-        });
+        return this.#cancel('Operation', edit.name);
     }
   }
 
+  #cancel(kind: string, name: string): Promise<unknown> {
+    return this.#sim.userStore.update(key(kind, name), { annotations: { [CANCEL_ANNOTATION]: 'somebody' } });
+  }
+
+  createStorage(): void {
+    this.#try('', 'storage', async () => {
+      await this.#secretOf('storage');
+      const encryption = { passwordSecretKeyRef: { name: 'pw-storage' } };
+      await this.#create('BackupStorage', 'disk', { type: 'Filesystem', path: '/backups', encryption });
+    });
+  }
+
+  async #create(kind: string, name: string, spec: Loose, more: Loose = {}): Promise<void> {
+    const document = { apiVersion: 'belay.dev/v1', kind, metadata: { name }, spec };
+    const checked = validate(document, { readOnlyKinds: true });
+    if (checked.object === undefined) throw new BelayError('Invalid', `${checked.problems[0]?.message}`);
+    await this.#sim.userStore.create({ ...key(kind, name), spec: checked.object.spec, ...more });
+  }
+
   /** The API does not know whether the planner will refuse an operation. */
-  async #ask(name: string, edit: Extract<Edit, { kind: 'operation' }>): Promise<void> {
+  async #request(name: string, edit: Extract<Edit, { kind: 'operation' }>): Promise<void> {
     const object = clusterNamed(this.#sim, name);
     if (object === null || object.metadata.deletionTimestamp !== null) throw new BelayError('NotFound', name);
     const spec = { mongodbResourceRef: { name }, ...this.#operation(object.metadata.uid, edit) };
-    const document = { apiVersion: 'belay.dev/v1', kind: 'Operation', metadata: { name: edit.name }, spec };
-    const checked = validate(document, { readOnlyKinds: true });
-    if (checked.object === undefined) throw new BelayError('Invalid', `${checked.problems[0]?.message}`);
-    await this.#sim.userStore.create({
-      kind: 'Operation',
-      namespace: 'default',
-      name: edit.name,
-      spec: checked.object.spec,
+    await this.#create('Operation', edit.name, spec, {
       labels: { [OPERATION_TARGET_LABEL]: name },
       finalizers: [OPERATION_FINALIZER],
     });
@@ -123,6 +138,7 @@ export class Users {
         return { type: 'Restart', members: [member] };
       case 'Replace':
       case 'Move':
+      case 'Switchover':
         return { type, member };
       default:
         return { type };
@@ -177,8 +193,10 @@ export class Users {
       throw new BelayError('Invalid', `${problem?.path}: ${problem?.message}`);
     }
     const finalizers = [kind === 'MongoDB' ? CLUSTER_FINALIZER : USER_FINALIZER];
+    // Without the annotation, Belay treats a spec as one of an earlier release.
+    const annotations = this.#sim.storage === undefined ? {} : { [REVISION_ANNOTATION]: CURRENT_REVISION };
     if (current === null)
-      return userStore.create({ kind, namespace: 'default', name, finalizers, spec: admitted });
+      return userStore.create({ ...key(kind, name), annotations, finalizers, spec: admitted });
     if (current.metadata.deletionTimestamp !== null) throw new BelayError('BeingDeleted', name);
     return userStore.update(key(kind, name), { spec: admitted });
   }
@@ -213,6 +231,7 @@ function clusterSpec(plan: ClusterPlan): Loose {
     version: plan.version,
     security: { tls: { mode: plan.tlsMode } },
     ...(plan.hosts === null ? {} : { placement: { hosts: plan.hosts } }),
+    ...(plan.snapshots && { backup: { storage: 'disk' } }),
     ...(plan.interruption ? { maintenance: { interruption: 'Allowed' } } : {}),
   };
 }

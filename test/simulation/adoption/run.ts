@@ -7,6 +7,7 @@ import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { namedSecret } from '../../../src/mongodb/effects/core/names.ts';
 import type { ConfigMember } from '../../../src/protocol/facts.ts';
 import { taskOf } from '../../support/maintenance/tasks.ts';
+import { watchStatus } from '../checkers/status/index.ts';
 import { DataDirectory } from '../data.ts';
 import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
@@ -53,6 +54,7 @@ export class AdoptionRun {
       });
     };
     this.sim = new Simulation({ seed, hosts, planes: 1, faultModel });
+    watchStatus(this.sim);
     this.sim.watch({
       committed: (_, { intents = [] }) => void this.steps.push(...intents.map(({ step }) => step)),
       member: (mongod, outputs) => {
@@ -245,7 +247,8 @@ export class AdoptionRun {
 
   async until(reached: () => boolean): Promise<void> {
     const { timeline, trace } = this.sim;
-    await timeline.run(timeline.now + 40 * MINUTE, () => !reached());
+    await timeline.run(timeline.now + 40 * MINUTE, () => trace.violation === null && !reached());
+    if (trace.violation !== null) throw trace.violation;
     if (!reached())
       throw new Error(
         `not reached: ${reached}: ${this.status?.message}\n${trace.lines.slice(-25).join('\n')}`,

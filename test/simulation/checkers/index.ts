@@ -18,6 +18,7 @@ import { primaryLast } from './primaryLast.ts';
 import { ready } from './ready.ts';
 import { reconfigs } from './reconfigs.ts';
 import { sharding } from './sharding.ts';
+import { snapshots } from './snapshots.ts';
 import { upgradeOrder } from './upgradeOrder.ts';
 import { versions } from './versions.ts';
 import { volumes } from './volumes.ts';
@@ -47,5 +48,6 @@ export const CHECKERS: Readonly<Record<string, Checker>> = {
   'A5.3': sharding,
   'A8.2': upgradeOrder,
   A13: operations,
+  SNAPSHOT: snapshots,
   WRITES: writes,
 };

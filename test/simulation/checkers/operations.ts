@@ -1,4 +1,5 @@
 /** A13: The final state of an operation never changes, and an operation that succeeded has done its work. */
+import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import { type Operation, seriesOf } from '../../../src/model/index.ts';
 import {
@@ -18,22 +19,34 @@ import type { Simulation } from '../simulation.ts';
 type State = NonNullable<NonNullable<Operation['status']>['state']>;
 const ENDED: readonly State[] = ['Succeeded', 'Failed', 'Cancelled', 'Superseded'];
 
+/** A host that fails silently is detected within this time. */
+const DETECTION: Millis = 45 * SECOND;
+
 /** The state when the operation was requested. */
 interface Before {
   readonly processes: ReadonlyMap<string, unknown>;
   readonly places: ReadonlyMap<string, string>;
   readonly passwords: ReadonlyMap<string, string | null>;
+  /** The members that have been primary since, or that Belay could still take for it. */
+  readonly primaries: Set<string>;
 }
 
 export const operations: Checker = ({ sim, injector }) => {
   const before = new Map<string, Before>();
   const ended = new Map<string, State>();
+  /** When a primary's process last ended, by address. */
+  const primaryAt = new Map<string, Millis>();
   const check = (): void => {
     for (const operation of objectsOf(sim, 'Operation')) {
       const { uid, name } = operation.metadata;
       const target = clusterOf(sim, operation);
       if (target === null) continue;
       if (!before.has(uid)) before.set(uid, remember(sim, target));
+      for (const { record, mongod } of membersOf(sim, target.metadata.uid)) {
+        const lastAt = primaryAt.get(`${record.address}:${record.port}`) ?? Number.NEGATIVE_INFINITY;
+        if (mongod?.state === 'PRIMARY' || sim.timeline.now - lastAt < DETECTION)
+          before.get(uid)?.primaries.add(record.owner.member);
+      }
       const state = (operation.status as Operation['status'])?.state;
       const known = ended.get(uid);
       if (known !== undefined && state !== known)
@@ -48,7 +61,13 @@ export const operations: Checker = ({ sim, injector }) => {
       if (why !== null) sim.trace.fail('A13', `${name} is reported as Succeeded though ${why}`);
     }
   };
-  return { second: check, committed: check };
+  return {
+    second: check,
+    committed: check,
+    member: ({ phase, machine, host }) => {
+      if (phase === 'gone' && machine.leader !== null) primaryAt.set(host, sim.timeline.now);
+    },
+  };
 };
 
 function clusterOf(sim: Simulation, operation: StoredObject): StoredObject | null {
@@ -61,6 +80,7 @@ function remember(sim: Simulation, target: StoredObject): Before {
     new Map(members.map((member) => [member.record.owner?.member ?? '', value(member)]));
   const users = primaryOf(sim, userSetOf(target))?.data.users.values() ?? [];
   return {
+    primaries: new Set(),
     processes: named(({ mongod, router }) => mongod ?? router),
     places: named(({ machine }) => machine.name),
     passwords: new Map([...users].map(({ name, password }) => [name, password])),
@@ -78,14 +98,19 @@ function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before
   const sets = setsOf(target);
   switch (spec.type) {
     case 'Restart': {
+      const { completedMembers = [], message = '' } = (operation.status as Operation['status']) ?? {};
       const idle = members.find(({ record, mongod, router }) => {
         const name = record.owner?.member ?? '';
         const asked = spec.members.length === 0 || spec.members.includes(name);
         const process = mongod ?? router;
-        return asked && process !== null && before.processes.get(name) === process;
+        // A member that is leaving needs no restart, but the result must say so.
+        const skipped = !completedMembers.includes(name) && message.includes(name);
+        return asked && !skipped && process !== null && before.processes.get(name) === process;
       });
       return idle === undefined ? null : `${idle.record.hostname} was not restarted`;
     }
+    case 'Switchover':
+      return before.primaries.has(spec.member) ? null : `${spec.member} has not been primary`;
     case 'Replace':
     case 'Move': {
       const place = before.places.get(spec.member);

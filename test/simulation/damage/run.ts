@@ -5,7 +5,9 @@ import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { textAt } from '../../../src/model/paths.ts';
 import { type DamageCase, describeCase, drawDamageCase, victimsOf } from '../../support/damage/cases.ts';
 import { CHECKERS } from '../checkers/index.ts';
+import { watchStatus } from '../checkers/status/index.ts';
 import { Client } from '../client.ts';
+import { EXTENDED_FROM } from '../extended/scenario.ts';
 import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
 import {
@@ -93,6 +95,7 @@ class DamageRun {
       },
     });
     for (const id of INVARIANTS) sim.watch(CHECKERS[id]?.({ sim } as RunContext) ?? {});
+    watchStatus(sim);
   }
 
   get #database(): StoredObject {
@@ -180,6 +183,16 @@ class DamageRun {
     }
   }
 
+  /** The user is away while alerts fire, damaged members are started again and again, and Belay restarts. */
+  async #neglect(): Promise<void> {
+    const rng = this.sim.rng.fork('neglect');
+    for (let restarts = rng.below(3); ; restarts--) {
+      await this.#wait(90 * SECOND + rng.below(90 * SECOND));
+      if (restarts === 0) return;
+      this.sim.planes[0]?.kill('while the damage lasts');
+    }
+  }
+
   /** Returns false if the limit passed first. */
   async #followAdvice(limit: Millis, isDone: () => boolean): Promise<boolean> {
     const { timeline, trace } = this.sim;
@@ -209,6 +222,7 @@ class DamageRun {
     const survived = this.#survivingWrites();
     await this.#damage();
     const damagedAt = timeline.now;
+    if (this.#case.seed >= EXTENDED_FROM) await this.#neglect();
     await this.#reachReady();
     this.#checkRemedies(damagedAt);
     const took = timeline.now - damagedAt - STAYS_READY;

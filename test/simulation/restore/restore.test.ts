@@ -122,7 +122,7 @@ test('A12.4 BKP-04 silent agents end in the hold, the locks are released, and on
   await run.restore({ previousData: 'Discard' });
   await run.until(() => run.pbm.restoresStarted === 1);
   for (const machine of run.sim.machines.values()) machine.crashAgent();
-  await run.until(() => run.status?.phase === 'Degraded');
+  await run.until(() => readyReason(run) === 'RestoreOutcomeUnknown');
   await run.until(() => run.restores[0]?.state === 'Unknown' && run.locks.length === 0, 1.1 * MINUTE);
   for (const machine of run.sim.machines.values()) machine.startAgent();
   await run.finish();

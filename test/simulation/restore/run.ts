@@ -3,6 +3,7 @@ import { HOUR, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import type { Restore } from '../../../src/model/kinds/backup.ts';
+import { watchStatus } from '../checkers/status/index.ts';
 import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
 import { clusterNamed, objectsOf } from '../groundTruth.ts';
@@ -41,6 +42,7 @@ export class RestoreRun {
       });
     };
     this.sim = new Simulation({ seed, hosts, planes: 1, faultModel });
+    watchStatus(this.sim);
     this.pbm = new PbmModel(this.sim);
     this.sim.watch({
       committed: (_, { intents = [] }) => {
@@ -90,6 +92,7 @@ export class RestoreRun {
 
   async idle(millis: Millis): Promise<void> {
     await this.sim.timeline.run(this.sim.timeline.now + millis);
+    if (this.sim.trace.violation !== null) throw this.sim.trace.violation;
   }
 
   /** Restores, and returns the status as soon as it has ended. */
@@ -202,7 +205,8 @@ export class RestoreRun {
 
   async until(reached: () => boolean, limit: Millis = 20 * MINUTE): Promise<void> {
     const { timeline, trace } = this.sim;
-    await timeline.run(timeline.now + limit, () => !reached());
+    await timeline.run(timeline.now + limit, () => trace.violation === null && !reached());
+    if (trace.violation !== null) throw trace.violation;
     if (!reached()) throw new Error(`not reached: ${reached}\n${trace.lines.slice(-25).join('\n')}`);
   }
 }
