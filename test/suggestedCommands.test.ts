@@ -87,7 +87,17 @@ test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command 
   expect(readFileSync('docs/tasks/status.md', 'utf8')).toContain(`\`${action}\``);
 });
 
-const NOT_ON_KUBERNETES = ['Manual', 'AddHost', 'AbortAdoption', 'ResumeAdoption'];
+const NOT_ON_KUBERNETES = [
+  'Manual',
+  'AddHost',
+  'MoveMember',
+  'DeleteHost',
+  'DeleteRestore',
+  'RotateCA',
+  'AbortAdoption',
+  'ResumeAdoption',
+  'FinishAdoption',
+];
 
 test.each(Object.keys(DATA_RISK).filter((action) => !NOT_ON_KUBERNETES.includes(action)))(
   'on Kubernetes, the remedy %s runs only kubectl, in its namespace, and creates valid resources',

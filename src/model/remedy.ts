@@ -88,7 +88,7 @@ export interface RemedyScope {
 export const remedyCommand = (remedy: Remedy, scope: RemedyScope): string | null =>
   scope.kubernetesNamespace === undefined
     ? belayCommand(remedy, scope)
-    : kubectlCommand(remedy, scope, scope.kubernetesNamespace);
+    : kubectlCommand(remedy, scope.name, scope.kubernetesNamespace);
 
 /** The remedies as one clause, for messages. */
 export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): string =>
@@ -174,8 +174,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
 }
 
 /** Members have the names of their pods. */
-function kubectlCommand(remedy: Remedy, scope: RemedyScope, namespace: string): string | null {
-  const { name } = scope;
+function kubectlCommand(remedy: Remedy, name: string, namespace: string): string | null {
   const operation = (type: string, fields: object = {}): string =>
     kubectlCreate(namespace, name, 'Operation', { type, ...fields });
   switch (remedy.action) {
@@ -185,12 +184,10 @@ function kubectlCommand(remedy: Remedy, scope: RemedyScope, namespace: string): 
     case 'FinishAdoption':
     case 'AbortAdoption':
     case 'ResumeAdoption':
-      return null;
-    // These have no Kubernetes resource.
     case 'RotateCA':
     case 'DeleteHost':
     case 'DeleteRestore':
-      return belayCommand(remedy, scope);
+      return null;
     case 'CreateBackup':
       return kubectlCreate(namespace, name, 'Backup', { type: typeOption(remedy.backupType) });
     case 'ResumeExpiry':

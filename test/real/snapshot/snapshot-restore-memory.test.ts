@@ -139,6 +139,6 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     leave(1024 * MIB);
     await expect
       .poll(() => stack.run('events'), { timeout: stack.patience })
-      .toContain('the kernel killed the process because memory ran out');
+      .toContain('orders-0 ran out of memory and was killed');
   });
 });

@@ -142,7 +142,7 @@ export const keptDataWarnings = ({ state }: Pick<PlannerInput, 'state'>): readon
         {
           action: 'DeleteRestore',
           restore: name,
-          description: 'if the kept data is not needed, free its space',
+          description: `if the kept data is not needed, delete the control plane's Restore ${name}`,
         },
       ),
     );
