@@ -55,6 +55,15 @@ test('a watched member that is down gets no promised restart and no log command'
   expect(text).not.toMatch(/restarts it|belay logs/);
 });
 
+test.each([
+  ['Degraded', true],
+  ['Down', false],
+])('%s with a silent host: a maintenance lock is suggested: %s', async (state, suggested) => {
+  const remedies = [{ action: 'StartAgent', host: 'db3', description: 'start host db3 and its agent' }];
+  const text = await described('MongoDB', { phase: 'Degraded', health: { state, problems: [] }, remedies });
+  expect(text.includes('belay maintenance create')).toBe(suggested);
+});
+
 test('the cause and the remedies of an outage come first, and once', async () => {
   const message = 'writes are stopped: cart-2 has damaged data files';
   const block = { reason: 'ProcessFailed', members: ['cart-2'], message: 'cart-2 cannot open WiredTiger.wt' };

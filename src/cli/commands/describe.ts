@@ -8,6 +8,7 @@ import type { Summary } from '../../model/summary.ts';
 import {
   activityOf,
   isSummarized,
+  labelOf,
   labelText,
   memberNote,
   needsAttention,
@@ -381,9 +382,11 @@ function adviceLines(
 }
 
 function remedyLines(database: ApiObject): readonly string[] {
-  // A lock stays pending while the other members cannot satisfy the default write concern.
+  // A lock stays pending during an outage, and while the other members cannot satisfy the default write concern.
   const { replicaSets = [] } = statusOf(database);
-  const lockable = replicaSets.every(({ defaultWriteConcern: w = 1 }) => w === 1);
+  const lockable =
+    !['Down', 'Unknown'].includes(labelOf(database)) &&
+    replicaSets.every(({ defaultWriteConcern: w = 1 }) => w === 1);
   return nextSteps(database).flatMap((step) => [
     `  ${inLine(nextStepText(step, ':   '))}`,
     ...(lockable && step.action === 'StartAgent' && step.host !== undefined && step.command === undefined
