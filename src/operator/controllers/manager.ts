@@ -178,13 +178,15 @@ async function report(scope: Scope, result: Outcome): Promise<boolean> {
   const health = healthIn(scope.status);
   const outcome = { ...result, message: withOutage(result.message, health) };
   const before = scope.resource.status;
-  const { phase, reason, message = `Phase is ${phase}` } = outcome;
+  const { phase, reason, message = `Phase is ${phase}` } = result;
   const warnings = [...new Set(scope.warnings)];
   await scope.saveStatus(
     statusOf(scope.resource, outcome, { ...scope.status, warnings: unlessEmpty(warnings) }, Date.now()),
   );
   const changed = before?.['phase'] !== phase || valueAt(before, ['conditions', 0, 'reason']) !== reason;
-  const isFault = phase === 'Failed' || phase === 'Unsupported' || health?.state === 'Down';
+  // The outage has an Event of its own, so an outcome is a Warning only if it describes the outage itself.
+  const describesOutage = health?.state === 'Down' && outcome.message === result.message;
+  const isFault = phase === 'Failed' || phase === 'Unsupported' || describesOutage;
   const events = [
     healthEvent(healthIn(before), health),
     changed ? ({ type: isFault ? 'Warning' : 'Normal', reason, message } as const) : undefined,
