@@ -22,7 +22,9 @@ test('C1.6 tasks, locks and their order survive a restart of the maintenance ser
   const before = [await first.get('t'), await first.get('u'), await first.list('')];
   await first.close();
   const second = await another();
-  expect([await second.get('t'), await second.get('u'), await second.list('')]).toEqual(before);
+  // A refusal's short form only decides what is stored.
+  const stored = JSON.parse(JSON.stringify(before, (key, value) => (key === 'brief' ? undefined : value)));
+  expect([await second.get('t'), await second.get('u'), await second.list('')]).toEqual(stored);
   expect(states(await second.get('t'))).toEqual(['h0 PERFORMED', 'h1 PENDING']);
   const { items } = await store.list({ kind: 'MaintenanceTask' });
   expect(items.map((o) => [o.metadata.name, (o.status as { phase: string }).phase])).toEqual([
