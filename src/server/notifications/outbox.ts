@@ -1,5 +1,7 @@
 /** A destination's persisted state, and its pure updates. */
+
 import { backoff } from '../../base/backoff.ts';
+import { equalValues } from '../../base/equal.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
 import type { Alert, DeliveryStatus, Notification } from '../../protocol/notifications.ts';
 import {
@@ -43,7 +45,7 @@ export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (
 
 /** A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. */
 export function withTransitions(outbox: Outbox, { open, alerts }: Transitions, now: Millis): Outbox {
-  if (alerts.length === 0) return outbox;
+  if (alerts.length === 0) return equalValues(open, outbox.open) ? outbox : { ...outbox, open };
   const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));
   return {
     ...outbox,

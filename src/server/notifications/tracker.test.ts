@@ -34,3 +34,23 @@ test('a member that keeps crashing is reported once, although each start clears 
 test('separate short blocks are not reported', () => {
   expect(alertsWithBreaks(25)).toEqual([]);
 });
+
+test.each([
+  ['a and b are unreachable', 'a and b are unreachable', 1],
+  ['a is unreachable', 'a and b are unreachable', 2],
+])('after "%s", a second cause with "%s" makes %i alerts', (first, second, count) => {
+  const tracker = new Tracker();
+  let open: OpenAlerts = {};
+  let sent = 0;
+  for (let now = 0; now < 5 * MINUTE; now += SECOND) {
+    const message = now <= MINUTE ? first : now < 4 * MINUTE ? second : 'a and b are starting';
+    const found = (now < 5 * SECOND ? ['a'] : ['a', 'b']).map(
+      (cause): Finding => ({ type: 'Degraded', cause, after: MINUTE, message, remedies: [] }),
+    );
+    tracker.observe('MongoDB/shop/orders', { found, undecided: [] }, now);
+    const result = tracker.transitions(open, 10, now, () => true);
+    open = result.open;
+    sent += result.alerts.length;
+  }
+  expect(sent).toBe(count);
+});

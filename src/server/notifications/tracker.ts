@@ -56,6 +56,8 @@ export class Tracker {
   readonly #clearSince = new Map<string, Millis>();
   /** Conditions that have just ended, by alert key. Each start of a member that keeps crashing ends one for a moment. */
   readonly #interrupted = new Map<string, { readonly timed: Timed; readonly at: Millis }>();
+  /** The last finding that fired, by alert key. */
+  readonly #fired = new Map<string, Finding>();
 
   /** True if an alert may fire or resolve as a result. */
   observe(subject: Subject, { found, undecided }: Findings, now: Millis): boolean {
@@ -123,6 +125,10 @@ export class Tracker {
         (cause, index, all) => index >= all.length - MAX_CAUSES || lasting.includes(cause),
       );
       open[key] = { at, causes };
+      // Members that fail together are noticed seconds apart, and the first alert already names them all.
+      const last = this.#fired.get(key);
+      if (last?.message === finding.message && before[key]?.causes.includes(last.cause)) return;
+      this.#fired.set(key, finding);
       alerts.set(key, {
         ...identityOf(key),
         state: 'firing',
@@ -162,6 +168,7 @@ export class Tracker {
       }
     }
     for (const key of this.#clearSince.keys()) if (!before[key] && !open[key]) this.#clearSince.delete(key);
+    for (const key of this.#fired.keys()) if (!open[key]) this.#fired.delete(key);
     for (const [key, { at }] of this.#interrupted)
       if (now >= at + RESOLVE_AFTER) this.#interrupted.delete(key);
     return { open, alerts: [...alerts.values()], nextAt };
