@@ -88,6 +88,7 @@ test.each(Object.keys(DATA_RISK))('the remedy %s is documented, and its command 
 });
 
 const NOT_ON_KUBERNETES = [
+  'ForceReconfigManually',
   'Manual',
   'AddHost',
   'MoveMember',

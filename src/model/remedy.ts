@@ -16,6 +16,8 @@ type Action =
   | { readonly action: 'ResyncMember'; readonly member: string }
   | { readonly action: 'DeclareHostLost'; readonly host: string; readonly member?: string }
   | { readonly action: 'ForceReconfig' }
+  /** Belay forces no configuration on a replica set that it shares with external members. */
+  | { readonly action: 'ForceReconfigManually' }
   | { readonly action: 'RestoreBackup'; readonly backup: string; readonly time?: string }
   | { readonly action: 'UndoRestore'; readonly restore: string }
   | { readonly action: 'CancelOperation'; readonly operation: string }
@@ -50,6 +52,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   ResyncMember: 0,
   DeclareHostLost: 1,
   ForceReconfig: 2,
+  ForceReconfigManually: 2,
   RestoreBackup: 3,
   UndoRestore: 3,
   CancelOperation: 0,
@@ -110,6 +113,7 @@ const OVERRIDE_REASON = 'apply the pending change';
 function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string | null {
   switch (remedy.action) {
     case 'Manual':
+    case 'ForceReconfigManually':
     case 'EditSpec':
     case 'StartAgent':
     case 'FreeDisk':
@@ -179,6 +183,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     kubectlCreate(namespace, name, 'Operation', { type, ...fields });
   switch (remedy.action) {
     case 'Manual':
+    case 'ForceReconfigManually':
     case 'AddHost':
     case 'MoveMember':
     case 'FinishAdoption':

@@ -42,7 +42,7 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
 
   test('the plan refuses a wrong key, version or size', async () => {
     await orders.storeKey('anotherKey');
-    expect(await plan()).toContain(`${set.member(0).host} rejects the key in Secret old-key`);
+    expect(await plan()).toContain(`${set.member(0).host} rejects the key in Secret orders-old-key`);
     await orders.storeKey();
     const refusals = await plan({ version: MONGODB_7, storage: { size: '1Ki' } });
     expect(refusals).toContain(`runs ${MONGODB_8}, but spec.version is ${MONGODB_7}`);

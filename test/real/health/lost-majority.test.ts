@@ -1,7 +1,8 @@
 /** Replica sets lose their majority in the middle of other work. Each has its own hosts, so the outages overlap. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { afterAll, beforeAll, describe, test } from 'vitest';
+import type { Document } from 'mongodb';
+import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import type { MemberStatus, MongoDBStatus } from '../../../src/model/index.ts';
 import { Backups } from '../../support/backups.ts';
 import { Site } from '../../support/damage/site.ts';
@@ -19,6 +20,8 @@ import { type Receiver, startReceiver } from '../../support/receiver.ts';
 import { range, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
+
+vi.setConfig({ maxConcurrency: 6 });
 
 let stack: Stack;
 let site: Site;
@@ -85,6 +88,37 @@ const primaryAndSecondary = (members: readonly MemberStatus[]): readonly MemberS
 const votersOf = async (db: Database): Promise<number> =>
   (await db.command({ replSetGetStatus: 1 }))['votingMembersCount'];
 
+/** The old primary and two new voters fail. With a primary, Belay could give the third new member its vote instead. */
+async function adoptionOutage(
+  { expect, onTestFinished }: TestContext,
+  name: string,
+): Promise<{ db: Adoption; outage: Outage }> {
+  const members = range(3).map(() => ({ hostname: hostname() }));
+  const [set, spec] = await Promise.all([
+    ExternalSet.start({ setName: `${name}-rs`, members }),
+    onNewHosts(),
+  ]);
+  onTestFinished(() => set.stop());
+  const db = new Adoption(stack, set, spec, name);
+  const voters = (all: readonly MemberStatus[]): readonly MemberStatus[] =>
+    all.filter(({ votes }) => votes === 1);
+  const hosts = powerFailure((all) => voters(all).slice(0, 2));
+  const outage: Outage = {
+    database: name,
+    connect: (options) => set.connect(APP, options),
+    begin: () => db.storeKey().then(() => db.apply({})),
+    isInProgress: ({ adoption, members }) => adoption?.stage === 'Moving' && voters(members).length >= 2,
+    loseMajority: async (status) =>
+      (await Promise.all([hosts.loseMajority(status), set.kill(set.member(0))]))[0],
+    recover: hosts.recover,
+    finish: async () => {
+      await db.takenOver();
+      expect(await db.managedEntries()).toMatchObject(range(3).map(() => ({ votes: 1 })));
+    },
+  };
+  return { db, outage };
+}
+
 describe.concurrent('a lost majority on hosts sends one critical notification and one resolution', {
   timeout: OUTAGE_TIME_LIMIT,
 }, () => {
@@ -143,27 +177,34 @@ describe.concurrent('a lost majority on hosts sends one critical notification an
     });
   });
 
-  test('while an adoption moves the votes', async ({ expect, onTestFinished }) => {
-    const members = range(3).map(() => ({ hostname: hostname() }));
-    const [set, spec] = await Promise.all([ExternalSet.start({ members }), onNewHosts()]);
-    onTestFinished(() => set.stop());
-    const db = new Adoption(stack, set, spec);
-    const voters = (all: readonly MemberStatus[]): readonly MemberStatus[] =>
-      all.filter(({ votes, external }) => votes === 1 && !external);
-    const hosts = powerFailure((all) => voters(all).slice(0, 2));
-    await expectOutageReported(expect, controlPlane(), {
-      database: db.name,
-      connect: (options) => set.connect(APP, options),
-      begin: () => db.storeKey().then(() => db.apply({})),
-      isInProgress: ({ adoption, members = [] }: Partial<MongoDBStatus>) =>
-        adoption?.stage === 'Moving' && voters(members).length >= 2,
-      // With a primary, Belay could restore the majority by giving the third new member its vote.
-      loseMajority: async (status) =>
-        (await Promise.all([hosts.loseMajority(status), set.kill(set.member(0))]))[0],
-      recover: () => Promise.all([hosts.recover(), set.startMember(set.member(0))]),
-      finish: async () => {
-        await db.takenOver();
-        expect(await db.managedEntries()).toMatchObject(range(3).map(() => ({ votes: 1 })));
+  test('while an adoption moves the votes', async (context) => {
+    const { db, outage } = await adoptionOutage(context, 'adopting');
+    await expectOutageReported(context.expect, controlPlane(), {
+      ...outage,
+      recover: () => Promise.all([outage.recover(), db.set.startMember(db.set.member(0))]),
+    });
+  });
+
+  test('during an adoption, permanently, until the advised reconfiguration', async (context) => {
+    const { db, outage } = await adoptionOutage(context, 'forced');
+    const survivor = db.set.member(2);
+    await expectOutageReported(context.expect, controlPlane(), {
+      ...outage,
+      recover: async () => {
+        const { remedies = [], members } = (await db.status()) as MongoDBStatus;
+        context.expect(remedies.at(-1)).toMatchObject({ action: 'ForceReconfigManually', losesData: true });
+        const lost = members.filter(({ health }) => health === 'unknown');
+        const gone = [db.set.member(0).host, ...lost.map(({ host, port }) => `${host}:${port}`)];
+        const { config } = await db.set.commandOn(survivor, { replSetGetConfig: 1 });
+        config.members = config.members
+          .filter(({ host }: Document) => !gone.includes(host))
+          .map((row: Document) =>
+            row['host'] === survivor.host ? { ...row, votes: 1, priority: 1, hidden: false } : row,
+          );
+        await db.set.commandOn(survivor, { replSetReconfig: config, force: true });
+        await db.blocked('ConfigurationConflict');
+        await stack.run('adopt', 'resume', db.name);
+        for (const { hostName = '' } of lost) await stack.run('host', 'lost', hostName, '--yes');
       },
     });
   });

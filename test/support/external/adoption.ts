@@ -48,21 +48,21 @@ export async function restartAgent(
 export class Adoption extends Database {
   readonly set: ExternalSet;
 
-  constructor(stack: Stack, set: ExternalSet, spec: Fields) {
-    super(stack, 'orders', {
+  constructor(stack: Stack, set: ExternalSet, spec: Fields, name = 'orders') {
+    super(stack, name, {
       type: 'ReplicaSet',
       members: 3,
       replicaSetName: set.setName,
       storage: { size: '1Gi' },
       security: { tls: { mode: 'disabled' } },
-      adoption: { seeds: [set.member(0).host], keyFileSecretRef: { name: 'old-key' } },
+      adoption: { seeds: [set.member(0).host], keyFileSecretRef: { name: `${name}-old-key` } },
       ...spec,
     });
     this.set = set;
   }
 
   async storeKey(keyfile = this.set.key): Promise<void> {
-    await this.stack.apply(secretOf('old-key', { keyfile }));
+    await this.stack.apply(secretOf(`${this.name}-old-key`, { keyfile }));
   }
 
   async progress(): Promise<MongoDBStatus['adoption']> {

@@ -198,6 +198,6 @@ function systemUsers(input: StatusInput): ConditionDraft {
         type,
         status: 'False',
         reason: 'NotCreated',
-        message: 'system users are created after the replica set is initiated',
+        message: `system users are confirmed after the replica set is ${input.state.adoption ? 'taken over' : 'initiated'}`,
       };
 }

@@ -1,7 +1,7 @@
 /** What keeps a takeover from starting or continuing, each with its fix. */
 
 import { splitHostPort } from '../../../../base/address.ts';
-import { formatBytes, MIB } from '../../../../base/units.ts';
+import { formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
 import { isLoopback } from '../../../../model/network.ts';
 import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
@@ -9,12 +9,13 @@ import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { enablesMechanism } from '../../changes/users/mechanisms.ts';
-import { checkAvailability, type SetMember } from '../../core/availability/check.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { checkAvailability, majority, type SetMember } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { about, blocked, freeDisk, type PlannerInput, soon, wait } from '../../core/planner.ts';
-import { replicaSetName } from '../../core/topology.ts';
-import { externalRows, fingerprintOf, isDown, type SharedSet } from './sharedSet.ts';
+import { memberHost, replicaSetName } from '../../core/topology.ts';
+import { externalRows, fingerprintOf, isDown, reportsOf, type SharedSet, votersOf } from './sharedSet.ts';
 
 /** Initial sync also needs room for index builds and the oplog. */
 const SPACE_MARGIN = 1.2;
@@ -23,6 +24,11 @@ const JOURNAL_BYTES = 300 * MIB;
 
 export const ABORT: Remedy = { action: 'AbortAdoption', description: 'give the replica set back' };
 export const RESOLVE_NAMES = 'make the name resolve there, in DNS or /etc/hosts';
+export const FORCE_MANUALLY: Remedy = {
+  action: 'ForceReconfigManually',
+  description:
+    'if the missing members are permanently lost, force a reconfiguration to the survivors in mongosh, which discards their unreplicated writes; then resume the adoption',
+};
 const EDIT_SEEDS = editSpec('correct spec.adoption.seeds', 'spec.adoption.seeds');
 
 const cannotAdopt = (detail: string, ...advice: Block['advice']): Block =>
@@ -30,6 +36,33 @@ const cannotAdopt = (detail: string, ...advice: Block['advice']): Block =>
 
 export const messageOf = ({ database }: ExternalMemberFacts): string =>
   database.kind === 'unreachable' ? database.message : 'it belongs to another replica set';
+
+/** Once the votes may have moved: too few voters respond, and the others' heartbeats confirm it. */
+function lostMajority(input: PlannerInput): Block | null {
+  const reports = reportsOf(input);
+  const databases = [...reports.values()];
+  const [config] = databases.flatMap((each) => each.config ?? []).sort((a, b) => b.version - a.version);
+  if (config === undefined || isAdoptionAt(input.state, 'Checking')) return null;
+  const isReached = (host: string): boolean =>
+    reports.has(host) || databases.some(({ peers }) => peers.some((p) => p.host === host && p.healthy));
+  const voters = votersOf(config.members);
+  const lost = voters.filter(({ host }) => !isReached(host));
+  if (voters.length - lost.length >= majority(voters.length)) return null;
+  const members = lost.map(
+    ({ host }) => input.state.members.find((member) => memberHost(member) === host)?.name ?? host,
+  );
+  const list = formatList(members);
+  return about(
+    { replicaSet: config._id, members },
+    blocked(
+      'QuorumLost',
+      'person',
+      `${config._id} has lost its majority: ${list} unreachable`,
+      manual(`bring back ${list}`),
+      FORCE_MANUALLY,
+    ),
+  );
+}
 
 /** Explains an inspection that found no primary. */
 export function withoutPrimary(input: PlannerInput): Decision {
@@ -42,6 +75,8 @@ export function withoutPrimary(input: PlannerInput): Decision {
   if (members.length === 0) return wait('ObservationStale', recheck(input), `inspecting ${name}`);
   const refusal = members.flatMap((member) => refusalOf(input, member) ?? [])[0];
   if (refusal !== undefined) return refusal;
+  const lost = lostMajority(input);
+  if (lost !== null) return lost;
   const failures = members.filter(({ database }) => database.kind === 'unreachable');
   const reasons = failures.map((member) => `${member.host}: ${messageOf(member)}`).join('; ');
   if (failures.length < members.length && !failures.some(({ problem }) => problem === 'unresolved'))

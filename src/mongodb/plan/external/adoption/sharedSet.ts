@@ -26,8 +26,8 @@ export interface SharedSet extends Cluster {
   readonly managed: ReadonlyMap<string | null, MemberState>;
 }
 
-/** Null unless the primary of the newest term responds. */
-export function sharedSetOf({ state, desired, observed }: Cluster): SharedSet | null {
+/** The members that respond, by `host:port`. */
+export function reportsOf({ state, desired, observed }: Cluster): ReadonlyMap<string, Reachable> {
   const id = state.adoption?.stage === 'Checking' ? null : (state.replicaSets[0]?.replicaSetId ?? null);
   const reports = new Map<string, Reachable>();
   for (const { host, database } of observed.adoption?.members ?? []) {
@@ -36,6 +36,12 @@ export function sharedSetOf({ state, desired, observed }: Cluster): SharedSet | 
     if (!foreign && (database.setName ?? replicaSetName(desired)) === replicaSetName(desired))
       reports.set(host, database);
   }
+  return reports;
+}
+
+/** Null unless the primary of the newest term responds. */
+export function sharedSetOf({ state, desired, observed }: Cluster): SharedSet | null {
+  const reports = reportsOf({ state, desired, observed });
   const term = Math.max(...[...reports.values()].map((database) => database.term ?? 0));
   // A seed may be another name for a member, so only the name in the configuration counts.
   const [primary, database] =

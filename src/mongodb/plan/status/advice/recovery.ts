@@ -13,6 +13,7 @@ import { runningWork } from '../../core/operations/running.ts';
 import { type PlannerInput, startAgent } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberFailure, MemberState } from '../../core/types.ts';
+import { FORCE_MANUALLY } from '../../external/adoption/checks.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
 import { backupsOf, goodBackups, storedBackups, timeOf } from '../../protection/backup/catalog.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
@@ -88,6 +89,7 @@ export function setRecovery(input: PlannerInput, set: string): readonly Remedy[]
   const lost = lostQuorum(members);
   if (lost === null)
     return hasHeldData(input, set) && copies.every((copy) => copy === 'unusable') ? dataRecovery(input) : [];
+  if (!hasHeldData(input, set)) return input.state.adoption === undefined ? [] : [FORCE_MANUALLY];
   const latestWrite = lost.up[0]?.database?.lastAppliedAt ?? input.now;
   if (latestWrite + TIME_PRECISION < (restorePoint(input)?.time ?? 0) && !copies.includes('unknown'))
     return dataRecovery(input);
@@ -219,7 +221,7 @@ export function hostRecovery(input: PlannerInput, member: MemberState): readonly
   const start = startAgent(input, host, name);
   // Giving up a host restores no majority, so that choice can wait until the survivors have a primary.
   const needsMajority = setRecovery(input, member.replicaSet).some(
-    ({ action }) => action === 'ForceReconfig',
+    ({ action }) => action === 'ForceReconfig' || action === 'ForceReconfigManually',
   );
   if (needsMajority || peerInContact(input, member) !== undefined) return [start];
   return [
