@@ -147,6 +147,7 @@ class Run {
   #schedule(): void {
     const { scenario, users, injector, faultEndsAt } = this.ctx;
     const { timeline, planes } = this.#sim;
+    if (scenario.extended) for (const { name } of scenario.hosts) users.registerHost(name);
     if (scenario.clusters.some(({ snapshots }) => snapshots)) users.createStorage();
     for (const cluster of scenario.clusters) {
       if (cluster.nameTaken) addForeignService(this.#sim, cluster.name);

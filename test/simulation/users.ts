@@ -104,6 +104,11 @@ export class Users {
     return this.#sim.userStore.update(key(kind, name), { annotations: { [CANCEL_ANNOTATION]: 'somebody' } });
   }
 
+  /** Joining creates the Host, by which a restarted control plane knows a host whose agent is not connected. */
+  registerHost(name: string): void {
+    this.#try('', `join ${name}`, () => this.#create('Host', name, {}));
+  }
+
   createStorage(): void {
     this.#try('', 'storage', async () => {
       await this.#secretOf('storage');
@@ -206,7 +211,7 @@ export class Users {
     timeline.hasPromises = true;
     act().then(
       () => {
-        this.edits.push({ at: timeline.now, cluster, what });
+        if (cluster !== '') this.edits.push({ at: timeline.now, cluster, what });
         this.#changed();
         this.#sim.log('user', `${what} ${cluster}`);
       },
