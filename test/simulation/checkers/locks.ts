@@ -7,7 +7,8 @@
 import type { Batch } from '../../../src/engine/store.ts';
 import type { Entry } from '../../../src/maintenance/availability/index.ts';
 import { entryOf, isInternal } from '../../../src/maintenance/availability/index.ts';
-import type { MaintenanceTask } from '../../../src/model/index.ts';
+import type { MaintenanceTask, Operation } from '../../../src/model/index.ts';
+import { hasEnded } from '../../../src/mongodb/effects/core/operationObjects.ts';
 import {
   clusterByUid,
   isInUse,
@@ -110,8 +111,8 @@ export const locks: Checker = (ctx) => {
 function checkLock(ctx: RunContext, known: Known, plane: string, lock: Lock, all: readonly Lock[]): void {
   const { sim } = ctx;
   const { entry } = lock;
-  // Belay forces its own locks only for a requested deletion or suspension.
-  if (entry.mode === 'force' && !isInternal(entry)) return;
+  // Belay forces its own locks only for a deletion, a suspension, or a switchover, which stops no member.
+  if (entry.mode === 'force' && (!isInternal(entry) || hasOpenSwitchover(sim))) return;
   if (votesJustChanged(ctx)) return;
   const others = all.filter(({ id }) => id !== lock.id);
   for (const part of partsOf(sim, lock)) {
@@ -172,6 +173,11 @@ function checkStepDown(sim: Simulation, { leaders }: Known, plane: string, lock:
       `${plane} grants ${nameOf(lock.entry)} though ${primary.host} is the primary of ${part}`,
     );
 }
+
+const hasOpenSwitchover = (sim: Simulation): boolean =>
+  objectsOf(sim, 'Operation').some(
+    (one) => (one.spec as Operation['spec']).type === 'Switchover' && !hasEnded(one),
+  );
 
 const isDecision = (batch: Batch): boolean => batch.state?.uid === 'maintenance';
 
