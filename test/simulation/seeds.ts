@@ -345,6 +345,11 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     found: 'a wait for a lock gave a status message of 431 characters',
   },
   { seed: 100_000_060, found: 'a waiting snapshot repeated one reason for each member' },
+  {
+    seed: 100_000_009,
+    kind: 'maintainedSharded',
+    found: 'a rollout waited for a router that could not start without it',
+  },
   { seed: 920_198, kind: 'damaged', found: 'a backup that finished without a report was not advised' },
   { seed: 920_642, kind: 'damaged', found: 'a restore began before a lost host had timed out' },
   { seed: 920_693, kind: 'damaged', found: 'a restore began on a lost host that still appeared connected' },

@@ -1,4 +1,4 @@
-import { formatDuration } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../../model/index.ts';
 import { editSpec } from '../../../../model/remedy.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
@@ -159,7 +159,10 @@ function roll(input: PlannerInput, set: Group): readonly (Decision | null)[] {
   // An unreported member is not assumed to be down.
   const known = outdated.filter((v) => v.facts !== null);
   const next =
-    known.find(isDown) ?? known.find(isUnresponsiveRouter) ?? highestSecondary(known) ?? primaryAmong(known);
+    known.find(isDown) ??
+    known.find((v) => isUnresponsiveRouter(v) || isStuckRouter(v, input.now)) ??
+    highestSecondary(known) ??
+    primaryAmong(known);
   if (next !== undefined) return [stepFor(input, set, next, members)];
   return outdated.map(({ member: { name } }) =>
     wait('AgentNotConnected', soon(input), `${name} will be updated when its agent reports it`, name),
@@ -179,6 +182,10 @@ const hasOtherRouter = ({ all }: PlannerInput, view: MemberView): boolean =>
 /** The router has not opened its port, so a restart interrupts nothing. */
 const isUnresponsiveRouter = ({ member, facts, database }: MemberView): boolean =>
   isRouter(member) && facts?.process.kind === 'running' && database === null;
+
+/** A router does not open its port until it reaches a config server, and those in its config may all have moved. */
+const isStuckRouter = ({ member, facts }: MemberView, now: Millis): boolean =>
+  isRouter(member) && facts?.process.kind === 'starting' && now - facts.process.since > MINUTE;
 
 function highestSecondary(views: readonly MemberView[]): MemberView | undefined {
   return views.filter((v) => stateOf(v) !== 'PRIMARY').sort((a, b) => b.member.index - a.member.index)[0];

@@ -373,6 +373,17 @@ test('A9.2 STK-07 a running but unresponsive router gets its change first', () =
   };
   const settings = { ...before, generation: 2, sharded: { ...(parts as NonNullable<typeof parts>), router } };
   expect(next(settings)).toMatchObject([{ kind: 'reload', member: 'events-mongos-0' }]);
+  // So would it for a router that has been starting for minutes.
+  const process = { kind: 'starting', pid: 1, since: -120_000 } as const;
+  const starting = {
+    ...stuck,
+    members: stuck.members.map((m) =>
+      m.name === 'events-mongos-0' && m.facts ? { ...m, facts: { ...m.facts, process } } : m,
+    ),
+  };
+  expect(plan(starting, settings, advance(state, settings, starting, 1_000), 1_000).act?.steps).toMatchObject(
+    [{ kind: 'reload', member: 'events-mongos-0' }],
+  );
   // All members are outdated. Without this router, the config servers would go first.
   const all = sharded({ ...OLDER, generation: 2, tlsMode: 'preferTLS' }, { routers });
   expect(next(all)).toMatchObject([{ kind: 'reload', member: 'events-mongos-0' }]);
