@@ -145,6 +145,12 @@ describe('L6 no work in progress hides a fault', () => {
     expect(stateOf(situation({ 2: leaving }))).toBe('Healthy');
   });
 
+  test('the message during a restore names a fault', () => {
+    expect(clusterHealth({ ...restoring(true)(situation({ 2: HOST_DOWN })), now: 0 }).summary).toBe(
+      'service is interrupted: orders-2 is unreachable; restore r is replacing the data',
+    );
+  });
+
   test('a restore explains the members that it has stopped', () => {
     const stopped = { process: { kind: 'absent' } } as const;
     expect(stateOf(restoring(true)(situation({ 0: stopped, 1: stopped, 2: stopped })))).toBe('Interrupted');

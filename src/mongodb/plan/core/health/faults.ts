@@ -27,7 +27,7 @@ export function causeOf(
   if (isStopping(view)) return 'Restarting';
   if (view.database === null || stateOf(view) === 'STARTUP') return processCause(view, now);
   if (isRouter(view.member)) return knowsPrimary(set) ? 'ConfigServersUnreachable' : null;
-  return replicationCause(view, set, all);
+  return replicationCause(view, set, all, now);
 }
 
 function processCause({ member, facts, database }: MemberView, now: Millis): MemberCause {
@@ -42,18 +42,21 @@ function replicationCause(
   view: MemberView,
   set: readonly MemberView[],
   all: readonly MemberView[],
+  now: Millis,
 ): MemberCause | null {
   const state = stateOf(view);
   if (state === 'STARTUP2') return 'InitialSync';
   if (state === 'PRIMARY' || peerReportingDown(view, all) !== null) return 'Partitioned';
   if (state !== 'SECONDARY') return 'NotReplicating';
-  if (!knowsPrimary(set)) return missesRunningPeer(view, set) ? 'Partitioned' : null;
-  return lagOf(view, all) === null && missesRunningPeer(view, set) ? 'Partitioned' : 'Lagging';
+  if (!knowsPrimary(set)) return missesRunningPeer(view, set, now) ? 'Partitioned' : null;
+  return lagOf(view, all) === null && missesRunningPeer(view, set, now) ? 'Partitioned' : 'Lagging';
 }
 
-const missesRunningPeer = ({ database }: MemberView, set: readonly MemberView[]): boolean =>
+/** Heartbeats take a moment to find a peer that has just started. */
+const missesRunningPeer = ({ database }: MemberView, set: readonly MemberView[], now: Millis): boolean =>
   set.some(
     (peer) =>
       (stateOf(peer) === 'SECONDARY' || stateOf(peer) === 'PRIMARY') &&
+      !(peer.facts?.process.kind === 'running' && now - peer.facts.process.since < RECENT_START) &&
       database?.peers.some(({ host, state }) => state === 'DOWN' && host === memberHost(peer.member)),
   );

@@ -99,9 +99,11 @@ export function summaryOf(
   const [first] = causes;
   if (first === undefined) return null;
   if (first.cause === 'RestoreFailed') return first.message;
-  const restore = causes.find(({ cause }) => cause === 'Restoring');
-  if (restore !== undefined && health.state !== 'Down') return `service is interrupted: ${restore.message}`;
+  const restoring = causes.some(({ cause }) => cause === 'Restoring') && health.state !== 'Down';
+  if (restoring && health.state === 'Interrupted') return `service is interrupted: ${first.message}`;
   const shown = causes.slice(0, MOST_CAUSES).map(({ message }) => message);
   const more = causes.length > MOST_CAUSES ? ` (and ${causes.length - MOST_CAUSES} more)` : '';
-  return `${effectOf(health, services, sharded)}: ${shown.join('; ')}${more}`;
+  const effect =
+    restoring && health.state === 'Degraded' ? 'service is interrupted' : effectOf(health, services, sharded);
+  return `${effect}: ${shown.join('; ')}${more}`;
 }
