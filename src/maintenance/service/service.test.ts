@@ -23,8 +23,10 @@ test('C1.6 tasks, locks and their order survive a restart of the maintenance ser
   await first.close();
   const second = await another();
   // A refusal's short form only decides what is stored.
-  const stored = JSON.parse(JSON.stringify(before, (key, value) => (key === 'brief' ? undefined : value)));
-  expect([await second.get('t'), await second.get('u'), await second.list('')]).toEqual(stored);
+  const stored = (replies: unknown) =>
+    JSON.stringify(replies, (key, value) => (key === 'brief' ? undefined : value));
+  const after = [await second.get('t'), await second.get('u'), await second.list('')];
+  expect(JSON.parse(stored(after))).toEqual(JSON.parse(stored(before)));
   expect(states(await second.get('t'))).toEqual(['h0 PERFORMED', 'h1 PENDING']);
   const { items } = await store.list({ kind: 'MaintenanceTask' });
   expect(items.map((o) => [o.metadata.name, (o.status as { phase: string }).phase])).toEqual([

@@ -45,7 +45,7 @@ test('A15.1 the status names a zone with a majority, an unknown zone and a host 
     state: { ...running(want), members },
     observed: observed({ hosts }),
   });
-  expect(warnings.join('\n')).toMatch(
+  expect(JSON.stringify(warnings)).toMatch(
     /-2 no longer matches.*-2 has no zone.*2 of 3 voting members .* zone=a/s,
   );
 });
