@@ -1,7 +1,7 @@
 /** PBM's backup metadata and oplog chunks, as found in its collections and on a storage. */
 import { Timestamp } from 'mongodb';
 import { z } from 'zod';
-import { SECOND } from '../base/units.ts';
+import { type Millis, SECOND } from '../base/units.ts';
 import type { PbmBackup, PbmRange } from '../protocol/pbm.ts';
 import type { Redactor } from './redact.ts';
 
@@ -82,19 +82,30 @@ export function mergeChunks(chunks: readonly Chunk[]): readonly Chunk[] {
   return merged;
 }
 
-/** The ranges covered on every replica set of the base backup or, without one, on every replica set that has chunks. */
+/** The entry that adds a shard follows the time that the config servers record for it. */
+const JOIN_MARGIN: Millis = 2 * SECOND;
+
+/**
+ * The ranges covered on every replica set of the base backup or, without one, on every replica set that has chunks. `joined`
+ * has the times at which shards were added, before which they need no oplog.
+ */
 export function rangesOf(
   chunks: readonly Chunk[],
   base?: Pick<PbmBackup, 'replicaSets'>,
+  joined: ReadonlyMap<string, Millis> = new Map(),
 ): readonly PbmRange[] {
   const bySet = Map.groupBy(mergeChunks(chunks), ({ rs }) => rs);
-  const [first = [], ...others] = (base?.replicaSets.map(({ name }) => name) ?? [...bySet.keys()]).map(
-    (name) =>
-      (bySet.get(name) ?? []).map((chunk) => ({
-        start: chunk.start_ts.t * SECOND,
-        end: chunk.end_ts.t * SECOND,
-      })),
-  );
+  const names = base?.replicaSets.map(({ name }) => name) ?? new Set([...bySet.keys(), ...joined.keys()]);
+  const [first = [], ...others] = [...names].map((name) => {
+    const saved = (bySet.get(name) ?? []).map((chunk) => ({
+      start: chunk.start_ts.t * SECOND,
+      end: chunk.end_ts.t * SECOND,
+    }));
+    const [at, from = Number.POSITIVE_INFINITY] = [joined.get(name), saved[0]?.start];
+    return at === undefined || from <= at
+      ? saved
+      : [{ start: 0, end: Math.min(at + JOIN_MARGIN, from) }, ...saved];
+  });
   return others.reduce(intersect, first);
 }
 

@@ -1,9 +1,11 @@
 /** The commands with which a restore sets a database's settings again and checks its result. */
+
 import type { z } from 'zod';
 import type { ClusterSettings, DatabaseSettings } from '../model/kinds/databaseSettings.ts';
 import type { ConfigMember } from './facts.ts';
 import { login } from './login.ts';
 import { clusterSettings } from './recordedSettings.ts';
+import { indexName } from './recovery.ts';
 import { flag, list, number, object, opaque, text } from './schema.ts';
 
 export type { ClusterSettings, DatabaseSettings };
@@ -23,7 +25,15 @@ export const databaseSettingsCommands = {
   /** Runs on a primary. `absent` are added without votes if a write concern mode needs their tags. */
   restoreConfigSettings: { config: opaque<ConfigSettings>(), absent: list(opaque<ConfigMember>()) },
   /** Runs where clients connect. A default write concern beyond `capacity` becomes majority. Returns `RestoredSettings`. */
-  restoreClusterSettings: { as: login.exactOptional(), cluster: clusterSettings, capacity: writeCapacity },
+  restoreClusterSettings: {
+    as: login.exactOptional(),
+    cluster: clusterSettings,
+    capacity: writeCapacity,
+    /** The zones and sharding settings that `cluster` lacks stay, as they came with a snapshot's data. */
+    keepOthers: flag.exactOptional(),
+  },
+  /** Runs on a router, and drops each index from the shards that have it. */
+  dropIndexes: { as: login, indexes: list(indexName) },
   /** Runs on a primary or a router, and changes no data. Returns a `RestoreCheck`; repeat it while that is pending. */
   checkRestore: {
     as: login.exactOptional(),
@@ -36,6 +46,8 @@ export const databaseSettingsCommands = {
     namespaces: list(text),
     /** Some members of this replica set have not joined yet. */
     incomplete: flag,
+    /** The data is that of a running sharded cluster, so migrations and DDL commands resume, and the shards' indexes may differ. */
+    resumes: flag.exactOptional(),
   },
 };
 

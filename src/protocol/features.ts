@@ -38,6 +38,8 @@ export const FEATURES = [
   'restoreChecks',
   /** Saves the rest of the oplog before a restore, also if PBM is not slicing. */
   'saveOplog',
+  /** Takes, lists and restores the snapshots of a sharded cluster. */
+  'shardedSnapshots',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -16,7 +16,7 @@ import {
   unchecked,
   union,
 } from './schema.ts';
-import { snapshotJobs, snapshotMetadata, snapshotProgress } from './snapshot.ts';
+import { clusterSnapshotJobs, snapshotJobs, snapshotMetadata, snapshotProgress } from './snapshot.ts';
 import { type PbmStorage, storage } from './storage.ts';
 
 export type { PbmStorage };
@@ -58,6 +58,7 @@ export type PbmGoal = z.output<typeof pbmGoal>;
 /** Work that the agent journals and then runs in the background, one job at a time per member. */
 export const pbmJob = union('kind', {
   ...snapshotJobs,
+  ...clusterSnapshotJobs,
   /** Replaces PBM's config. If the storage changes, or with `resync`, it ends when the resync has ended. */
   configure: {
     storage,

@@ -1,6 +1,8 @@
 /** The contract for jobs that recover data from a snapshot and the saved oplog. They run beside the member, also while it is down. */
+
 import { z } from 'zod';
 import { type Bytes, MIB } from '../base/units.ts';
+import { login } from './login.ts';
 import {
   flag,
   list,
@@ -32,10 +34,12 @@ const recoverySource = object({
   snapshot: text.regex(/^[0-9a-f]{8,64}$/),
   /** The name under which the oplog is saved. */
   replicaSet: text,
-  /** The time of the snapshot's last write. */
+  /** The time of the snapshot's last write or, for a sharded cluster, the second before which it has all writes. */
   restoreTo: number,
   /** The source's storage options that differ from their defaults. Absent: those of the member. */
   fileLayout: record(text).exactOptional(),
+  /** Only for a replica set of a sharded cluster: restic's id of the oplog that reaches `restoreTo`. */
+  oplog: text.regex(/^[0-9a-f]{8,64}$/).exactOptional(),
 });
 export type RecoverySource = z.output<typeof recoverySource>;
 
@@ -45,6 +49,18 @@ const extendedJsonConfig: z.ZodType<Readonly<Record<string, unknown>>> = object(
   members: list(opaque(), 50),
 });
 
+/** The cluster that restored data joins. Addresses have the form `set/host:port,…`. */
+const clusterSeed = object({
+  configServers: text,
+  /** `from` is the shard's name in the source. */
+  shards: list(object({ from: text, name: text, address: text })),
+});
+export type ClusterSeed = z.output<typeof clusterSeed>;
+
+/** `address` is `host:port`. A router does not accept the keyfile's login. */
+const routerAccess = object({ address: text, as: login });
+export type RouterAccess = z.output<typeof routerAccess>;
+
 /** Members that are prepared with equal seeds form a replica set without initial sync. */
 const replicaSetSeed = object({
   /** The replica set configuration, with `settings.replicaSetId`. */
@@ -52,6 +68,7 @@ const replicaSetSeed = object({
   term: z.int(),
   /** The time of the only oplog entry, unless the data is newer. */
   at: number,
+  cluster: clusterSeed.exactOptional(),
 });
 export type ReplicaSetSeed = z.output<typeof replicaSetSeed>;
 
@@ -69,7 +86,13 @@ const recoveryJob = union('kind', {
   /** Reads the whole snapshot and the oplog, and needs no disk space. */
   check: jobFields,
   /** Copies `db.collection` into the running database under a name that does not exist there. */
-  collection: { ...jobFields, from: text, to: text },
+  collection: {
+    ...jobFields,
+    from: text,
+    to: text,
+    /** For a sharded cluster. `source` is then that of the config servers. */
+    cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
+  },
 });
 export type RecoveryJob = z.output<typeof recoveryJob>;
 
@@ -77,7 +100,7 @@ export const recoveryCommands = {
   /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, and changes no other. */
   startRecovery: { requestId: text, job: recoveryJob },
   /** Stops and forgets the job, and deletes its directory unless the member has switched to it. A copied collection stays. */
-  cancelRecovery: { requestId: text },
+  cancelRecovery: { requestId: text, router: routerAccess.exactOptional() },
 };
 export type RecoveryCommand = UnionOf<typeof recoveryCommands>;
 
@@ -87,6 +110,9 @@ export type RecoveryStage = (typeof RECOVERY_STAGES)[number];
 /** `source`: any member would fail. `member`: another member may succeed. `transient`: another attempt may succeed. */
 const recoveryFault = z.enum(['source', 'member', 'transient']);
 export type RecoveryFault = z.output<typeof recoveryFault>;
+
+export const indexName = object({ namespace: text, index: text });
+export type IndexName = z.output<typeof indexName>;
 
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
 export const recoveryReport = object({
@@ -108,6 +134,8 @@ export const recoveryReport = object({
   position: text.exactOptional(),
   /** How the result differs from the source, such as an index that was still being built. */
   warnings: list(text).exactOptional(),
+  /** The indexes that were left out for that reason. Another shard may have finished them. */
+  unfinishedIndexes: list(indexName).exactOptional(),
 });
 export type RecoveryReport = z.output<typeof recoveryReport>;
 

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { HOUR, type Millis } from '../base/units.ts';
 import { databaseSettings } from './recordedSettings.ts';
-import { flag, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
+import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
 import { storage } from './storage.ts';
 
 /** The longest time for which a member stays under `fsyncLock`. */
@@ -26,17 +26,50 @@ const opTime = object({ seconds: z.uint32(), increment: z.uint32(), term: z.int(
 const snapshotSource = object({
   uid: text,
   name: text,
-  type: z.enum(['Standalone', 'ReplicaSet']),
+  type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']),
   /** The non-default options that determine the format of the data files. */
   fileLayout: record(text),
 });
 export type SnapshotSource = z.output<typeof snapshotSource>;
 
+const resticId = text.regex(/^[0-9a-f]{64}$/);
+
+/** As in `SnapshotMetadata`. */
+const partFields = {
+  replicaSet: text,
+  /** Absent for the config servers. */
+  shardIndex: z.int().exactOptional(),
+  member: text,
+  id: resticId,
+  path: text.startsWith('/'),
+  lastWrite: opTime,
+  mongodbVersion: text,
+  fcv: text,
+  fileLayout: record(text),
+  restoredBytes: number,
+  addedBytes: number,
+  lockedMillis: number,
+};
+
+/** The files of one replica set of a sharded cluster. */
+const snapshotPart = object(partFields);
+export type SnapshotPart = z.output<typeof snapshotPart>;
+
+/** The only file in the restic snapshot `oplogId`: BSON entries from the part's last write on, with Zstandard. */
+export const PART_OPLOG = 'oplog.zst';
+
+const clusterSnapshot = object({
+  /** Each part's oplog has every write before this second, and the outcome of every transaction that was prepared by then. */
+  restoreTo: time,
+  /** The config servers, and then the shards. */
+  parts: list(object({ ...partFields, oplogId: resticId })),
+});
+
 /** Not encrypted, so that a storage can be listed without the password. Written last: without it, a snapshot is not usable. */
 export const snapshotMetadata = object({
   name: snapshotName,
   /** restic's id of the snapshot. */
-  id: text.regex(/^[0-9a-f]{64}$/),
+  id: resticId,
   /** The data directory within the snapshot, for `restic restore ID:PATH`. */
   path: text.startsWith('/'),
   /** The last oplog entry in the files. It is majority-committed. */
@@ -54,6 +87,8 @@ export const snapshotMetadata = object({
   lockedMillis: number,
   startedAt: time,
   finishedAt: time,
+  /** Of a sharded cluster. The sizes above are then totals, the lock is the longest, and the rest is of the config servers. */
+  cluster: clusterSnapshot.exactOptional(),
 });
 export type SnapshotMetadata = z.output<typeof snapshotMetadata>;
 
@@ -67,9 +102,25 @@ export const snapshotJobs = {
     interrupts: flag,
     /** An earlier snapshot could not be restored, so the whole repository is read before its data is reused. */
     readData: flag,
+    /** It is a part of a sharded cluster's snapshot, and writes no metadata. The `later` parts run at the same time. */
+    part: z.enum(['first', 'later']).exactOptional(),
   },
 };
 export type SnapshotJob = UnionOf<typeof snapshotJobs>;
+
+export const clusterSnapshotJobs = {
+  /** Runs on a config server. Adds the oplog that brings all parts to one time, and writes the metadata. */
+  completeSnapshot: {
+    name: snapshotName,
+    repository: snapshotRepository,
+    source: snapshotSource,
+    parts: list(snapshotPart),
+    /** The balancer is on, or is stopped only for a rollout. */
+    balancer: flag,
+    startedAt: time,
+  },
+};
+export type ClusterSnapshotJob = UnionOf<typeof clusterSnapshotJobs>;
 
 export const snapshotProgress = object({
   /** `awaitingLock` ends with the command `pbmLock`. The member is under `fsyncLock` only during `locked`. */

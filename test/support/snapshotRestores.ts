@@ -7,10 +7,10 @@ import { applyPassword, ENCRYPTION } from './snapshots.ts';
 import { Stack } from './stack.ts';
 
 /** With a snapshot schedule, base backups are snapshots too. It is due once in four years. */
-export const snapshotPolicy = (storage: string, pitr: boolean): Fields => ({
+export const snapshotPolicy = (storage: string, pitr: boolean, oplogSpan = '3s'): Fields => ({
   backup: {
     storage,
-    pitr: { enabled: pitr, oplogSpan: '3s' },
+    pitr: { enabled: pitr, oplogSpan },
     schedules: [{ name: 'rare', cron: '0 0 29 2 *', type: 'snapshot' }],
   },
 });

@@ -1,5 +1,7 @@
 /** Commands before and after a restore. Afterwards, the keyfile is the only credential that is known to work. */
+
 import type { Db, Document } from 'mongodb';
+import { publicName, splitNamespace } from '../../backup/oplog/operation.ts';
 import { SECOND } from '../../base/units.ts';
 import type { CommandOutcome, Login, MemberCommand } from '../../protocol/goalConfig.ts';
 import { internalLogin } from '../database/mongo.ts';
@@ -8,7 +10,7 @@ import { reconcileUsers } from './users.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
 
-const NAMESPACE_NOT_FOUND = 26;
+const [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND] = [26, 27];
 const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
 /** Throws once the command has timed out, so that it sends nothing after its retry has finished. */
@@ -94,6 +96,20 @@ export async function dropData(
     await unless(
       [NAMESPACE_NOT_FOUND],
       database(context, as, namespace.slice(0, dot)).command({ ...drop, ...MAJORITY }),
+    );
+  }
+  return done();
+}
+
+export async function dropIndexes(
+  context: CommandContext,
+  { as, indexes }: Of<'dropIndexes'>,
+): Promise<CommandOutcome> {
+  for (const { namespace, index } of indexes) {
+    const [db, collection] = splitNamespace(namespace);
+    await unless(
+      [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND],
+      database(context, as, db).command({ dropIndexes: publicName(collection), index, ...MAJORITY }),
     );
   }
   return done();

@@ -17,6 +17,7 @@ import {
   checkSelection,
   clearPbmConfig,
   dropData,
+  dropIndexes,
   resetUsers,
   setDefaultConcerns,
   setWriteBlock,
@@ -105,6 +106,8 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return restoreConfigSettings(context, command);
     case 'restoreClusterSettings':
       return restoreClusterSettings(context, command);
+    case 'dropIndexes':
+      return dropIndexes(context, command);
     case 'checkRestore':
       return checkRestore(context, command);
     case 'dropData':

@@ -7,7 +7,7 @@ import {
   differingKeys,
   readClusterDocuments,
 } from '../../backup/settings/cluster.ts';
-import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
 import type { RestoreCheck } from '../../protocol/databaseSettings.ts';
 import type { CommandOutcome, DatabaseCommand, MemberRole } from '../../protocol/goalConfig.ts';
@@ -24,6 +24,9 @@ const WRITE_LIMIT: Millis = 20 * SECOND;
 const SHORT_WRITE_LIMIT: Millis = 3 * SECOND;
 const METADATA_LIMIT: Millis = HOUR;
 const [COMMAND_NOT_FOUND, WRITE_CONCERN_FAILED, UNKNOWN_WRITE_CONCERN, UNSATISFIABLE] = [59, 64, 79, 100];
+const RESUME_LIMIT: Millis = 10 * MINUTE;
+/** The collections of `config` in which a shard records its unfinished migrations and DDL commands. */
+const UNFINISHED = ['migrationCoordinators', 'migrationRecipients', 'system.sharding_ddl_coordinators'];
 /** Each shard's catalog has been compared with the source's, so the source had these inconsistencies too. */
 const INHERITED = [
   'MissingShardKeyIndex',
@@ -58,11 +61,15 @@ async function checkWrite(client: MongoClient, role: MemberRole, command: Comman
   }
 }
 
-async function checkMetadata(client: MongoClient, { namespaces }: Command): Promise<RestoreCheck> {
+async function checkMetadata(client: MongoClient, { namespaces, resumes }: Command): Promise<RestoreCheck> {
   const found: Document[] = [];
   for (const namespace of namespaces.length === 0 ? ['admin.*'] : namespaces) {
     const [db, collection] = namespace.split(/\.(.*)/s);
-    const command = { checkMetadataConsistency: collection === '*' ? 1 : collection, cursor: {} };
+    const command = {
+      checkMetadataConsistency: collection === '*' ? 1 : collection,
+      ...(resumes && { checkIndexes: true }),
+      cursor: {},
+    };
     try {
       found.push(...(await client.db(db).runCursorCommand(command, { timeoutMS: METADATA_LIMIT }).toArray()));
     } catch (error) {
@@ -83,6 +90,24 @@ async function checkMetadata(client: MongoClient, { namespaces }: Command): Prom
   return { differences: describe(false), warnings: describe(true) };
 }
 
+/** Waits for the operations that the shard has now. Later ones may be the application's. */
+async function awaitResumed(client: MongoClient): Promise<readonly string[]> {
+  const read = async (): Promise<readonly string[]> => {
+    const ids: string[] = [];
+    const options = { projection: { _id: 1 }, readConcern: { level: 'local' }, timeoutMS: MINUTE } as const;
+    for (const name of UNFINISHED)
+      for await (const { _id } of client.db('config').collection(name).find({}, options))
+        ids.push(JSON.stringify([name, _id]));
+    return ids;
+  };
+  const resumed = await read();
+  for (const end = performance.now() + RESUME_LIMIT; performance.now() < end; await sleep(SECOND))
+    if (!(await read()).some((id) => resumed.includes(id))) return [];
+  return [
+    `a migration or DDL command from the snapshot has not finished after ${formatDuration(RESUME_LIMIT)}; see db.currentOp()`,
+  ];
+}
+
 async function check(client: MongoClient, role: MemberRole, command: Command): Promise<RestoreCheck> {
   const { config, cluster } = command;
   const differences: string[] = [];
@@ -95,6 +120,7 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
     for (const key of differingKeys(cluster, actual))
       differences.push(`${key} is ${describeValue(actual[key])} instead of ${describeValue(cluster[key])}`);
   }
+  if (command.resumes && role === 'shardServer') differences.push(...(await awaitResumed(client)));
   const result = await (role === 'router'
     ? checkMetadata(client, command)
     : checkWrite(client, role, command));

@@ -64,12 +64,12 @@ export async function restoreConfigSettings(
 
 export async function restoreClusterSettings(
   context: CommandContext,
-  { as, cluster, capacity }: Of<'restoreClusterSettings'>,
+  { as, cluster, capacity, keepOthers }: Of<'restoreClusterSettings'>,
 ): Promise<CommandOutcome> {
   const { client } = admin(context, as ?? internalLogin(context.config));
   const actual = clusterSettingsOf(await readClusterDocuments(client));
   const wanted = {
-    ...Object.fromEntries(Object.entries(actual).filter(([key]) => !isRemovable(key))),
+    ...Object.fromEntries(Object.entries(actual).filter(([key]) => keepOthers || !isRemovable(key))),
     ...cluster,
   };
   const unsatisfiable = writeConcernWarning(wanted, capacity);

@@ -14,7 +14,7 @@ import {
 } from '../../backup/pbmMetadata.ts';
 import type { Redactor } from '../../backup/redact.ts';
 import { secret } from '../../base/secret.ts';
-import { SECOND } from '../../base/units.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
 import { type PbmBackup, type PbmInventory, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
 import { bucketOf, type StoredConfig, storageFromConfig } from './storageConfig.ts';
 
@@ -46,7 +46,7 @@ interface Config {
   readonly name?: string;
   readonly profile?: boolean;
   readonly epoch?: Timestamp;
-  readonly pitr?: { readonly enabled?: boolean };
+  readonly pitr?: { readonly enabled?: boolean; readonly oplogOnly?: boolean };
   readonly storage?: StoredConfig;
 }
 
@@ -180,17 +180,8 @@ export class PbmCollections {
     return found?.['last_write_ts'];
   }
 
-  async lastCommitted(): Promise<Timestamp> {
-    return (await this.#primary().db('admin').command({ hello: 1 }, BOUNDED))['lastWrite'].majorityOpTime.ts;
-  }
-
-  async hasOplogEntry(ts: Timestamp): Promise<boolean> {
-    return (await this.#find('oplog.rs', { ts }, { limit: 1, projection: { ts: 1 } }, 'local')).length > 0;
-  }
-
-  /** As BSON, from `end` backwards. */
-  oplogEntries(end: Timestamp, limit: number): Promise<Buffer[]> {
-    return this.#find<Buffer>('oplog.rs', { ts: { $lte: end } }, { ...NEWEST, limit, raw: true }, 'local');
+  withPrimary<T>(work: (client: MongoClient) => Promise<T>): Promise<T> {
+    return work(this.#primary());
   }
 
   async hasProfile(name: string): Promise<boolean> {
@@ -228,8 +219,21 @@ export class PbmCollections {
 
   /** The replica set names of the shards. */
   async shards(): Promise<readonly string[]> {
-    const shards = await this.#find<{ host: string }>('shards', {}, {}, 'config');
-    return shards.map(({ host }) => host.replace(/\/.*/, ''));
+    return [...(await this.#shardsAdded()).keys()];
+  }
+
+  async #shardsAdded(): Promise<ReadonlyMap<string, Millis>> {
+    const shards = await this.#find<{ host: string; topologyTime?: Timestamp }>('shards', {}, {}, 'config');
+    return new Map(
+      shards.map(({ host, topologyTime }) => [host.replace(/\/.*/, ''), (topologyTime?.t ?? 0) * SECOND]),
+    );
+  }
+
+  /** A collection is being resharded or moved. */
+  async isResharding(): Promise<boolean> {
+    const filter = { state: { $nin: ['done', 'quiesced'] } };
+    const options = { limit: 1, projection: { _id: 1 } };
+    return (await this.#find('reshardingOperations', filter, options, 'config')).length > 0;
   }
 
   async nodes(): Promise<readonly Node[]> {
@@ -346,19 +350,15 @@ export class PbmCollections {
     const main = configs.find(({ profile }) => !profile);
     const backups = await this.backups();
     const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
-    const ranges = rangesOf(await this.#mergedChunks(), base);
+    // PBM does not know the snapshots, which may have more shards than its last backup.
+    const shards = main?.pitr?.oplogOnly ? await this.#shardsAdded() : new Map();
+    const ranges = rangesOf(await this.#mergedChunks(), shards.size > 0 ? undefined : base, shards);
     const locks = await this.locks();
     const enabled = main?.pitr?.enabled === true;
     const running = locks.some(({ type, stale }) => type === 'pitr' && !stale);
     const error = enabled && !running ? await this.lastLog({ e: 'pitr', ep: main.epoch, ...ERRORS }) : null;
-    const resharding = await this.#find(
-      'reshardingOperations',
-      { state: { $nin: ['done', 'quiesced'] } },
-      { limit: 1, projection: { _id: 1 } },
-      'config',
-    );
     return {
-      ...(resharding.length > 0 && { resharding: true }),
+      ...((await this.isResharding()) && { resharding: true }),
       storage: locationOf(main),
       profiles: configs.flatMap(({ profile, name }) => (profile && name ? name : [])),
       nodes: (await this.nodes()).map(({ alive: _alive, primary: _primary, ...node }) => node),

@@ -4,18 +4,18 @@ import { requireMarker } from '../../backup/storage/marker.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../model/pbmSupport.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
-import type { SnapshotJob } from '../../protocol/snapshot.ts';
+import type { ClusterSnapshotJob, SnapshotJob } from '../../protocol/snapshot.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
 import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
 import { saveRestOfOplog } from './oplogEnd.ts';
-import { continuesSavedOplog, startOplogRange } from './oplogStart.ts';
+import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
 import { storageConfig } from './storageConfig.ts';
 
 const RESYNC = ['config', '--force-resync'];
 
 export async function runRepeatable(
   context: JobContext,
-  job: Exclude<PbmJob, TransferJob | SnapshotJob>,
+  job: Exclude<PbmJob, TransferJob | SnapshotJob | ClusterSnapshotJob>,
 ): Promise<unknown> {
   switch (job.kind) {
     case 'configure':
@@ -45,13 +45,16 @@ async function deletePitr(
   context: JobContext,
   job: Extract<PbmJob, { kind: 'deletePitr' }>,
 ): Promise<unknown> {
-  const { collections, replicaSet } = context;
   const before = (time: Millis): Promise<boolean> =>
     send(context, ['delete-pitr', '--yes', `--older-than=${pbmTime(time)}`]);
   if (job.olderThan === undefined) return send(context, ['delete-pitr', '--yes', '--all']);
   if (!job.snapshot) return before(job.olderThan);
-  const needed = await collections.lastChunk(replicaSet, job.olderThan / SECOND);
-  return needed && before(needed.start_ts.t * SECOND);
+  const starts: Millis[] = [];
+  for (const rs of await replicaSetsOf(context)) {
+    const needed = await context.collections.lastChunk(rs, job.olderThan / SECOND);
+    if (needed !== undefined) starts.push(needed.start_ts.t * SECOND);
+  }
+  return starts.length > 0 && before(Math.min(...starts));
 }
 
 async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'configure' }>): Promise<void> {

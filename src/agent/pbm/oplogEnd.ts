@@ -6,7 +6,7 @@ import { RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import type { JobContext } from './context.ts';
-import { chunkKey } from './oplogStart.ts';
+import { chunkKey, replicaSetsOf } from './oplogStart.ts';
 
 const SAVE_TIMEOUT: Millis = 5 * MINUTE;
 const RAW = { raw: true, maxTimeMS: SAVE_TIMEOUT };
@@ -65,13 +65,13 @@ async function saveReplicaSet(context: JobContext, rs: string, base: Timestamp |
 
 /** Slicing must be stopped. */
 export async function saveRestOfOplog(context: JobContext): Promise<void> {
-  const { collections, replicaSet } = context;
+  const { collections } = context;
   context.progress('saving the rest of the oplog');
   const base = (await collections.backups()).find(
     ({ state, profile }) => state === 'succeeded' && profile === undefined,
   );
   const baseEnd = base && (await collections.lastWriteOf(base.name));
-  const sets = [replicaSet, ...(await collections.shards())];
+  const sets = await replicaSetsOf(context);
   const saving = Promise.allSettled([...new Set(sets)].map((rs) => saveReplicaSet(context, rs, baseEnd)));
   for (const result of await bounded(systemClock, saving, SAVE_TIMEOUT))
     if (result.status === 'rejected') throw result.reason;

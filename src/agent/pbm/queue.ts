@@ -3,6 +3,7 @@
 import type { Redactor } from '../../backup/redact.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
+import { completeSnapshot } from '../snapshot/complete.ts';
 import { takeSnapshot } from '../snapshot/take.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
 import { runCheckedRestore } from './checkedRestore.ts';
@@ -59,7 +60,9 @@ export class PbmQueue {
 
   /** Returns whether a snapshot has yet to stop. */
   cancelSnapshots(): boolean {
-    const running = this.#options.journal.entries.filter(({ job }) => job?.kind === 'snapshot');
+    const running = this.#options.journal.entries.filter(
+      ({ job }) => job?.kind === 'snapshot' || job?.kind === 'completeSnapshot',
+    );
     for (const { cancel, request } of running) if (!cancel) this.cancel(request.id);
     return running.length > 0;
   }
@@ -123,6 +126,7 @@ async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
   const transfer = job.kind === 'backup' || job.kind === 'restore';
   try {
     if (job.kind === 'snapshot') return await takeSnapshot(context, job);
+    if (job.kind === 'completeSnapshot') return await completeSnapshot(context, job);
     if (!transfer || !sent()) {
       await waitUntilReady(context, job.kind);
       if (context.entry().cancel) return { state: 'cancelled', message: '' };

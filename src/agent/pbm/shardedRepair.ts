@@ -1,7 +1,9 @@
 /** After PBM has restored a sharded cluster: removes the documents and the metadata that no shard owns. */
-import { type Document, MaxKey, MinKey, type MongoClient } from 'mongodb';
+
+import type { Document, MongoClient } from 'mongodb';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
-import { type Fields, RawDocument } from '../../backup/oplog/rawDocument.ts';
+import type { Fields } from '../../backup/oplog/rawDocument.ts';
+import { type ChunkRange, chunkRanges, fieldsOf, rangeQuery, shardKeyIndex } from '../database/chunks.ts';
 import type { PbmAccess } from './access.ts';
 
 const SESSIONS = 'config.system.sessions';
@@ -9,74 +11,16 @@ const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 const LOCAL = { readConcern: { level: 'local' } } as const;
 const BATCH = 1_000;
 
-/** Shard key values keep their types and the order of their fields. */
-const fieldsOf = (raw: unknown): Fields => new RawDocument(Buffer.from(raw as Uint8Array)).fields();
-
-interface Range {
-  readonly min: Fields;
-  readonly max: Fields;
-}
-
-/** The ranges of a collection that other shards own. Adjacent chunks are joined. */
-async function foreignRanges(config: MongoClient, uuid: unknown, shard: string): Promise<readonly Range[]> {
-  const ranges: Range[] = [];
-  let adjacent = false;
-  const chunks = config.db('config').collection('chunks');
-  for await (const raw of chunks.find({ uuid }, { ...LOCAL, raw: true, sort: { min: 1 } })) {
-    const chunk = fieldsOf(raw);
-    const foreign = chunk.get('shard') !== shard;
-    const min = (adjacent && foreign ? ranges.pop()?.min : chunk.get('min')) as Fields;
-    if (foreign) ranges.push({ min, max: chunk.get('max') as Fields });
-    adjacent = foreign;
-  }
-  return ranges;
-}
-
-/** An index that begins with the shard key, and has every document in the order of the chunks. */
-async function shardKeyIndex(
-  shard: MongoClient,
-  namespace: string,
-  key: Fields,
-): Promise<Fields | undefined> {
-  const [db, name] = splitNamespace(namespace);
-  if (!(await shard.db(db).listCollections({ name }, { nameOnly: true }).hasNext())) return undefined;
-  const reply = await shard.db(db).command({ listIndexes: name }, { fieldsAsRaw: { firstBatch: true } });
-  return (reply['cursor'].firstBatch as readonly unknown[]).map(fieldsOf).find((index) => {
-    const fields = [...(index.get('key') as Fields)];
-    const restricted = ['partialFilterExpression', 'sparse', 'collation', 'hidden'].some((option) =>
-      index.get(option),
-    );
-    return (
-      !restricted &&
-      [...key].every(
-        ([field, kind], i) => fields[i]?.[0] === field && String(fields[i]?.[1]) === String(kind),
-      )
-    );
-  });
-}
-
 async function deleteRange(
   shard: MongoClient,
   namespace: string,
   index: Fields,
-  { min, max }: Range,
+  range: ChunkRange,
 ): Promise<void> {
   const [db, name] = splitNamespace(namespace);
-  const bound = (values: Fields): Fields =>
-    new Map(
-      [...(index.get('key') as Fields)].map(([field, order]) => [
-        field,
-        values.has(field) ? values.get(field) : Number(order) < 0 ? new MaxKey() : new MinKey(),
-      ]),
-    );
-  // The last chunk includes its upper bound.
-  const isLast = [...max.values()].every((value) => value instanceof MaxKey);
   const find = {
     find: name,
-    hint: index.get('name'),
-    min: bound(min),
-    ...(!isLast && { max: bound(max) }),
-    collation: { locale: 'simple' },
+    ...rangeQuery(index, range),
     projection: { _id: 1 },
     limit: BATCH,
     batchSize: BATCH,
@@ -109,7 +53,7 @@ async function deleteOrphans(
     if (namespace === SESSIONS || !includes(namespace)) continue;
     const index = await shardKeyIndex(shard, namespace, collection.get('key') as Fields);
     if (index === undefined) continue;
-    for (const range of await foreignRanges(config, collection.get('uuid'), name))
+    for (const range of await chunkRanges(config, collection.get('uuid'), (owner) => owner !== name))
       await deleteRange(shard, namespace, index, range);
   }
 }

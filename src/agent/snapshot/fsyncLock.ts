@@ -15,6 +15,10 @@ const NOT_LOCKED = 20;
 const LOCK_TIMEOUT: Millis = 2 * MINUTE;
 const UNLOCK_TIMEOUT: Millis = 10 * SECOND;
 const RETRY: Millis = SECOND;
+/** LockTimeout, MaxTimeMSExpired, ExceededTimeLimit. */
+const LOCK_TIMED_OUT = [24, 50, 262];
+const FIRST_WAIT: Millis = 250;
+const LONGEST_WAIT: Millis = 5 * SECOND;
 
 interface Options {
   readonly path: string;
@@ -43,8 +47,28 @@ export class FsyncLock {
   async acquire(): Promise<void> {
     if (this.pending || this.#closed) throw new Error('the member is still being unlocked');
     atomicWrite(this.#options.path, '');
-    await this.#run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
+    if (this.#options.config()?.role === 'replicaSet')
+      await this.#run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
+    else await this.#lockBetweenTransactions();
     this.#held = true;
+  }
+
+  /**
+   * On a primary, the lock waits for prepared transactions, and meanwhile blocks the write with which their coordinator
+   * decides them. So each attempt is short.
+   */
+  async #lockBetweenTransactions(): Promise<void> {
+    const deadline = performance.now() + LOCK_TIMEOUT;
+    for (let wait = FIRST_WAIT; ; wait = Math.min(wait + FIRST_WAIT, LONGEST_WAIT)) {
+      try {
+        await this.#run({ fsync: 1, lock: true, fsyncLockAcquisitionTimeoutMillis: wait }, LOCK_TIMEOUT);
+        return;
+      } catch (error) {
+        const timedOut = LOCK_TIMED_OUT.includes(codeOf(error) ?? 0);
+        if (!timedOut || this.#closed || performance.now() > deadline) throw error;
+      }
+      await sleep(wait);
+    }
   }
 
   /** Keeps trying until mongod answers. Never rejects. */

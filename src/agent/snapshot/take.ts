@@ -44,7 +44,7 @@ const CLEANUP_LIMIT: Millis = 20 * SECOND;
 /** The coarsest modification time of a file system. */
 const TIME_RESOLUTION: Millis = SECOND;
 
-const FIRST_PASS = 'first-pass';
+export const FIRST_PASS = 'first-pass';
 /** They change under the lock, and mongod does not need them. */
 const EXCLUDED = [
   'diagnostic.data',
@@ -135,7 +135,8 @@ class Snapshot {
     this.#signal.throwIfAborted();
     // From here on the metadata may exist, even if writing it fails.
     this.#leftovers = { restic, tags: [name, FIRST_PASS] };
-    await this.#withFiles((files) => writeSnapshotMetadata(files, metadata));
+    if (this.#job.part === undefined)
+      await this.#withFiles((files) => writeSnapshotMetadata(files, metadata));
     // Its lag is expected only while the job runs.
     await this.#catchUp(REPLICATION_LIMIT).catch(() => {});
     return metadata;
@@ -145,7 +146,8 @@ class Snapshot {
   async cleanUp(): Promise<void> {
     this.#server.close();
     await removeRecordFile(this.#member.dataPath()).catch(() => {});
-    if (this.#leftovers === null) return;
+    // restic would lock the repository against the other parts.
+    if (this.#leftovers === null || this.#job.part === 'later') return;
     const { restic, tags } = this.#leftovers;
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(CLEANUP_LIMIT)]);
     await forget(restic, tags, signal).catch(() => {});
@@ -168,6 +170,7 @@ class Snapshot {
   }
 
   async #prepare(restic: Restic): Promise<void> {
+    if (this.#job.part === 'later') return;
     this.#report('checking the repository');
     try {
       await repairRepository(restic, this.#job.readData, this.#waitingRun);

@@ -6,7 +6,7 @@ import { type Fields, RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { liveIndexes } from '../../backup/settings/liveCatalog.ts';
 import { formatCount } from '../../base/units.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import type { RecoveryJob } from '../../protocol/recovery.ts';
+import type { RecoveryJob, RouterAccess } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../database/mongo.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
@@ -35,15 +35,15 @@ export interface CopyRecord {
   readonly uuid?: string;
 }
 
-interface CopyTarget {
+export interface CopyTarget {
   readonly config: () => MemberGoalConfig | null;
   readonly record: () => CopyRecord;
   readonly save: (record: CopyRecord) => void;
 }
 
-type Job = Extract<RecoveryJob, { kind: 'collection' }>;
+export type Job = Extract<RecoveryJob, { kind: 'collection' }>;
 
-interface Listed {
+export interface Listed {
   readonly type: string;
   /** In hex; empty for a view. */
   readonly uuid: string;
@@ -62,19 +62,23 @@ async function find(db: Db, name: string): Promise<Listed | null> {
   return { type: entry.text('type'), uuid, options: entry.document('options').fields() };
 }
 
-async function write(db: Db, command: Document): Promise<void> {
+export async function write(db: Db, command: Document): Promise<void> {
   const { writeConcernError } = await db.command({ ...command, ...MAJORITY });
   if (writeConcernError) throw new MongoServerError(writeConcernError);
 }
 
-async function onPrimary<T>(
+/** Connects where clients do: to the router, or else to the primary. */
+export async function onLive<T>(
   config: MemberGoalConfig | null,
+  router: RouterAccess | undefined,
   signal: AbortSignal,
   work: (client: MongoClient) => Promise<T>,
 ): Promise<T> {
   if (config === null) throw new RecoveryFailure('transient', 'the member has no configuration');
   const [endpoint, login] = [endpointOf(config), internalLogin(config)];
-  let client = openClient(endpoint, login);
+  let client = router
+    ? openClient({ ...endpoint, peer: router.address }, router.as)
+    : openClient(endpoint, login);
   const close = (): void => dropClient(client);
   signal.addEventListener('abort', close);
   try {
@@ -95,30 +99,35 @@ async function onPrimary<T>(
   }
 }
 
-async function dropTemporary(client: MongoClient, { temporary }: CopyRecord): Promise<void> {
+export async function dropTemporary(client: MongoClient, { temporary }: CopyRecord): Promise<void> {
   const [db, name] = splitNamespace(temporary);
   for (const drop of [name, BUCKETS + name])
     if ((await find(client.db(db), drop)) !== null) await write(client.db(db), { drop });
 }
 
-/** Returns false if the primary could not be reached. */
-export function removeUnfinishedCopy(config: MemberGoalConfig | null, record: CopyRecord): Promise<boolean> {
+/** Returns false if the primary or a router could not be reached. */
+export function removeUnfinishedCopy(
+  config: MemberGoalConfig | null,
+  router: RouterAccess | undefined,
+  record: CopyRecord,
+): Promise<boolean> {
+  if (router === undefined && config !== null && config.role !== 'replicaSet') return Promise.resolve(false);
   const signal = AbortSignal.timeout(CLEANUP_TIMEOUT);
-  return onPrimary(config, signal, (client) => dropTemporary(client, record)).then(
+  return onLive(config, router, signal, (client) => dropTemporary(client, record)).then(
     () => true,
     () => false,
   );
 }
 
 /** True if an earlier attempt has renamed its copy. Refuses any other use of the name. */
-async function isCopied(client: MongoClient, to: string, { uuid }: CopyRecord): Promise<boolean> {
+export async function isCopied(client: MongoClient, to: string, { uuid }: CopyRecord): Promise<boolean> {
   const [db, name] = splitNamespace(to);
   const existing = (await find(client.db(db), BUCKETS + name)) ?? (await find(client.db(db), name));
   if (existing === null || existing.uuid === uuid) return existing !== null;
   throw new RecoveryFailure('source', `${to} already exists; choose another name`);
 }
 
-async function readSource(scratch: MongoClient, { from }: Job): Promise<Listed> {
+export async function readSource(scratch: MongoClient, { from }: Job): Promise<Listed> {
   const [db, name] = splitNamespace(from);
   const source = await find(scratch.db(db), name);
   if (source?.options.has('encryptedFields'))
@@ -134,13 +143,18 @@ async function readSource(scratch: MongoClient, { from }: Job): Promise<Listed> 
 }
 
 /** A TTL would delete the restored documents within a minute. */
-function withoutExpiry(fields: Fields, subject: string, context: RecoveryContext): Fields {
+export function withoutExpiry(fields: Fields, subject: string, context: RecoveryContext): Fields {
   if (fields.has(TTL))
     context.warn(`${subject} had ${TTL} ${fields.get(TTL)}, which is left out so that no document expires`);
   return new Map([...fields].filter(([name]) => name !== TTL && name !== 'temp'));
 }
 
-async function indexesOf(context: RecoveryContext, db: Db, name: string, source: Listed): Promise<Fields[]> {
+export async function indexesOf(
+  context: RecoveryContext,
+  db: Db,
+  name: string,
+  source: Listed,
+): Promise<Fields[]> {
   const indexes = [...(await liveIndexes(db.client, db.databaseName, name))];
   return indexes
     .filter(([, spec]) => !spec.has('clustered'))
@@ -156,22 +170,33 @@ async function indexesOf(context: RecoveryContext, db: Db, name: string, source:
 const batchSizeFor = (size: number, count: number): number =>
   Math.max(1, Math.min(BATCH_DOCUMENTS, Math.floor((BATCH_BYTES * count) / (size + 1)) || BATCH_DOCUMENTS));
 
-/** Every write names the UUID, so that it fails if another attempt has replaced the temporary collection. */
-async function buildCopy(
-  context: RecoveryContext,
-  from: { readonly db: Db; readonly name: string; readonly listed: Listed },
-  to: { readonly db: Db; readonly name: string; readonly options: Document },
-): Promise<string> {
-  await write(to.db, { create: publicName(to.name), ...to.options });
-  const uuid = (await find(to.db, to.name))?.uuid ?? '';
-  const collectionUUID = new UUID(uuid);
+/** The temporary collection. Every write names its UUID, so that it fails if another attempt has replaced the collection. */
+export interface Copy {
+  readonly db: Db;
+  readonly name: string;
+  readonly options: Document;
+  readonly uuid: string;
+}
+
+export async function createCopy(db: Db, name: string, options: Document): Promise<Copy> {
+  await write(db, { create: publicName(name), ...options });
+  const uuid = (await find(db, name))?.uuid ?? '';
   // A new time series collection gets an index that the source may lack.
-  await write(to.db, { dropIndexes: to.name, index: '*', collectionUUID });
-  const source = from.db.collection(from.name);
+  await write(db, { dropIndexes: name, index: '*', collectionUUID: new UUID(uuid) });
+  return { db, name, options, uuid };
+}
+
+/** Copies the results of these queries. Returns the number of documents. */
+export async function copyDocuments(
+  context: RecoveryContext,
+  from: { readonly db: Db; readonly name: string },
+  to: Copy,
+  queries: readonly Document[] = [{ hint: { $natural: 1 } }],
+): Promise<number> {
   const { size, count } = await from.db.command({ collStats: from.name });
   const insert = {
     insert: to.name,
-    collectionUUID,
+    collectionUUID: new UUID(to.uuid),
     bypassDocumentValidation: 'validator' in to.options,
     ...MAJORITY,
   };
@@ -180,28 +205,57 @@ async function buildCopy(
     () => true,
     (error: Error) => !error.message.includes('bypassEmptyTsReplacement'),
   );
+  async function* documents(): AsyncGenerator<Uint8Array> {
+    const options = { raw: true, ...(context.small && { batchSize: batchSizeFor(size, count) }) };
+    for (const query of queries)
+      yield* from.db.collection(from.name).find<Uint8Array>({}, { ...query, ...options });
+  }
   context.progress('copy', 0, size);
-  await insertRaw(
+  return insertRaw(
     to.db,
     { ...insert, ...(exact && { bypassEmptyTsReplacement: true }) },
-    source.find(
-      {},
-      { raw: true, hint: { $natural: 1 }, ...(context.small && { batchSize: batchSizeFor(size, count) }) },
-    ) as AsyncIterable<unknown> as AsyncIterable<Uint8Array>,
+    documents(),
     (done) => context.progress('copy', done, Math.max(done, size)),
   );
-  const indexes = await indexesOf(context, from.db, from.name, from.listed);
-  if (indexes.length === 0) return uuid;
+}
+
+export async function createIndexes(
+  context: RecoveryContext,
+  to: Copy,
+  indexes: readonly Fields[],
+): Promise<void> {
+  if (indexes.length === 0) return;
   context.progress('indexes');
   // By default the build waits for every voting member, also for one that is down.
   await write(to.db, {
     createIndexes: to.name,
     indexes,
-    collectionUUID,
+    collectionUUID: new UUID(to.uuid),
     commitQuorum: 'majority',
   });
-  return uuid;
 }
+
+export async function renameCopy(
+  context: RecoveryContext,
+  job: Job,
+  target: CopyTarget,
+  { db, name, uuid }: Copy,
+): Promise<void> {
+  context.signal.throwIfAborted();
+  await isCopied(db.client, job.to, target.record());
+  target.save({ ...target.record(), uuid });
+  await write(db.client.db('admin'), {
+    renameCollection: `${db.databaseName}.${name}`,
+    to: `${db.databaseName}.${name.startsWith(BUCKETS) ? BUCKETS : ''}${splitNamespace(job.to)[1]}`,
+    collectionUUID: new UUID(uuid),
+  });
+}
+
+export const timeSeriesRefusal = ({ from }: Job): RecoveryFailure =>
+  new RecoveryFailure(
+    'source',
+    `${from} is a time series collection, which a sharded cluster cannot rename; clone the snapshot and copy the collection`,
+  );
 
 async function copy(
   context: RecoveryContext,
@@ -223,20 +277,16 @@ async function copy(
     await write(db, { create: toName, ...options });
     return `restored the view ${job.from} as ${job.to}; it shows the current documents of ${reads}`;
   }
+  if (listed.type === 'timeseries' && job.cluster) throw timeSeriesRefusal(job);
   const prefix = listed.type === 'timeseries' ? BUCKETS : '';
   if (!copied) {
     const name = prefix + splitNamespace(target.record().temporary)[1];
     await dropTemporary(live, target.record());
-    const from = { db: scratch.db(fromDb), name: prefix + fromName, listed };
-    const uuid = await buildCopy(context, from, { db, name, options });
-    context.signal.throwIfAborted();
-    await isCopied(live, job.to, target.record());
-    target.save({ ...target.record(), uuid });
-    await write(live.db('admin'), {
-      renameCollection: `${toDb}.${name}`,
-      to: `${toDb}.${prefix}${toName}`,
-      collectionUUID: new UUID(uuid),
-    });
+    const from = { db: scratch.db(fromDb), name: prefix + fromName };
+    const to = await createCopy(db, name, options);
+    await copyDocuments(context, from, to);
+    await createIndexes(context, to, await indexesOf(context, from.db, from.name, listed));
+    await renameCopy(context, job, target, to);
   }
   // On existing buckets this creates the view. Like a repeated collMod, it waits for a majority to have the rename.
   if (prefix !== '') await write(db, { create: toName, ...options });
@@ -256,6 +306,12 @@ function isTransient(error: unknown): boolean {
   );
 }
 
+/** A refusal by the running database fails the job for good. */
+export const copyFailure = (error: unknown, { to }: Job): unknown =>
+  error instanceof MongoServerError && !isTransient(error)
+    ? new RecoveryFailure('source', `cannot create ${to}: ${error.message}`)
+    : error;
+
 /** Returns the result in words. */
 export async function restoreCollection(
   context: RecoveryContext,
@@ -266,17 +322,17 @@ export async function restoreCollection(
   const retried = async <T>(work: (live: MongoClient) => Promise<T>): Promise<T> => {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await onPrimary(target.config(), signal, work);
+        return await onLive(target.config(), job.cluster?.router, signal, work);
       } catch (error) {
-        if (error instanceof MongoServerError && !isTransient(error))
-          throw new RecoveryFailure('source', `cannot create ${job.to}: ${error.message}`);
-        if (!isTransient(error) || attempt === COPY_ATTEMPTS) throw error;
+        if (!isTransient(error) || attempt === COPY_ATTEMPTS) throw copyFailure(error, job);
         await sleep(COPY_RETRY, undefined, { signal });
       }
     }
   };
   // Not retried here: nothing is lost yet, and the control plane may choose another member.
-  await onPrimary(target.config(), signal, (live) => isCopied(live, job.to, target.record()));
+  await onLive(target.config(), job.cluster?.router, signal, (live) =>
+    isCopied(live, job.to, target.record()),
+  );
   return withRecoveredData(context, job, (scratch) =>
     retried((live) => copy(context, job, target, scratch, live)),
   );

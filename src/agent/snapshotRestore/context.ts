@@ -1,10 +1,12 @@
 /** What the stages of a recovery job share. */
 
+import { Discontinuity } from '../../backup/oplog/cursor.ts';
 import { isDiskFull } from '../../base/error.ts';
 import { type Bytes, formatBytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
+import { LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
 import type { MemoryFacts } from '../../protocol/facts.ts';
-import type { RecoveryFault, RecoveryStage } from '../../protocol/recovery.ts';
+import type { RecoveryFault, RecoverySource, RecoveryStage } from '../../protocol/recovery.ts';
 
 export interface RecoveryContext {
   /** A private directory on the member's volume. The data is restored into its `data`. */
@@ -19,6 +21,17 @@ export interface RecoveryContext {
   readonly signal: AbortSignal;
   readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes) => void;
   readonly warn: (message: string) => void;
+}
+
+export function withLayoutOf(
+  options: RecoveryContext['options'],
+  { fileLayout }: RecoverySource,
+): RecoveryContext['options'] {
+  if (fileLayout === undefined) return options;
+  return Object.fromEntries([
+    ...Object.entries(options).filter(([key]) => !(key in LAYOUT_OPTIONS)),
+    ...Object.entries(fileLayout).map(([key, value]) => [key, value === 'true' || value]),
+  ]);
 }
 
 export class RecoveryFailure extends Error {
@@ -43,5 +56,6 @@ export class MemoryShortage extends RecoveryFailure {
 
 export function faultOf(error: unknown): RecoveryFault {
   if (error instanceof RecoveryFailure) return error.fault;
+  if (error instanceof Discontinuity) return 'source';
   return isDiskFull(error) ? 'member' : 'transient';
 }

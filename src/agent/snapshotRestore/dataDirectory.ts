@@ -9,9 +9,10 @@ import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../back
 import { type Bytes, GIB, MIB, SECOND } from '../../base/units.ts';
 import { OPLOG_SIZE } from '../../model/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../protocol/databaseSettings.ts';
-import type { RecoveryJob, ReplicaSetSeed } from '../../protocol/recovery.ts';
+import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../protocol/recovery.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';
 import { readSpace } from '../host/space.ts';
+import { joinCluster } from './clusterIdentity.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { RECOUNTED_BYTES } from './limits.ts';
 import { withRecoveredData } from './replay.ts';
@@ -118,23 +119,24 @@ async function syncTree(path: string, isDirectory: boolean, signal: AbortSignal)
   await file.sync().finally(() => file.close());
 }
 
-/** Returns the position of the data in the source's oplog. */
 export async function prepareDirectory(
   context: RecoveryContext,
   job: Extract<RecoveryJob, { kind: 'directory' }>,
-): Promise<string> {
-  const last = await withRecoveredData(context, job, async (client, { last, written }) => {
+): Promise<Pick<RecoveryReport, 'position' | 'unfinishedIndexes'>> {
+  const { last, unfinishedIndexes } = await withRecoveredData(context, job, async (client, recovered) => {
     const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
     if (difference !== null)
       throw new RecoveryFailure('source', `the restored data does not match the source: ${difference}`);
     await removeRecordFile(dataPathOf(context));
     await resetUndefinedWriteConcern(context, client, job.seed);
     await dropSourceState(client);
-    await correctCounts(context, client, written);
-    return last;
+    if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
+    await correctCounts(context, client, recovered.written);
+    return recovered;
   });
   // This start also deletes the file of the old oplog, which would otherwise delay the member's.
   await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
   await syncTree(dataPathOf(context), true, context.signal);
-  return `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
+  const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
+  return { position, ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }) };
 }

@@ -1,4 +1,5 @@
 /** A member's recovery jobs. Only their reports are stored: the control plane sends an interrupted job again. */
+
 import { createHash } from 'node:crypto';
 import { globSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -9,7 +10,6 @@ import { Redactor } from '../../backup/redact.ts';
 import type { Log } from '../../base/log.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
-import { LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import {
   JOB_MEMORY,
@@ -17,6 +17,7 @@ import {
   type RecoveryJob,
   type RecoveryReport,
   type RecoveryStage,
+  type RouterAccess,
 } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
@@ -26,8 +27,9 @@ import { discardDirectory, setAsideDirectory } from '../host/dataDirectories.ts'
 import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
 import { readMemory } from '../host/memory.ts';
 import type { MemberData } from '../member/data.ts';
+import { restoreClusterCollection } from './clusterCollection.ts';
 import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
-import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure, withLayoutOf } from './context.ts';
 import { prepareDirectory } from './dataDirectory.ts';
 import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from './limits.ts';
 import { checkSource } from './replay.ts';
@@ -80,15 +82,6 @@ const interrupted = (report: RecoveryReport, message: string): RecoveryReport =>
   fault: 'transient',
   message,
 });
-
-function optionsFor(config: MemberGoalConfig | null, { source }: RecoveryJob): RecoveryContext['options'] {
-  const options = [...flattenConfig(config?.userConfig ?? {})];
-  if (source.fileLayout === undefined) return Object.fromEntries(options);
-  return Object.fromEntries([
-    ...options.filter(([key]) => !(key in LAYOUT_OPTIONS)),
-    ...Object.entries(source.fileLayout).map(([key, value]) => [key, value === 'true' || value]),
-  ]);
-}
 
 export class Recoveries {
   readonly #options: RecoveryOptions;
@@ -163,7 +156,7 @@ export class Recoveries {
       if (this.#closed) return refusedHere('ServiceNotFound', 'the member is being removed', 'transient');
       return command.kind === 'startRecovery'
         ? this.#start(command.requestId, command.job)
-        : this.#cancel(keyOf(command.requestId));
+        : this.#cancel(keyOf(command.requestId), command.router);
     });
     this.#commands = outcome.catch(() => {}).then(this.#options.changed);
     return outcome;
@@ -199,14 +192,14 @@ export class Recoveries {
     return done();
   }
 
-  async #cancel(key: string): Promise<CommandOutcome> {
+  async #cancel(key: string, router: RouterAccess | undefined): Promise<CommandOutcome> {
     const { config, data } = this.#options;
     const entry = this.#entries.get(key);
     if (entry === undefined) return done();
     entry.run?.abort.abort(new Error('cancelled'));
     if (!(await hasEnded(entry))) return refusedHere('JobStopping', 'the job is still stopping', 'transient');
     const { state, directory } = entry.report;
-    if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), entry.copy)))
+    if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), router, entry.copy)))
       return refusedHere(
         'NotWritablePrimary',
         `cannot drop ${entry.copy.temporary} without a primary`,
@@ -258,7 +251,8 @@ export class Recoveries {
       const { aborted } = abort.signal;
       // Work that was given up may still be running.
       abort.abort();
-      if (entry.copy && !aborted) await removeUnfinishedCopy(config(), entry.copy);
+      if (entry.copy && job.kind === 'collection' && !aborted)
+        await removeUnfinishedCopy(config(), job.cluster?.router, entry.copy);
     }
     stopWatching();
     if (directory !== undefined) await remove(directory).catch(() => {});
@@ -293,7 +287,7 @@ export class Recoveries {
       ...tools,
       small: entry.small === true,
       environment: service.environment,
-      options: optionsFor(config(), job),
+      options: withLayoutOf(Object.fromEntries(flattenConfig(config()?.userConfig ?? {})), job.source),
       signal,
       progress: (stage, doneBytes = 0, totalBytes = 0) => {
         if (signal.aborted) return;
@@ -311,14 +305,14 @@ export class Recoveries {
     key: string,
     entry: Entry,
     job: RecoveryJob,
-  ): Promise<Pick<RecoveryReport, 'message' | 'position'>> {
+  ): Promise<Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes'>> {
     if (job.kind === 'directory')
-      return { position: await prepareDirectory(context, job), message: 'the data directory is prepared' };
+      return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
     if (job.kind === 'check') {
       await checkSource(context, job);
       return { message: 'the snapshot is readable' };
     }
-    const message = await restoreCollection(context, job, {
+    const message = await (job.cluster ? restoreClusterCollection : restoreCollection)(context, job, {
       config: this.#options.config,
       record: () => entry.copy as CopyRecord,
       save: (copy) => {

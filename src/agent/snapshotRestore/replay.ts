@@ -1,19 +1,25 @@
 /** Brings restored files to the target time. The saved entries are appended to their oplog, and startup recovery applies them. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
-import type { Cursor } from '../../backup/oplog/cursor.ts';
+import { type Cursor, entriesAfter } from '../../backup/oplog/cursor.ts';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { outcomeOf } from '../../backup/oplog/prepared.ts';
 import { RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { OplogSample } from '../../backup/oplog/sample.ts';
 import { type CollectionName, checkSample } from '../../backup/oplog/sampleCheck.ts';
 import { liveCollections } from '../../backup/settings/liveCatalog.ts';
+import { directoryFiles } from '../../backup/storage/files.ts';
 import { openStorage } from '../../backup/storage/run.ts';
 import type { Millis } from '../../base/units.ts';
-import type { RecoverySource } from '../../protocol/recovery.ts';
+import type { IndexName, RecoverySource } from '../../protocol/recovery.ts';
+import { PART_OPLOG } from '../../protocol/snapshot.ts';
+import { clusterEntries } from './clusterOplog.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { insertRaw } from './rawInsert.ts';
 import { savedEntries, timestampAt } from './savedOplog.ts';
 import { withMongod } from './scratchMongod.ts';
-import { checkFiles, restoreFiles } from './snapshotFiles.ts';
+import { checkFiles, restoreFiles, restoreOplog } from './snapshotFiles.ts';
 
 /** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */
 const MARKER = 'belay.replayed';
@@ -52,21 +58,65 @@ interface Recovered {
   readonly last: Cursor;
   /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
   readonly written: ReadonlySet<string>;
+  readonly unfinishedIndexes: readonly IndexName[];
 }
 
-async function* entries(
+async function* saved(
   context: RecoveryContext,
-  { source, time }: Target,
-  last: Cursor,
+  { storage, replicaSet }: RecoverySource,
+  range: { readonly last: Cursor; readonly time: Millis; readonly needsMore?: () => boolean },
 ): AsyncGenerator<RawDocument> {
-  if (time === undefined) return;
-  const files = await openStorage(source.storage, context.signal);
+  const files = await openStorage(storage, context.signal);
   try {
-    yield* savedEntries(files, { replicaSet: source.replicaSet, last, time }, (done, total) =>
+    yield* savedEntries(files, { replicaSet, ...range }, (done, total) =>
       context.progress('oplog', done, total),
     );
   } finally {
     files.close?.();
+  }
+}
+
+/** A check, whose cursor has no term, has no room for it and has read it with the files. */
+async function* ownOplog(
+  context: RecoveryContext,
+  source: RecoverySource,
+  cursor: Cursor,
+): AsyncGenerator<RawDocument> {
+  if (cursor.term === 0n) return;
+  const path = join(context.directory, PART_OPLOG);
+  await restoreOplog(context, source, path);
+  const file = { key: PART_OPLOG, suffix: '.zst', start_ts: new Timestamp(cursor.ts) };
+  yield* entriesAfter(directoryFiles(context.directory, context.signal), file, cursor);
+  await rm(path);
+}
+
+async function* entries(
+  context: RecoveryContext,
+  { source, time, skipChecks = false }: Target,
+  last: Cursor,
+): AsyncGenerator<RawDocument> {
+  if (source.oplog === undefined)
+    return time === undefined ? undefined : yield* saved(context, source, { last, time });
+  const until = time ?? source.restoreTo;
+  yield* clusterEntries({
+    replicaSet: source.replicaSet,
+    last,
+    time: until,
+    skipChecks,
+    own: (cursor) => ownOplog(context, source, cursor),
+    saved: (cursor, needsMore) => saved(context, source, { last: cursor, time: until, needsMore }),
+  });
+}
+
+/** The entries of the transaction that ends with `ts`, as far as the snapshot's files have them. */
+async function* transactionUntil(client: MongoClient, ts: bigint): AsyncGenerator<RawDocument> {
+  const oplog = client.db('local').collection('oplog.rs');
+  for (let next = ts; next > 0n; ) {
+    const bytes = await oplog.findOne<Uint8Array>({ ts: new Timestamp(next) }, { raw: true });
+    if (bytes === null) return;
+    const entry = new RawDocument(Buffer.from(bytes));
+    yield entry;
+    next = entry.document('prevOpTime').uint64('ts');
   }
 }
 
@@ -87,7 +137,7 @@ async function appendOplog(
   target: Target,
   client: MongoClient,
   sample: OplogSample,
-): Promise<Recovered> {
+): Promise<Omit<Recovered, 'unfinishedIndexes'>> {
   const local = client.db('local');
   const top = await local
     .collection('oplog.rs')
@@ -95,10 +145,17 @@ async function appendOplog(
   if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog');
   const last = { ts: top['ts'].toBigInt(), term: BigInt(top['t']) };
   const written = new Set<string>();
+  const inFiles = last.ts;
+  const noteWrites = (entry: RawDocument): void => {
+    const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
+    for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
+  };
   async function* appended(): AsyncGenerator<Buffer> {
     for await (const entry of entries(context, target, last)) {
-      const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
-      for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
+      noteWrites(entry);
+      const { prepared = 0n } = outcomeOf(entry) ?? {};
+      if (prepared > 0n && prepared <= inFiles)
+        for await (const earlier of transactionUntil(client, prepared)) noteWrites(earlier);
       sample.add(entry);
       yield entry.bytes;
     }
@@ -115,7 +172,10 @@ async function appendOplog(
 }
 
 /** At the target time these indexes did not exist yet, and no member would finish them. */
-async function dropUnfinishedIndexes(context: RecoveryContext, client: MongoClient): Promise<void> {
+async function dropUnfinishedIndexes(
+  context: RecoveryContext,
+  client: MongoClient,
+): Promise<readonly IndexName[]> {
   const unfinished = await client
     .db('admin')
     .aggregate([
@@ -130,6 +190,7 @@ async function dropUnfinishedIndexes(context: RecoveryContext, client: MongoClie
     await client.db(db).command({ dropIndexes: collection, index });
     context.warn(`index ${index} of ${ns} was still being built, and is not restored`);
   }
+  return unfinished.map(({ ns, index }) => ({ namespace: ns, index }));
 }
 
 async function checkDocuments(client: MongoClient, sample: OplogSample): Promise<void> {
@@ -160,15 +221,18 @@ export async function withRecoveredData<T>(
     if (!(await client.db('admin').listCollections({ name: MARKER }).hasNext()))
       throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
     await client.db('admin').dropCollection(MARKER);
-    await dropUnfinishedIndexes(context, client);
+    if ((await client.db('config').collection('transactions').findOne({ state: 'prepared' })) !== null)
+      throw new RecoveryFailure('source', 'a transaction is still prepared after the oplog was replayed');
+    const unfinishedIndexes = await dropUnfinishedIndexes(context, client);
     if (!target.skipChecks) await checkDocuments(client, sample);
-    return work(client, recovered);
+    return work(client, { ...recovered, unfinishedIndexes });
   });
 }
 
 /** Reads all that a restore would, except that the snapshot's last entry is only known to the second. */
 export async function checkSource(context: RecoveryContext, target: Target): Promise<void> {
   await checkFiles(context, target.source);
+  if (target.time === undefined) return;
   for await (const _ of entries(context, target, { ts: timestampAt(target.source.restoreTo), term: 0n }))
     context.signal.throwIfAborted();
 }

@@ -1,10 +1,12 @@
 /** Gets the files of a snapshot. The repository is not locked, so it may be read-only, and a crash leaves nothing in it. */
+
 import { mkdir, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { ResticError, type ResticMessage, runRestic } from '../../backup/restic/cli.ts';
 import { MarkerMissing } from '../../backup/storage/marker.ts';
 import { type Bytes, formatBytes } from '../../base/units.ts';
 import type { RecoverySource } from '../../protocol/recovery.ts';
+import { PART_OPLOG } from '../../protocol/snapshot.ts';
 import { readSpace } from '../host/space.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { SPACE_RESERVE, WORKING_SPACE } from './limits.ts';
@@ -87,7 +89,16 @@ export async function restoreFiles(context: RecoveryContext, source: RecoverySou
   await rm(join(target, 'diagnostic.data'), { recursive: true, force: true });
 }
 
+/** Writes the oplog of a sharded cluster's part to a file. */
+export const restoreOplog = (
+  context: RecoveryContext,
+  source: RecoverySource,
+  target: string,
+): Promise<void> =>
+  read(context, source, ['dump', source.oplog ?? '', `/${PART_OPLOG}`, `--target=${target}`], () => {});
+
 /** restic checks the hash of every block that it reads. */
 export async function checkFiles(context: RecoveryContext, source: RecoverySource): Promise<void> {
   await read(context, source, ['dump', source.snapshot, '/', '--target=/dev/null'], () => {});
+  if (source.oplog !== undefined) await restoreOplog(context, source, '/dev/null');
 }

@@ -1,4 +1,5 @@
 /** Finds the periods of the saved oplog that no restore can cross. The record is kept beside the oplog, so each chunk is read once. */
+
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
 import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
@@ -7,13 +8,17 @@ import type { StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
 import { Discontinuity, entriesAfter } from './cursor.ts';
 import { RESTORED, reopensData, startsRestore, unsupportedReason } from './operation.ts';
+import { trackPrepared } from './prepared.ts';
 
 export const OPLOG_CHECK_FILE = 'belay-oplog.json';
 
 const timestamp = z.string().regex(/^\d+$/);
 const schema = z.object({
-  /** By replica set: the end of the last chunk that was read, and its last entry. */
-  checked: z.record(z.string(), z.object({ end: timestamp, ts: timestamp, term: timestamp })),
+  /** By replica set: the end of the last chunk that was read, its last entry, and the transactions that await their outcome. */
+  checked: z.record(
+    z.string(),
+    z.object({ end: timestamp, ts: timestamp, term: timestamp, prepared: z.array(timestamp).optional() }),
+  ),
   /** A range ends at `from`. The next can begin with a backup that is consistent at `to` or later. */
   breaks: z.array(
     z.object({
@@ -67,19 +72,25 @@ export async function checkChunk(
   const previous = known ? BigInt(known.end) : start;
   const cursor = { ts: BigInt(known?.ts ?? 0), term: BigInt(known?.term ?? 0) };
   const whole = { from: timeOf(previous), to: timeOf(end) };
-  const found: Break[] =
-    previous < start ? [{ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED }] : [];
+  const found: Break[] = [];
+  const open = new Set(known?.prepared?.map(BigInt));
+  // The outcomes of the open transactions are lost too.
+  const lose = (lost: Break): void => {
+    found.push({ ...lost, from: Math.min(lost.from, ...[...open].map(timeOf)) });
+    open.clear();
+  };
+  if (previous < start) lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED });
   let { sizes } = check;
   let unsupported: Break | undefined;
   let beforeElection = { time: whole.from, term: cursor.term };
   try {
     for await (const entry of entriesAfter(files, chunk, cursor)) {
-      if (startsRestore(entry)) found.push({ ...whole, reason: RESTORED });
+      if (startsRestore(entry)) lose({ ...whole, reason: RESTORED });
       if (beforeElection.term === 0n || beforeElection.term === cursor.term)
         beforeElection = { time: timeOf(cursor.ts), term: cursor.term };
       // The kept data continues its own oplog without a gap, but not the backups that were taken while it was set aside.
-      if (reopensData(entry))
-        found.push({ from: beforeElection.time, to: timeOf(cursor.ts), reason: RESTORED });
+      if (reopensData(entry)) lose({ from: beforeElection.time, to: timeOf(cursor.ts), reason: RESTORED });
+      trackPrepared(open, entry);
       const reason = unsupportedReason(entry);
       if (reason !== null)
         unsupported = { from: timeOf(cursor.ts), reason, ...unsupported, to: timeOf(cursor.ts) + SECOND };
@@ -89,15 +100,20 @@ export async function checkChunk(
   } catch (error) {
     if (!(error instanceof Discontinuity || error instanceof DamagedFile)) throw error;
     // A new file may not be visible on this host yet.
-    if (!(error instanceof MissingFile)) found.push({ ...whole, reason: error.message });
+    if (!(error instanceof MissingFile)) lose({ ...whole, reason: error.message });
     else if (Date.now() - whole.to < 5 * MINUTE) throw error;
-    else found.push({ ...whole, reason: CHUNKS_LOST, missing: chunk.key });
+    else lose({ ...whole, reason: CHUNKS_LOST, missing: chunk.key });
     cursor.ts = 0n;
   }
   return {
     checked: {
       ...check.checked,
-      [chunk.rs]: { end: String(end), ts: String(cursor.ts), term: String(cursor.term) },
+      [chunk.rs]: {
+        end: String(end),
+        ts: String(cursor.ts),
+        term: String(cursor.term),
+        ...(open.size > 0 && { prepared: [...open].map(String) }),
+      },
     },
     sizes,
     breaks: [...check.breaks, ...found, ...(unsupported ? [unsupported] : [])],
@@ -118,7 +134,7 @@ export function withChangedChunks(
   return { ...check, breaks: [...check.breaks, ...breaks] };
 }
 
-/** Removes the breaks from the ranges. Every range that can no longer grow gets a reason. */
+/** Removes the breaks from the ranges, and the time since a transaction was prepared whose outcome is not saved. Every range that can no longer grow gets a reason. */
 export function splitRanges(
   ranges: readonly PbmRange[],
   { breaks, checked }: OplogCheck,
@@ -127,7 +143,12 @@ export function splitRanges(
   const gapAfter = (time: number): string =>
     Object.values(checked).some(({ end }) => timeOf(BigInt(end)) > time) ? CHUNKS_LOST : OPLOG_NOT_SAVED;
   const sorted = breaks.toSorted((a, b) => a.from - b.from);
-  return ranges.flatMap(({ start, end }, index) => {
+  const undecided = (start: number): readonly number[] =>
+    Object.values(checked).flatMap(({ end, prepared = [] }) =>
+      timeOf(BigInt(end)) < start ? [] : prepared.map((ts) => timeOf(BigInt(ts))),
+    );
+  return ranges.flatMap(({ start, end: saved }, index) => {
+    const end = Math.max(start, Math.min(saved, ...undecided(start)));
     const parts: PbmRange[] = [];
     let next = start;
     for (const { from, to, reason } of sorted) {
@@ -137,6 +158,6 @@ export function splitRanges(
     }
     return next >= end && next > start
       ? parts
-      : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: gapAfter(end) }) }];
+      : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: gapAfter(saved) }) }];
   });
 }

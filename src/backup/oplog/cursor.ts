@@ -21,7 +21,7 @@ export interface Cursor {
 /** Yields the entries after the cursor, and advances it. Files overlap by at least one entry, which proves continuity. */
 export async function* entriesAfter(
   files: StorageFiles,
-  file: OplogFile,
+  file: Pick<OplogFile, 'key' | 'suffix' | 'start_ts'>,
   cursor: Cursor,
 ): AsyncGenerator<RawDocument> {
   let connected = cursor.ts < file.start_ts.toBigInt();

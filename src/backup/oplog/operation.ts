@@ -60,25 +60,45 @@ const COMMANDS: ReadonlySet<string> = new Set([
   'abortTransaction',
 ]);
 
+export const SHARD_ADDED = 'a shard was added';
+
+function ownClusterBreak({ entry, op, db, collection }: Operation): string | null {
+  const resharded = (name: string): string =>
+    `a collection of ${name} was resharded or moved, which no restore can replay`;
+  if (db === 'config' && collection === 'shards')
+    return op === 'i' ? SHARD_ADDED : op === 'd' ? 'a shard was removed' : null;
+  if (db === 'config' && collection === 'reshardingOperations' && op === 'i')
+    return resharded(splitNamespace(entry.document('o').text('ns'))[0]);
+  if (db !== 'config' && /^system\.(buckets\.)?resharding\./.test(collection)) return resharded(db);
+  return db === 'admin' &&
+    collection === 'system.version' &&
+    entry.document('o2').text('_id') === 'featureCompatibilityVersion'
+    ? 'the feature compatibility version changed'
+    : null;
+}
+
+/** Why not even mongod's own recovery can take a sharded cluster across this entry; null if it can. */
+export function clusterBreakOf(entry: RawDocument): string | null {
+  const operation = operationOf(entry);
+  if (operation.op === 'n') return null;
+  return operation.command === 'applyOps'
+    ? (entry.document('o').documents('applyOps').map(clusterBreakOf).find(Boolean) ?? null)
+    : ownClusterBreak(operation);
+}
+
 /** Why a restore across this entry would fail or differ from the source; null if it is safe. Unknown entries are unsafe. */
 export function unsupportedReason(entry: RawDocument): string | null {
-  const { op, command, db, collection } = operationOf(entry);
+  const operation = operationOf(entry);
+  const { op, command, db, collection } = operation;
   if (op === 'n') return null;
   if (command === 'applyOps')
     return entry.document('o').documents(command).map(unsupportedReason).find(Boolean) ?? null;
-  if (db === 'config' && collection === 'shards' && op === 'i') return 'a shard was added';
+  const reason = ownClusterBreak(operation);
+  if (reason !== null) return reason;
   if (db === 'config')
     return collection === 'collections' && entry.document('o').has('timeseriesFields')
       ? `time series collection ${entry.document('o').text('_id').replace('.system.buckets', '')} was sharded, which PBM cannot restore`
       : null;
-  if (/^system\.(buckets\.)?resharding\./.test(collection))
-    return `a collection of ${db} was resharded or moved, which PBM cannot replay`;
-  if (
-    db === 'admin' &&
-    collection === 'system.version' &&
-    entry.document('o2').text('_id') === 'featureCompatibilityVersion'
-  )
-    return 'the feature compatibility version changed';
   if (op === 'i' || op === 'u' || op === 'd' || COMMANDS.has(command)) return null;
   return `PBM cannot replay the operation ${command || op} on database ${db}`;
 }

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
+import { pipeline } from 'node:stream/promises';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
@@ -35,6 +36,8 @@ export interface ResticRun {
   readonly signal: AbortSignal;
   readonly cwd?: string;
   readonly environment?: Readonly<Record<string, string>>;
+  /** restic's standard input. Its error fails the run. */
+  readonly input?: AsyncIterable<Buffer>;
   /** Receives each line of JSON. Without it, the lines are collected. */
   readonly onMessage?: (message: ResticMessage) => void;
   /** Receives the other lines of the output. */
@@ -112,7 +115,7 @@ function errorText(line: string): string {
 export async function runRestic(
   restic: Restic,
   args: readonly string[],
-  { signal, cwd = '/', environment, onMessage, onText }: ResticRun,
+  { signal, cwd = '/', environment, input, onMessage, onText }: ResticRun,
 ): Promise<readonly ResticMessage[]> {
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
@@ -122,7 +125,7 @@ export async function runRestic(
   const [program = '', ...rest] = [...wrapper, restic.build.executable, '--json', ...options, ...args];
   const child = spawn(program, rest, {
     cwd,
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: 'pipe',
     env: processEnvironment({
       ...env,
       ...environment,
@@ -132,6 +135,16 @@ export async function runRestic(
       TMPDIR: restic.workDirectory,
     }),
   });
+  const inputErrors: unknown[] = [];
+  async function* fed(): AsyncGenerator<Buffer> {
+    try {
+      yield* input ?? [];
+    } catch (error) {
+      inputErrors.push(error);
+    }
+  }
+  // restic's exit status explains a broken pipe.
+  pipeline(fed(), child.stdin).catch(() => {});
   const messages: ResticMessage[] = [];
   let errors: readonly string[] = [];
   createInterface({ input: child.stdout }).on('line', (line) => {
@@ -152,6 +165,7 @@ export async function runRestic(
     signal.removeEventListener('abort', stop),
   );
   signal.throwIfAborted();
+  if (inputErrors.length > 0) throw inputErrors[0];
   if (code === 0) return messages;
   const reason = killedBy === null ? errors.join('; ') || `exit code ${code}` : `killed by ${killedBy}`;
   const redactor = new Redactor().add(restic.storage).add(restic.password);

@@ -19,6 +19,10 @@ export const readSnapshotMetadata = (files: StorageFiles, name: string): Promise
 export const writeSnapshotMetadata = (files: StorageFiles, metadata: SnapshotMetadata): Promise<void> =>
   files.write(snapshotFile(metadata.name), `${JSON.stringify(metadata, null, 2)}\n`);
 
+/** The restic snapshots that a restore needs. */
+export const resticIdsOf = ({ id, cluster }: SnapshotMetadata): readonly string[] =>
+  cluster?.parts.flatMap((part) => [part.id, part.oplogId]) ?? [id];
+
 /** A snapshot in the form in which all backups are listed. */
 export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): PbmBackup => ({
   name: snapshot.name,
@@ -27,10 +31,13 @@ export const snapshotBackup = ({ settings, ...snapshot }: SnapshotMetadata): Pbm
   sizeBytes: snapshot.addedBytes,
   startedAt: snapshot.startedAt,
   finishedAt: snapshot.finishedAt,
-  restoreTo: snapshot.lastWrite.seconds * SECOND,
+  restoreTo: snapshot.cluster?.restoreTo ?? snapshot.lastWrite.seconds * SECOND,
   mongodbVersion: snapshot.mongodbVersion,
   fcv: snapshot.fcv,
-  replicaSets: [{ name: snapshot.replicaSet, configServer: false }],
+  replicaSets: snapshot.cluster?.parts.map(({ replicaSet, shardIndex }) => ({
+    name: replicaSet,
+    configServer: shardIndex === undefined,
+  })) ?? [{ name: snapshot.replicaSet, configServer: false }],
   snapshot,
   ...(settings && { settings }),
 });

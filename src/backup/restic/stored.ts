@@ -9,7 +9,13 @@ import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { REPOSITORY, type Restic } from './cli.ts';
-import { readSnapshotMetadata, SNAPSHOT_FILE, snapshotBackup, snapshotFile } from './metadata.ts';
+import {
+  readSnapshotMetadata,
+  resticIdsOf,
+  SNAPSHOT_FILE,
+  snapshotBackup,
+  snapshotFile,
+} from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
 
 const CHECK_LIMIT: Millis = HOUR;
@@ -48,8 +54,8 @@ export async function describeSnapshot(
   const [, prefix, name = ''] = SNAPSHOT_FILE.exec(key) ?? [];
   const directory = prefix === undefined ? '' : `${prefix}/`;
   const metadata = await readSnapshotMetadata(files, directory + name);
-  if (metadata?.name !== name || !sizes.has(`${directory}${REPOSITORY}/snapshots/${metadata.id}`))
-    return null;
+  const exists = (id: string): boolean => sizes.has(`${directory}${REPOSITORY}/snapshots/${id}`);
+  if (metadata?.name !== name || !resticIdsOf(metadata).every(exists)) return null;
   const config = `${directory}${REPOSITORY}/config`;
   return { ...snapshotBackup(metadata), ...(!sizes.has(config) && { problem: `${config} is missing` }) };
 }

@@ -1,15 +1,24 @@
 /** Lists and deletes the backups on a storage. */
 
+import { type Bytes, MIB, type Millis } from '../../base/units.ts';
 import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
-import { OPLOG_CHECK_FILE, readOplogCheck, splitRanges, withChangedChunks } from '../oplog/breaks.ts';
+import {
+  checkChunk,
+  OPLOG_CHECK_FILE,
+  type OplogCheck,
+  readOplogCheck,
+  splitRanges,
+  withChangedChunks,
+} from '../oplog/breaks.ts';
+import { SHARD_ADDED } from '../oplog/operation.ts';
 import { type BackupMetadata, backupOf, rangesOf } from '../pbmMetadata.ts';
 import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
-import { SNAPSHOT_FILE } from '../restic/metadata.ts';
+import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
 import { describeSnapshot, type Verdict } from '../restic/stored.ts';
 import { DamagedFile } from './documents.ts';
 import type { StorageFiles } from './files.ts';
-import { parseOplogFiles, readMetadata, sizesOf } from './layout.ts';
+import { type OplogFile, parseOplogFiles, readMetadata, sizesOf } from './layout.ts';
 import { changedFiles, readManifest } from './manifest.ts';
 
 const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`;
@@ -21,6 +30,8 @@ const OWNED_BY_PBM = new RegExp(
 const OF_SNAPSHOTS =
   /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
 const PARALLEL = 16;
+/** A listing reads no more oplog than this. A restore checks its own in any case. */
+const UNREAD_LIMIT: Bytes = 256 * MIB;
 
 async function inBatches<T>(keys: readonly string[], action: (key: string) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
@@ -56,18 +67,19 @@ export async function listBackups(
     const backups = [...described, ...snapshots]
       .filter((backup) => backup !== null)
       .map((backup) => {
-        const problem = backup.snapshot && verdict?.(backup.snapshot.id);
+        const problem = backup.snapshot && verdict && resticIdsOf(backup.snapshot).map(verdict).find(Boolean);
         return problem ? { ...backup, problem } : backup;
       })
       .sort((a, b) => b.startedAt - a.startedAt);
-    const ranges = rangesOf(
-      parseOplogFiles(keys),
-      backups.find(({ state }) => state === 'succeeded'),
-    );
     const directory = prefix && `${prefix}/`;
-    const oplog = withChangedChunks(await readOplogCheck(files, directory), (key) =>
+    const chunks = parseOplogFiles(keys);
+    const sharded = backups.some(({ snapshot }) => snapshot?.cluster !== undefined);
+    const recorded = withChangedChunks(await readOplogCheck(files, directory), (key) =>
       sizes.get(directory + key),
     );
+    const oplog = sharded ? await withLastChunks(files, recorded, chunks, sizes) : recorded;
+    const succeeded = backups.filter(({ state }) => state === 'succeeded');
+    const ranges = rangesOf(chunks, succeeded[0], sharded ? addedShards(succeeded, oplog) : undefined);
     found.push({
       prefix,
       backups,
@@ -75,6 +87,34 @@ export async function listBackups(
     });
   }
   return found;
+}
+
+/** A cluster that was lost has not checked its last chunks, which may end inside a transaction. */
+async function withLastChunks(
+  files: StorageFiles,
+  recorded: OplogCheck,
+  chunks: readonly OplogFile[],
+  sizes: ReadonlyMap<string, number>,
+): Promise<OplogCheck> {
+  const unread = chunks.filter(
+    ({ rs, end_ts }) => end_ts.toBigInt() > BigInt(recorded.checked[rs]?.end ?? 0),
+  );
+  if (unread.reduce((sum, { key }) => sum + (sizes.get(key) ?? 0), 0) > UNREAD_LIMIT) return recorded;
+  let check = recorded;
+  for (const chunk of unread) check = await checkChunk(files, check, chunk);
+  return check;
+}
+
+/** When the shards that the oldest backup lacks had been added. `backups` are newest first. */
+function addedShards(backups: readonly PbmBackup[], { breaks }: OplogCheck): ReadonlyMap<string, Millis> {
+  const added = breaks.filter(({ reason }) => reason === SHARD_ADDED).map(({ from }) => from);
+  return new Map(
+    (backups[0]?.replicaSets ?? []).flatMap(({ name }) => {
+      const first = backups.findLast(({ replicaSets }) => replicaSets.some((set) => set.name === name));
+      const at = added.findLast((time) => time <= (first?.startedAt ?? 0));
+      return first === backups.at(-1) || at === undefined ? [] : [[name, at] as const];
+    }),
+  );
 }
 
 async function describeBackup(

@@ -137,6 +137,7 @@ const progressFields = (job: ApiObject<Job>, now: Millis): readonly Field[] => [
 function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field[] {
   const { spec, status = {} } = backup;
   const { restoreTo, restorableUntil, snapshot } = status;
+  const parts = snapshot === undefined ? [] : (snapshot.parts ?? [snapshot]);
   // An unusable backup has no range, even if the oplog after it is stored.
   const hasRange = state(backup) === 'Succeeded' && restoreTo && restorableUntil;
   return [
@@ -145,14 +146,14 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
     ['Range ended', status.rangeEndReason],
     ['Size', shown(status.sizeBytes, formatBytes)],
     ['Full size', shown(snapshot?.restoredBytes, formatBytes)],
-    ['Member', snapshot?.member],
+    ['Member', parts.map((part) => part.member).join(', ') || undefined],
     ['Under lock', shown(snapshot?.lockedMillis, formatDuration)],
     ['Version', status.mongodbVersion],
     ['FCV', status.featureCompatibilityVersion],
     ['Replica sets', status.replicaSets?.join(', ')],
     ['Location', status.destination],
     ['PBM name', spec.type === 'snapshot' ? undefined : status.pbmName],
-    ['restic ID', snapshot?.id],
+    ['restic ID', parts.map((part) => part.id).join(', ') || undefined],
   ];
 }
 

@@ -33,7 +33,7 @@ export function managedFleet(stored: ManagedDatabase, hostUp: (host: string) => 
   const nodes = members.map((m) => ({
     ...nodeOf(namespace, cluster, m, m.external ? () => true : hostUp),
     ...(backup === undefined ? {} : { backup }),
-    ...(m.name === status?.backup?.member && { snapshotSource: true }),
+    ...((status?.backup?.members ?? [status?.backup?.member]).includes(m.name) && { snapshotSource: true }),
   }));
   const limit = (
     kind: LimitSetSpec['kind'],

@@ -182,6 +182,15 @@ const backupSpec = z.strictObject({
     .describe('Retention period after the backup completes, such as "30d".'),
 });
 
+const snapshotFields = {
+  id: z.string().describe('ID of the snapshot in the restic repository.'),
+  path: z.string().describe('The data directory within the snapshot.'),
+  member: z.string().describe('Member whose files were copied.'),
+  restoredBytes: z.number().describe('Size of the files once they are restored.'),
+  addedBytes: z.number().describe('Bytes that the snapshot added to the storage.'),
+  lockedMillis: z.number().describe('Time for which the member was under fsyncLock, in milliseconds.'),
+};
+
 const backupStatus = z.strictObject({
   ...commonStatus,
   state: z
@@ -235,12 +244,19 @@ const backupStatus = z.strictObject({
     .describe('Progress of the current pass of a running snapshot.'),
   snapshot: z
     .strictObject({
-      id: z.string().describe('ID of the snapshot in the restic repository.'),
-      path: z.string().describe('The data directory within the snapshot.'),
-      member: z.string().describe('Member whose files were copied.'),
-      restoredBytes: z.number().describe('Size of the files once they are restored.'),
-      addedBytes: z.number().describe('Bytes that the snapshot added to the storage.'),
-      lockedMillis: z.number().describe('Time for which the member was under fsyncLock, in milliseconds.'),
+      ...snapshotFields,
+      parts: z
+        .array(
+          z.strictObject({
+            replicaSet: z.string().describe('Name of the replica set.'),
+            ...snapshotFields,
+            oplogId: z.string().describe("ID of the replica set's oplog in the restic repository."),
+          }),
+        )
+        .optional()
+        .describe(
+          'For a sharded cluster: the config servers and each shard. The sizes above are then totals, and lockedMillis is the longest.',
+        ),
     })
     .optional()
     .describe('Details of a successful snapshot.'),

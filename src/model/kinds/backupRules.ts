@@ -1,11 +1,12 @@
 /** Rules about several fields of BackupStorage, Backup and a MongoDB's `spec.backup`. */
+
 import type { Problem } from '../../base/error.ts';
 import { DAY, SECOND } from '../../base/units.ts';
 import { distributionOf } from '../catalog.ts';
 import { booleanAt, type Loose, listAt, mapAt, textAt } from '../paths.ts';
 import { parseDuration } from '../quantity.ts';
 import { neverComes, parseCron } from '../schedule.ts';
-import { SHARDED_SNAPSHOT } from './snapshotRules.ts';
+import { shardedSnapshotProblem } from './snapshotRules.ts';
 
 type Found = { problems: Problem[]; warnings: Problem[] };
 
@@ -21,9 +22,11 @@ export function backupPolicyProblems(spec: Loose): readonly Problem[] {
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
     if (message !== null && textAt(schedule, 'type') === 'physical')
       problems.push({ path: `spec.backup.schedules[${index}].type`, message });
+  const series =
+    spec['type'] === 'ShardedCluster' ? shardedSnapshotProblem(textAt(spec, 'version') ?? '') : null;
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries())
-    if (spec['type'] === 'ShardedCluster' && textAt(schedule, 'type') === 'snapshot')
-      problems.push({ path: `spec.backup.schedules[${index}].type`, message: SHARDED_SNAPSHOT });
+    if (series !== null && textAt(schedule, 'type') === 'snapshot')
+      problems.push({ path: `spec.backup.schedules[${index}].type`, message: `${series}; use type logical` });
   const drill = parseCron(textAt(spec, 'backup', 'drill', 'cron') ?? '');
   if (drill.ok && neverComes(drill.value))
     problems.push({

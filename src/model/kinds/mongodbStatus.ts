@@ -153,6 +153,10 @@ export type ReplicaSetStatus = DeepReadonly<z.output<typeof replicaSetStatusSche
 const backupSummarySchema = z.strictObject({
   running: z.string().optional().describe('Backup that is running.'),
   member: z.string().optional().describe('Member whose files the running snapshot copies.'),
+  members: z
+    .array(z.string())
+    .optional()
+    .describe('All such members, while the shards of a cluster are copied.'),
   lastSuccessful: z
     .strictObject({
       name: z.string().describe('Name of the Backup.'),

@@ -1,4 +1,5 @@
 /** What a snapshot requires of its database and its storage. */
+import { seriesOf } from '../series.ts';
 
 export const notEncryptedText = (storage: string, what: string): string =>
   `the password of BackupStorage ${storage} encrypts only snapshots, and not ${what}`;
@@ -6,5 +7,10 @@ export const notEncryptedText = (storage: string, what: string): string =>
 export const noPasswordText = (storage: string): string =>
   `snapshots are encrypted, and BackupStorage ${storage} has no password; set its spec.encryption.passwordSecretKeyRef`;
 
-export const SHARDED_SNAPSHOT =
-  'a snapshot copies one replica set, and the copies of several shards would not be consistent with each other; use type logical for a sharded cluster';
+/** A restore edits the sharding metadata, whose layout differs between release series. */
+const SHARDED_SERIES: readonly string[] = ['8.0'];
+
+export const shardedSnapshotProblem = (version: string): string | null =>
+  SHARDED_SERIES.includes(seriesOf(version) ?? '')
+    ? null
+    : `snapshots of a sharded cluster need MongoDB ${SHARDED_SERIES.join(' or ')}, and this one has ${version}`;

@@ -5,9 +5,9 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
-import type { Backup, BelayObject, MongoDBSpec, Warning } from '../../model/index.ts';
+import type { Backup, BelayObject, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
-import { noPasswordText, notEncryptedText, SHARDED_SNAPSHOT } from '../../model/kinds/snapshotRules.ts';
+import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/paths.ts';
 import {
   databaseKeyOf,
@@ -56,7 +56,7 @@ export async function backupProblems(
   const name = textAt(spec, 'mongodbResourceRef', 'name') ?? '';
   const database = await store.get({ kind: 'MongoDB', namespace: key.namespace, name });
   if (database === null) return [];
-  const { version, backup, type } = database.spec;
+  const { version, backup } = database.spec;
   if (backup?.enabled !== true)
     return [
       {
@@ -71,18 +71,14 @@ export async function backupProblems(
   } as const;
   const message =
     spec['type'] === 'snapshot'
-      ? snapshotProblem(type, await store.get(storage))
+      ? snapshotProblem(await store.get(storage))
       : spec['type'] === 'physical'
         ? physicalBackupProblem(version)
         : null;
   return message === null ? [] : [{ path: 'spec.type', message }];
 }
 
-function snapshotProblem(
-  type: MongoDBSpec['type'],
-  storage: StoredObject<'BackupStorage'> | null,
-): string | null {
-  if (type === 'ShardedCluster') return SHARDED_SNAPSHOT;
+function snapshotProblem(storage: StoredObject<'BackupStorage'> | null): string | null {
   return storage !== null && passwordSecretOf(storage) === null
     ? noPasswordText(storage.metadata.name)
     : null;

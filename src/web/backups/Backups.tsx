@@ -166,7 +166,10 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
               <>
                 {formatBytes(status.snapshot.restoredBytes)}
                 <div className="muted small">
-                  {formatBytes(status.snapshot.addedBytes)} added; {status.snapshot.member} was locked for{' '}
+                  {formatBytes(status.snapshot.addedBytes)} added;{' '}
+                  {status.snapshot.parts
+                    ? `${status.snapshot.parts.length} members were locked for up to`
+                    : `${status.snapshot.member} was locked for`}{' '}
                   {formatDuration(status.snapshot.lockedMillis)}
                 </div>
               </>

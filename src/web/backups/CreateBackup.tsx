@@ -12,11 +12,9 @@ export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: (
   const [storage, setStorage] = useState(spec.backup?.storage ?? '');
   const [chosen, setChosen] = useState<string>();
   const encrypted = storages?.find((each) => each.metadata.name === storage)?.spec.encryption !== undefined;
-  const sharded = spec.type === 'ShardedCluster';
-  const types = Object.keys(BACKUP_METHODS).filter((each) => each !== 'snapshot' || (encrypted && !sharded));
+  const types = Object.keys(BACKUP_METHODS).filter((each) => each !== 'snapshot' || encrypted);
   const type = types.find((each) => each === chosen) ?? types[0] ?? '';
-  const hint =
-    encrypted || sharded ? '' : ' Snapshots are faster to restore, and need a storage with a password.';
+  const hint = encrypted ? '' : ' Snapshots are faster to restore, and need a storage with a password.';
   return (
     <FormDialog
       title={`Back up ${metadata.namespace}/${metadata.name}`}

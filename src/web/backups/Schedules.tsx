@@ -24,11 +24,12 @@ export const BACKUP_METHODS: Readonly<Record<string, string>> = {
 
 /** What snapshots of this database on this storage still need; null if nothing. */
 function snapshotNeed(document: unknown, storage: BackupStorage | undefined): string | null {
-  if (textAt(document, 'spec', 'type') === 'ShardedCluster') return 'a replica set';
   if (storage?.spec.encryption === undefined)
     return 'a storage with a password, which you set on the Backups tab';
+  const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
+  const sizes = sharded ? ['mongodsPerShardCount', 'configServerCount'] : ['members'];
   const stalls =
-    (numberAt(document, 'spec', 'members') ?? 1) < 3 &&
+    sizes.some((field) => (numberAt(document, 'spec', field) ?? 1) < 3) &&
     !listAt(document, 'spec', 'memberConfig').some((member) => numberAt(member, 'votes') === 0);
   return stalls && textAt(document, 'spec', 'maintenance', 'interruption') !== 'Allowed'
     ? 'three members, or Allow downtime below'
@@ -60,7 +61,6 @@ export function ScheduleFields({
   set: (fields: Loose) => void;
 }): ReactNode {
   const schedules = schedulesOf(document);
-  const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
   const find = (name = textAt(document, 'spec', 'backup', 'storage')): BackupStorage | undefined =>
     storages.find(({ metadata }) => metadata.name === name);
   const row = (schedule: Loose, index: number): ReactNode => {
@@ -73,9 +73,6 @@ export function ScheduleFields({
       },
     });
     const [type, storage] = [textAt(schedule, 'type') ?? 'logical', textAt(schedule, 'storage')];
-    const types = Object.keys(BACKUP_METHODS).filter(
-      (value) => value === type || value !== 'snapshot' || !sharded,
-    );
     const need = snapshotNeed(document, find(storage));
     const advice = `Snapshots are recommended${need === null ? '' : `, and need ${need}`}.`;
     return (
@@ -108,14 +105,14 @@ export function ScheduleFields({
         <NativeSelect
           label="Method"
           description={BACKUP_METHODS[type]}
-          data={types}
+          data={Object.keys(BACKUP_METHODS)}
           {...bind('type')}
           value={type}
         />
         <SmallButton onClick={() => set({ [PATH]: schedules.filter((_, i) => i !== index) })}>
           Remove schedule
         </SmallButton>
-        {!sharded && <div className="muted small">{advice}</div>}
+        <div className="muted small">{advice}</div>
       </fieldset>
     );
   };

@@ -44,7 +44,7 @@ export const ALLOWED: readonly Allowed[] = [
   },
   {
     reason: 'counts of elections and reconfigurations',
-    keys: /^\w+ replSetConfig (term|version)$/,
+    keys: /^\w+ (replSetConfig (term|version)|config\.shards document \S+ replSetConfigVersion)$/,
   },
   {
     reason: 'when a setting was written or cached, as opposed to its value',
@@ -79,9 +79,10 @@ export const ALLOWED: readonly Allowed[] = [
     after: ['logical'],
   },
   {
-    reason: 'an initial sync copies neither that oplog nor its pre-images',
+    reason:
+      'without that oplog, as after an initial sync or a snapshot restore, the server keeps none of its pre-images',
     keys: /^\w+ config\.system\.preimages document /,
-    after: ['initialSync'],
+    after: ['initialSync', 'snapshot'],
     when: isGone,
   },
   {

@@ -1,5 +1,5 @@
 import { formatDuration } from '../../../base/units.ts';
-import { snapshotMember } from '../core/activity/backup.ts';
+import { snapshotMembers } from '../core/activity/backup.ts';
 import type { Decision } from '../core/decisions.ts';
 import {
   isCutOff,
@@ -75,7 +75,7 @@ function notHealthyYet(
     return [wait('InitialSync', soon(input), `${name} initial sync${far}`, name)];
   }
   if (state !== 'SECONDARY') return waiting(`is ${state}`);
-  if (snapshotMember(input.state) === name) return []; // expected to lag
+  if (snapshotMembers(input.state).includes(name)) return []; // expected to lag
   // The state alone does not explain why a secondary is unhealthy, so report its lag.
   const lag = lagOf(view, members);
   return waiting(

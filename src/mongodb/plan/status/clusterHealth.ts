@@ -3,7 +3,7 @@ import { splitHostPort } from '../../../base/address.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isWritable, type MemberCause } from '../../../model/kinds/health.ts';
 import { isAdoptionAt } from '../core/activity/adoption.ts';
-import { snapshotMember } from '../core/activity/backup.ts';
+import { snapshotMembers } from '../core/activity/backup.ts';
 import { awaitsClone, leavesMongodToPbm } from '../core/activity/restore.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { lacksVolume } from '../core/damage.ts';
@@ -159,7 +159,7 @@ function faultOf(context: Context, view: MemberView): Fault | null {
 function isSnapshotLocked({ state, now, all }: Context, view: MemberView): boolean {
   if (view.database === null) return false;
   const locked = view.database.replication?.fsyncLocked === true;
-  if (snapshotMember(state) !== view.member.name)
+  if (!snapshotMembers(state).includes(view.member.name))
     return locked && state.backup !== undefined && isRecent(backupState(state).idleSince, now);
   return locked || (lagOf(view, all) ?? 0) > view.lagLimit;
 }

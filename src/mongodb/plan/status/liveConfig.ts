@@ -2,7 +2,7 @@
 
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
-import { snapshotMember } from '../core/activity/backup.ts';
+import { snapshotMembers } from '../core/activity/backup.ts';
 import {
   checkAvailability,
   fullyHealthy,
@@ -67,7 +67,7 @@ export function driftWarnings(state: State, all: readonly MemberView[]): readonl
     const view = all.find((v) => v.member.replicaSet === name);
     if (view === undefined) return [];
     const locked = replicaSetOf(view, all).members.filter(
-      (m) => m.fsyncLocked && m.name !== snapshotMember(state),
+      (m) => m.fsyncLocked && !snapshotMembers(state).includes(m.name),
     );
     return [
       ...unmanagedWarnings(state, view, all),

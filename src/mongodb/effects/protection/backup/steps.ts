@@ -85,7 +85,11 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
           state.backupPrefix,
         );
         usableOn(desired.platform, repository.storage);
-        return { kind: 'snapshot', repository, ...snapshot };
+        const { taken: parts = [], balancer = false } = task.cluster ?? {};
+        if (parts.length === 0) return { kind: 'snapshot', repository, ...snapshot };
+        const { name, source } = snapshot;
+        const startedAt = backupState(state).job?.startedAt ?? 0;
+        return { kind: 'completeSnapshot', name, repository, source, parts, balancer, startedAt };
       }
       return {
         kind: 'backup',

@@ -203,7 +203,8 @@ export class Storages {
     const { storage, snapshots } = command;
     const excluded = this.#withoutMarker.get(storage) ?? [];
     const rank = (facts: HostFacts): number =>
-      Number(supports(facts, 'snapshots')) + Number(supports(facts, 'storageMarker'));
+      (['snapshots', 'storageMarker', 'shardedSnapshots'] as const).filter((name) => supports(facts, name))
+        .length;
     const usable = this.#agents
       .hosts()
       .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))

@@ -1,10 +1,29 @@
 /** Effects that start and remove the agent's job for a collection restore. */
+
 import { BelayError } from '../../../../base/error.ts';
+import type { RouterAccess } from '../../../../protocol/recovery.ts';
+import { memberHost } from '../../../plan/core/topology.ts';
+import { views } from '../../../plan/index.ts';
+import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { requestIdOf, sourceOf } from '../../../plan/protection/collectionRestore/checks.ts';
 import type { CollectionRestoreStep } from '../../../plan/protection/collectionRestore/types.ts';
 import { command } from '../../core/commands.ts';
-import type { EffectTable } from '../../core/work.ts';
+import type { EffectTable, Work } from '../../core/work.ts';
 import { recoverySource } from '../restore/preparationEffects.ts';
+
+/** Undefined for a replica set. */
+async function routerAccess({
+  desired,
+  state,
+  reading,
+  credentials,
+}: Work): Promise<RouterAccess | undefined> {
+  if (desired.sharded === null) return undefined;
+  const router = workingRouter(views(state, reading));
+  const address = router && memberHost(router.member);
+  if (address === null) throw new BelayError('NoAnswer', 'no router is available', { retry: 'later' });
+  return { address, as: await credentials.login(state.uid, 'backup') };
+}
 
 export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
   restoreCollection: async (work, { member, request }) => {
@@ -12,12 +31,21 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
     try {
       const source = sourceOf(request);
       if (source === null) throw new BelayError('StorageNotFound', 'the backup is no longer available');
+      const [own, ...shards] = source.replicaSets.toSorted(
+        (a, b) => (a.shardIndex ?? -1) - (b.shardIndex ?? -1),
+      );
+      const router = await routerAccess(work);
+      const cluster = router && {
+        router,
+        shards: await Promise.all(shards.map((set) => recoverySource(work, source, set))),
+      };
       const job = {
         kind: 'collection',
-        source: await recoverySource(work, source),
+        source: await recoverySource(work, source, own),
         ...(time !== null && { time }),
         from: namespaces[0] ?? '',
         to: restoreAs,
+        ...(cluster && { cluster }),
       } as const;
       return await command(work, member, { kind: 'startRecovery', requestId: requestIdOf(uid), job });
     } catch (failure) {
@@ -26,6 +54,8 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
       return { outcome: { kind: 'failed', code: failure.code, message: failure.message, retry: 'never' } };
     }
   },
-  removeCollectionJob: (work, { member, requestId }) =>
-    command(work, member, { kind: 'cancelRecovery', requestId }),
+  removeCollectionJob: async (work, { member, requestId }) => {
+    const router = await routerAccess(work);
+    return command(work, member, { kind: 'cancelRecovery', requestId, ...(router && { router }) });
+  },
 };

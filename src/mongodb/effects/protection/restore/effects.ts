@@ -162,6 +162,9 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
   resetUsers: stage(resetSystemUsers),
   announcePrimary: stage(reopen),
   restoreSettings: stage((work, via, restore) => restoreSettings(work, via, restore, inputOf(work))),
+  dropIndexes: stage((work, via, { unfinishedIndexes: indexes = [] }) =>
+    commandAs(work, via, 'backup', (as) => ({ kind: 'dropIndexes', as, indexes })),
+  ),
   checkResult: stage((work, via, restore) => checkResult(work, via, restore, inputOf(work))),
   revokeAccess: suspendUsers,
   detachStorage: stage((work, via) => command(work, via, { kind: 'clearPbmConfig' })),

@@ -3,55 +3,64 @@
 import { BelayError, check } from '../../../../base/error.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../model/serverOptions.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../protocol/recovery.ts';
-import { preparedDirectory } from '../../../plan/protection/restore/preparation.ts';
+import type { MemberState } from '../../../plan/index.ts';
+import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/restore/preparation.ts';
+import { type SourceSet, sourceSetOf } from '../../../plan/protection/restore/source.ts';
 import type { PreparationStep, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command } from '../../core/commands.ts';
-import type { EffectTable, Work } from '../../core/work.ts';
+import { type EffectTable, member as memberNamed, type Work } from '../../core/work.ts';
 
 /** Recovery reads the snapshot's journal. Once it has ended, a member may use another compressor. */
-const journalOption = ({ settings }: RestoreSource): Readonly<Record<string, string>> =>
-  settings === undefined
+function journalOption({ settings }: RestoreSource, set: SourceSet): Readonly<Record<string, string>> {
+  const recorded = settings?.replicaSets.find(({ name }) => name === set.name);
+  return recorded === undefined
     ? {}
-    : { [JOURNAL_COMPRESSOR]: String(settings.replicaSets[0]?.options[JOURNAL_COMPRESSOR] ?? 'snappy') };
+    : { [JOURNAL_COMPRESSOR]: String(recorded.options[JOURNAL_COMPRESSOR] ?? 'snappy') };
+}
 
 /** Throws StorageNotFound or SecretMissing. */
-export async function recoverySource({ storages }: Work, source: RestoreSource): Promise<RecoverySource> {
-  const {
-    namespace,
-    storage,
-    prefix,
-    snapshot,
-    restoreTo,
-    replicaSets: [set],
-  } = source;
+export async function recoverySource(
+  { storages }: Work,
+  source: RestoreSource,
+  set: SourceSet | undefined,
+): Promise<RecoverySource> {
+  const { namespace, storage, prefix, snapshot, restoreTo } = source;
   check(snapshot !== undefined && set !== undefined, 'restore', 'a recovery job needs a snapshot');
   return {
     ...(await storages.resolveRepository(namespace, storage, prefix)),
-    snapshot: snapshot.id,
+    snapshot: (set.part ?? snapshot).id,
     replicaSet: set.name,
     restoreTo,
-    ...(set.fileLayout && { fileLayout: { ...set.fileLayout, ...journalOption(source) } }),
+    ...(set.fileLayout && { fileLayout: { ...set.fileLayout, ...journalOption(source, set) } }),
+    ...(set.part && { oplog: set.part.oplog }),
   };
 }
 
-async function jobOf(work: Work): Promise<RecoveryJob> {
+async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const preparation = work.state.restore?.preparation;
   check(preparation?.request.source != null, 'restore', 'this step needs a preparation');
-  const { request, config, epoch, startedAt, checkOnly } = preparation;
+  const { request, epoch, startedAt, checkOnly } = preparation;
+  const { source } = preparation.request;
   const recovery = {
-    source: await recoverySource(work, preparation.request.source),
+    source: await recoverySource(work, source, sourceSetOf(source, target)),
     ...(request.time === null ? {} : { time: request.time }),
     ...(request.skipChecks && { skipChecks: true }),
   };
   if (checkOnly) return { kind: 'check', ...recovery };
-  const seed = { config, term: epoch, at: startedAt };
+  const config = preparation.shards?.find(({ _id }) => _id === target.replicaSet) ?? preparation.config;
+  const cluster = clusterSeedOf(work, preparation);
+  const seed = { config, term: epoch, at: startedAt, ...(cluster && { cluster }) };
   return { kind: 'directory', ...recovery, directory: preparedDirectory(preparation), seed };
 }
 
 export const PREPARATION_EFFECTS: EffectTable<PreparationStep> = {
   prepareData: async (work, { member, requestId }) => {
     try {
-      return await command(work, member, { kind: 'startRecovery', requestId, job: await jobOf(work) });
+      return await command(work, member, {
+        kind: 'startRecovery',
+        requestId,
+        job: await jobOf(work, memberNamed(work, member)),
+      });
     } catch (failure) {
       if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))
         throw failure;

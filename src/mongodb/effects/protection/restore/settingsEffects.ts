@@ -57,6 +57,7 @@ export async function restoreSettings(
     kind: 'restoreClusterSettings',
     cluster: wantedCluster(input, restore),
     capacity: writeCapacity(input, restore),
+    ...(role === 'router' && restore.source?.snapshot && { keepOthers: true }),
   });
   if (reply.kind !== 'done') return { outcome: outcomeOf(reply, {}) };
   const { cluster, warnings } = restoredSettings.parse(reply.result);
@@ -87,6 +88,7 @@ export async function checkResult(
     kind: 'checkRestore',
     requestId: jobId(restore),
     namespaces,
+    ...(role !== 'replicaSet' && restore.source?.snapshot && { resumes: true }),
     incomplete: role !== 'router' && isIncomplete(input, restore, replicaSet),
     ...(role !== 'router' && namespaces.length === 0 && { config: wantedConfig(input, restore, replicaSet) }),
     ...((role === 'router' || role === 'replicaSet') && cluster && { cluster }),

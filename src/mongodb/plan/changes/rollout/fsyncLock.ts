@@ -1,6 +1,6 @@
 /** Run-time changes wait while a member is under `fsyncLock`, where a command that writes would block. */
 
-import { snapshotMember } from '../../core/activity/backup.ts';
+import { sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import { findView } from '../../core/cluster.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
@@ -10,8 +10,8 @@ import type { State } from '../../core/types.ts';
 
 /** Includes a snapshot that is about to get its lock, which may be in the same plan. */
 function isLockedForSnapshot(state: State, { member, facts }: MemberView): boolean {
-  const job = state.backup?.job ?? null;
-  if (job === null || snapshotMember(state) !== member.name) return false;
+  const job = sentJobs(state).find(({ via }) => via === member.name);
+  if (job === undefined || !snapshotMembers(state).includes(member.name)) return false;
   const report = facts?.pbm?.requests.find(({ id }) => id === job.requestId);
   return job.locked === true || report?.progress?.stage === 'awaitingLock';
 }

@@ -9,8 +9,21 @@ export function runningBackup({ backup }: State): string | null {
   return task.kind === 'backup' ? task.name : `job ${task.kind}`;
 }
 
-/** The member whose files the running snapshot copies. */
-export function snapshotMember({ backup }: State): string | null {
-  const task = backup?.job?.task;
-  return task?.kind === 'backup' ? (task.snapshot?.member ?? null) : null;
+type RunningJob = NonNullable<NonNullable<State['backup']>['job']>;
+
+/** The jobs that agents are running: one, or one for each shard. */
+export function sentJobs({ backup }: State): readonly RunningJob[] {
+  const job = backup?.job ?? null;
+  return job === null ? [] : job.parts?.length ? job.parts : [job];
 }
+
+export function isTakingSnapshot({ backup }: State): boolean {
+  const task = backup?.job?.task;
+  return task?.kind === 'backup' && task.snapshot !== undefined;
+}
+
+/** The members whose files the running snapshot copies. */
+export const snapshotMembers = (state: State): readonly string[] =>
+  sentJobs(state).flatMap(({ task }) =>
+    task.kind === 'backup' && !task.cluster?.taken.length ? (task.snapshot?.member ?? []) : [],
+  );

@@ -3,7 +3,7 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { BackupStorage } from '../../../../model/index.ts';
 import type { PbmBackup } from '../../../../protocol/pbm.ts';
-import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
+import type { SnapshotMetadata, SnapshotPart } from '../../../../protocol/snapshot.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { inventoryOf } from './goals.ts';
 import { policyOf } from './policy.ts';
@@ -53,8 +53,27 @@ export function withChecks(
 }
 
 function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['snapshot']> {
-  const { id, path, member, restoredBytes, addedBytes, lockedMillis } = metadata;
-  return { id, path, member, restoredBytes, addedBytes, lockedMillis };
+  const files = ({
+    id,
+    path,
+    member,
+    restoredBytes,
+    addedBytes,
+    lockedMillis,
+  }: SnapshotMetadata | SnapshotPart) => ({
+    id,
+    path,
+    member,
+    restoredBytes,
+    addedBytes,
+    lockedMillis,
+  });
+  const parts = metadata.cluster?.parts.map((part) => ({
+    replicaSet: part.replicaSet,
+    ...files(part),
+    oplogId: part.oplogId,
+  }));
+  return { ...files(metadata), ...(parts && { parts }) };
 }
 
 export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({

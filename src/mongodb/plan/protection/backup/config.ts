@@ -34,6 +34,7 @@ export function configTask(input: PlannerInput): PbmTask | null {
   const profile = inventory.profiles.find((name) => storageOfProfile(name) === policy.storage);
   if (profile !== undefined) return { kind: 'removeProfile', name: profile };
   const oplogOnly = savesOplogOnly(input);
+  const shards = input.state.replicaSets.filter((set) => set.role === 'shardServer' && set.registered).length;
   const config: PbmConfig = {
     storage: policy.storage,
     revision: storage.revision,
@@ -43,6 +44,7 @@ export function configTask(input: PlannerInput): PbmTask | null {
       compression: policy.compression,
     },
     ...(oplogOnly && { oplogOnly }),
+    ...(oplogOnly && shards > 0 && { shards }),
   };
   const { applied } = backupState(input.state);
   const emptied = wasEmptied(input, policy.storage);

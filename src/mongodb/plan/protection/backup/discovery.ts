@@ -56,7 +56,11 @@ function sourceOf({ replicaSets, snapshot }: PbmBackup, folder: string): NonNull
       uid,
       name: label(name),
       type,
-      replicaSets: [{ name: snapshot.replicaSet, role: 'replicaSet', fileLayout }],
+      replicaSets: snapshot.cluster?.parts.map(({ replicaSet, shardIndex, fileLayout }) => ({
+        name: replicaSet,
+        ...(shardIndex === undefined ? { role: 'configServer' } : { role: 'shardServer', shardIndex }),
+        fileLayout,
+      })) ?? [{ name: snapshot.replicaSet, role: 'replicaSet', fileLayout }],
     };
   }
   const config = replicaSets.find((set) => set.configServer)?.name;

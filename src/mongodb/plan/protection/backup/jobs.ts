@@ -2,12 +2,13 @@
 
 import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
-import { snapshotMember } from '../../core/activity/backup.ts';
+import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { silence } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withFailure, withoutRetry } from '../../core/state.ts';
 import type { State } from '../../core/types.ts';
 import { foundInStorage, succeededStatus, timeText } from './catalog.ts';
+import { isPart, withPartTaken, withShardsStarted } from './clusterSnapshot.ts';
 import { inventoryOf } from './goals.ts';
 import { lockObstacle } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
@@ -38,12 +39,14 @@ function lockWait(input: PlannerInput, { via }: RunningJob): string | null {
   return view === undefined ? `${via} was removed` : lockObstacle(input, view);
 }
 
-export function followJob(input: PlannerInput): State {
+/** The job as it is now, and its result if it has ended. */
+function follow(
+  input: PlannerInput,
+  known: RunningJob,
+): { readonly job: RunningJob; readonly end?: JobReport } {
   const { state, desired, now } = input;
-  const known = backupState(state).job;
-  if (known === null) return state;
   const report = reportOf(input, known);
-  const ofPbm = snapshotMember(state) === null;
+  const ofPbm = !isTakingSnapshot(state);
   const failed = input.all.find(({ facts }) => ofPbm && facts?.pbm?.agent === 'failed');
   const silent = report === undefined ? silence(known.silentSince, now, SILENCE_LIMIT) : null;
   const job: RunningJob = {
@@ -59,13 +62,42 @@ export function followJob(input: PlannerInput): State {
   if (report !== undefined && report.state !== 'running') {
     // The agent does not know why it was never allowed to lock.
     const reason = report.state === 'failed' && known.lockWait ? `; ${known.lockWait}` : '';
-    return endJob(state, job, { ...report, message: report.message + reason }, now);
+    const member = report.state === 'failed' && isPart(job) ? `${job.via}: ` : '';
+    return { job, end: { ...report, message: member + report.message + reason } };
   }
   if (desired.deleting !== null)
-    return endJob(state, job, { state: 'cancelled', message: 'the database was deleted' }, now);
-  if (!silent?.overdue) return withBackup(state, { job });
+    return { job, end: { state: 'cancelled', message: 'the database was deleted' } };
+  if (!silent?.overdue) return { job };
   const message = `the agent of ${job.via} has not reported it for ${formatDuration(SILENCE_LIMIT)}`;
-  return endJob(state, job, { state: 'failed', message }, now);
+  return { job, end: { state: 'failed', message } };
+}
+
+export function followJob(input: PlannerInput): State {
+  const { state, now } = input;
+  const known = backupState(state).job;
+  if (known === null) return state;
+  if (known.parts?.length) return followParts(input, known, known.parts);
+  const { job, end } = follow(input, known);
+  if (end === undefined) return withBackup(state, { job });
+  const snapshot = end.backup?.snapshot;
+  return snapshot !== undefined && isPart(job) && snapshot.cluster === undefined
+    ? withBackup(state, { job: withShardsStarted(job, snapshot) })
+    : endJob(state, job, end, now);
+}
+
+/** After a failure the other parts are waited for, because their members may be locked. */
+function followParts(input: PlannerInput, known: RunningJob, running: readonly RunningJob[]): State {
+  const followed = running.map((part) => follow(input, part));
+  const parts = followed.flatMap(({ job, end }) => (end === undefined ? job : []));
+  const silent = parts.length > 0 && parts.every(({ silentSince }) => silentSince !== null);
+  let job: RunningJob = { ...known, parts, silentSince: silent ? (known.silentSince ?? input.now) : null };
+  for (const { state, message, backup } of followed.flatMap(({ end }) => end ?? []))
+    job = backup?.snapshot
+      ? withPartTaken(job, backup.snapshot)
+      : { failure: { state: state === 'cancelled' ? state : 'failed', message }, ...job };
+  return job.failure !== undefined && parts.length === 0
+    ? endJob(input.state, job, job.failure, input.now)
+    : withBackup(input.state, { job });
 }
 
 function endJob(before: State, job: RunningJob, report: JobReport, now: Millis): State {

@@ -2,6 +2,7 @@
 
 import { timingOf } from '../../../../model/kinds/timing.ts';
 import { storageOfProfile } from '../../../../model/pbmSupport.ts';
+import { sentJobs } from '../../core/activity/backup.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { BALANCER_PROPAGATION } from '../../core/limits.ts';
@@ -25,7 +26,7 @@ import {
 } from './queue.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
-import { snapshotTask } from './snapshots.ts';
+import { isSnapshot, snapshotTask } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 import { unknownBackups } from './uncatalogued.ts';
@@ -76,7 +77,12 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   const due = (steps: readonly BackupStep[]): readonly BackupStep[] =>
     steps.filter((step) => backingOff(input, step.kind, input.definitionOf(step).target(step)) === null);
   const { job } = backupState(input.state);
-  const following = job === null ? [] : jobSteps(input, job);
+  // All cancellations have the same target, so they are sent one at a time.
+  const following = sentJobs(input.state)
+    .flatMap((sent) => jobSteps(input, sent))
+    .filter(
+      (step, i, all) => step.kind !== 'cancelBackup' || i === all.findIndex(({ kind }) => kind === step.kind),
+    );
   if (restoreOwnsPbm(input.state) || input.desired.suspend) return due(following);
   // A changed goal restarts pbm-agent, so goals and jobs never overlap.
   const goals = job === null ? due(goalSteps(input)) : [];
@@ -101,7 +107,8 @@ function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
   if (!input.all.some(({ member, facts }) => member.name === via && facts !== null)) return [];
   if (task.kind === 'backup') {
     const backup = backupsOf(input).find(({ uid }) => uid === task.uid);
-    if (backup === undefined || backup.cancelRequested || backup.deleting)
+    const failed = backupState(input.state).job?.failure !== undefined;
+    if (backup === undefined || backup.cancelRequested || backup.deleting || failed)
       return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
   const report = reportOf(input, job);
@@ -184,6 +191,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
     state.balancerSet !== undefined && now - state.balancerSet.at < BALANCER_PROPAGATION
       ? state.balancerSet.on
       : null;
+  const balancer = switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full';
   return {
     kind: 'backup',
     uid: backup.uid,
@@ -197,7 +205,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
       prefix: state.backupPrefix,
       destination: storageOf(input, storage)?.location ?? '',
     },
-    balancerWasOn: switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full',
-    ...snapshotTask(input, backup),
+    balancerWasOn: balancer && !isSnapshot(backup),
+    ...snapshotTask(input, backup, state.balancer?.wasEnabled ?? balancer),
   };
 }

@@ -2,7 +2,7 @@
 
 import { hash } from '../../../../base/rng.ts';
 import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { snapshotMember } from '../../core/activity/backup.ts';
+import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { stable } from '../../core/configInputs.ts';
 import { hasEnded } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -148,7 +148,7 @@ function isBaseDue(input: PlannerInput, storage: string): boolean {
   if (inventoryOf(input)?.resharding) return false;
   if (input.now < idleSince + base.attempts * BASE_RETRY) return false;
   // A snapshot that waits for a member does not stand in for the base.
-  const stuck = snapshotMember(input.state) === null && snapshotWait(input, storage) !== null;
+  const stuck = !isTakingSnapshot(input.state) && snapshotWait(input, storage) !== null;
   const coming = unfinishedBackups(input).filter((backup) => !(stuck && isSnapshot(backup)));
   if (coming.some((backup) => storageNameOf(input, backup) === storage)) return false;
   return (agentObstacle(input) ?? configObstacle(input, storage)) === null;

@@ -1,9 +1,13 @@
 /** Chooses the member of a snapshot, and decides when it may be locked. */
+
 import { formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
-import { noPasswordText, SHARDED_SNAPSHOT } from '../../../../model/kinds/snapshotRules.ts';
+import { noPasswordText, shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
+import { lacks } from '../../../../protocol/features.ts';
 import { checkAvailability, fullyHealthy } from '../../core/availability/check.ts';
+import { viewsOfSet } from '../../core/cluster.ts';
 import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { componentOf } from '../../core/topology.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
 import { fileLayoutOf } from './fileLayout.ts';
@@ -15,31 +19,40 @@ export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
 
 export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
 
+/** The replica set, or the config servers and then the shards that have been added. */
+const setsToCopy = ({ state }: PlannerInput): readonly ReplicaSetState[] =>
+  state.replicaSets.filter(({ role, registered }) => role !== 'shardServer' || registered);
+
 /** Why no snapshot can be taken to this storage until a spec changes. */
 export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
-  const { desired, state } = input;
+  const { desired } = input;
   const refusal = (message: string): Obstacle => ({ reason: 'SnapshotRefused', message });
-  if (desired.sharded !== null) return refusal(SHARDED_SNAPSHOT);
+  const series = desired.sharded && shardedSnapshotProblem(desired.version);
+  if (series !== null) return refusal(`${series}; use type logical`);
   if (storageOf(input, storage)?.encrypted === false) return refusal(noPasswordText(storage));
-  const members = (state.replicaSets[0] && componentOf(desired, state.replicaSets[0]))?.members ?? [];
-  const spare = members.length > 2 || members.some(({ votes }) => votes === 0);
-  return spare || members.length === 0 || desired.interruption
+  const stalling = setsToCopy(input).find((set) => {
+    const members = componentOf(desired, set)?.members ?? [];
+    return members.length > 0 && members.length <= 2 && members.every(({ votes }) => votes > 0);
+  });
+  return stalling === undefined || desired.interruption
     ? null
     : refusal(
-        `writes to ${desired.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`,
+        `writes to ${desired.sharded === null ? desired.name : stalling.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`,
       );
 }
 
 /** An older agent would overlook the snapshots when it configures PBM or deletes oplog. */
-export function outdatedAgent({ observed }: PlannerInput): Obstacle | null {
-  const [host] = observed.backup?.hostsWithoutSnapshots ?? [];
+export function outdatedAgent({ observed, desired, all }: PlannerInput): Obstacle | null {
+  const outdated = desired.sharded && all.find(({ facts }) => lacks(facts, 'shardedSnapshots'));
+  const host = observed.backup?.hostsWithoutSnapshots?.[0] ?? outdated?.member.host ?? undefined;
   return host === undefined
     ? null
     : { reason: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
 }
 
 /** Why the member cannot be locked now; null if it can. */
-export function lockObstacle({ all, desired }: PlannerInput, view: MemberView): string | null {
+export function lockObstacle(input: PlannerInput, view: MemberView): string | null {
+  const [{ desired }, all] = [input, viewsOfSet(input, view.member.replicaSet)];
   const { name, stage } = view.member;
   const row = configRowOf(view, all);
   if (stage !== 'active' || row === null || !isHealthy(view, all)) return `${name} is not healthy`;
@@ -56,10 +69,12 @@ export function lockObstacle({ all, desired }: PlannerInput, view: MemberView): 
 }
 
 /** The files of two members have little in common, so within a class the member of the last snapshot comes first. */
-function candidates(input: PlannerInput, storage: string): readonly MemberView[] {
-  const { all } = input;
+function candidates(input: PlannerInput, storage: string, set: string): readonly MemberView[] {
+  const all = viewsOfSet(input, set);
   const used = storedBackups(input).flatMap(({ status }) =>
-    status.storage === storage ? (status.snapshot?.member ?? []) : [],
+    status.storage === storage
+      ? (status.snapshot?.parts?.map(({ member }) => member) ?? status.snapshot?.member ?? [])
+      : [],
   );
   const classOf = (view: MemberView): number => {
     const row = configRowOf(view, all);
@@ -83,9 +98,14 @@ const memberObstacle = (input: PlannerInput, view: MemberView, storage: string):
 export function snapshotWait(input: PlannerInput, storage: string): string | null {
   const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
   if (obstacle !== null) return obstacle.message;
+  const waits = setsToCopy(input).map(({ name }) => memberWait(input, storage, name));
+  return waits.find((reason) => reason !== null) ?? null;
+}
+
+function memberWait(input: PlannerInput, storage: string, set: string): string | null {
   // A reason that applies to several members is given once.
   const reasons = new Map<string, string>();
-  for (const view of candidates(input, storage)) {
+  for (const view of candidates(input, storage, set)) {
     const { name } = view.member;
     const reason = memberObstacle(input, view, storage);
     if (reason === null) return null;
@@ -93,33 +113,49 @@ export function snapshotWait(input: PlannerInput, storage: string): string | nul
     const known = reasons.get(key);
     reasons.set(key, known === undefined ? reason : `${known}, also ${name}`);
   }
-  return `no member can be locked (${[...reasons.values()].join('; ')}); a logical backup needs no lock`;
+  const member = input.desired.sharded === null ? 'member' : `member of ${set}`;
+  return `no ${member} can be locked (${[...reasons.values()].join('; ')}); a logical backup needs no lock`;
 }
 
 const snapshotName = (uid: string, now: Millis): string =>
   `snapshot-${formatMoment(now).replace(/[-:]/g, '')}-${uid.replace(/\W/g, '').slice(-6)}`;
 
 /** Requires that `snapshotWait` is null. */
-export function snapshotTask(input: PlannerInput, backup: BackupRequest): Pick<BackupTask, 'snapshot'> {
-  const { desired, state, all } = input;
+export function snapshotTask(
+  input: PlannerInput,
+  backup: BackupRequest,
+  balancer: boolean,
+): Pick<BackupTask, 'snapshot' | 'cluster'> {
+  const tasks = isSnapshot(backup)
+    ? setsToCopy(input).flatMap((set) => memberTask(input, backup, set) ?? [])
+    : [];
+  const [first, ...others] = tasks;
+  if (first === undefined) return {};
+  if (input.desired.sharded === null) return { snapshot: first };
+  const shards = others.map((task): SnapshotTask => ({ ...task, part: 'later' }));
+  return { snapshot: { ...first, part: 'first' }, cluster: { shards, balancer, taken: [] } };
+}
+
+function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetState): SnapshotTask | null {
+  const { desired, all } = input;
   const storage = storageNameOf(input, backup);
-  const view = candidates(input, storage).find((one) => memberObstacle(input, one, storage) === null);
-  if (!isSnapshot(backup) || view === undefined) return {};
+  const view = candidates(input, storage, set.name).find(
+    (one) => memberObstacle(input, one, storage) === null,
+  );
+  if (view === undefined) return null;
   const last = storedBackups(input).findLast((one) => isSnapshot(one) && one.status.storage === storage);
-  const component = state.replicaSets[0] && componentOf(desired, state.replicaSets[0]);
-  const snapshot: SnapshotTask = {
+  return {
     name: snapshotName(backup.uid, backup.createdAt),
     member: view.member.name,
     source: {
       uid: desired.uid,
       name: desired.name,
-      type: desired.type === 'Standalone' ? 'Standalone' : 'ReplicaSet',
-      fileLayout: fileLayoutOf(component?.mongodConfig),
+      type: desired.type,
+      fileLayout: fileLayoutOf(componentOf(desired, set)?.mongodConfig),
     },
     interrupts: checkAvailability(replicaSetOf(view, all), [view.member.name]).writeProblem !== null,
     readData: last?.status.problem !== undefined,
   };
-  return { snapshot };
 }
 
 function canSnapshotToMain(input: PlannerInput): boolean {
@@ -144,6 +180,11 @@ export function savesOplogOnly(input: PlannerInput): boolean {
   return (requested || schedulesSnapshots(input)) && canSnapshotToMain(input);
 }
 
-/** Whether automatic and advised backups should be snapshots. Only they are encrypted with the storage's password. */
+/**
+ * Whether automatic and advised backups should be snapshots. Only they are encrypted with the storage's password. A sharded
+ * cluster keeps its logical ones until a schedule asks for snapshots.
+ */
 export const prefersSnapshots = (input: PlannerInput): boolean =>
-  storageOf(input, input.desired.backup?.storage)?.encrypted === true && canSnapshotToMain(input);
+  storageOf(input, input.desired.backup?.storage)?.encrypted === true &&
+  (input.desired.sharded === null || schedulesSnapshots(input)) &&
+  canSnapshotToMain(input);

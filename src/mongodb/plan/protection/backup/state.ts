@@ -3,7 +3,7 @@ import { equalValues } from '../../../../base/equal.ts';
 import { hash } from '../../../../base/rng.ts';
 import { stable } from '../../core/configInputs.ts';
 import type { State } from '../../core/types.ts';
-import type { BackupState, BackupStep, PbmTask } from './types.ts';
+import type { BackupState, BackupStep, PbmTask, RunningJob } from './types.ts';
 
 const INITIAL: BackupState = {
   goals: {},
@@ -31,6 +31,14 @@ export function withBackup(state: State, change: Partial<BackupState>): State {
   return equalValues(backup, state.backup) ? state : { ...state, backup };
 }
 
+/** Changes the job, or the part of it, that this member runs. */
+export function withSentJob(state: State, via: string, change: Partial<RunningJob>): State {
+  const { job } = backupState(state);
+  const parts =
+    job?.parts?.length && job.parts.map((part) => (part.via === via ? { ...part, ...change } : part));
+  return withBackup(state, { job: job && { ...job, ...(parts ? { parts } : change) } });
+}
+
 export const withUsedStorage = (state: State, storage: string): State =>
   withBackup(state, { used: [...new Set([...backupState(state).used, storage])] });
 
@@ -55,5 +63,7 @@ export const isBackupAction = (action: string): boolean => ACTIONS.has(action);
 export function taskTarget(task: PbmTask): string {
   if (task.kind === 'configure') return `configure ${hash(stable(task.config))}`;
   if (task.kind === 'addProfile') return `addProfile ${task.name} ${hash(task.revision)}`;
+  if (task.kind === 'backup' && task.snapshot?.part === 'later')
+    return `backup ${task.name} ${task.snapshot.member}`;
   return task.kind === 'deletePitr' ? task.kind : `${task.kind} ${task.name}`;
 }

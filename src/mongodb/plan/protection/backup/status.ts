@@ -3,7 +3,7 @@
 import { formatMoment } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
 import { manual } from '../../../../model/remedy.ts';
-import { snapshotMember } from '../../core/activity/backup.ts';
+import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
@@ -71,10 +71,7 @@ export const backupStatuses = (input: PlannerInput, plan: Plan): readonly Backup
 function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Partial<BackupStatus> {
   const { job } = backupState(input.state);
   if (job?.task.kind === 'backup' && job.task.uid === backup.uid) {
-    const report = reportOf(input, job);
-    const stage = report?.message ?? `waiting for a report from the agent of ${job.via}`;
-    const progress = job.lockWait ? `${stage}: ${job.lockWait}` : stage;
-    const { doneBytes = 0, totalBytes = 0 } = report?.progress ?? {};
+    const { progress, doneBytes, totalBytes } = progressOf(input);
     return {
       ...startedStatus(job, job.task),
       state: 'Running',
@@ -92,6 +89,23 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
       : { ...backup.status, message: `deletion is pending: ${reason}` };
   }
   return withRange(backup.status, rangeEndOf(input, backup));
+}
+
+/** Of the running backup. */
+function progressOf(input: PlannerInput): { progress: string; doneBytes: number; totalBytes: number } {
+  const jobs = sentJobs(input.state).map((job) => {
+    const report = reportOf(input, job);
+    const stage = report?.message ?? `waiting for a report from the agent of ${job.via}`;
+    const member = report && job.task.kind === 'backup' && job.task.snapshot?.part && job.via;
+    return { ...report?.progress, text: [member, stage, job.lockWait].filter(Boolean).join(': ') };
+  });
+  const sum = (field: 'doneBytes' | 'totalBytes'): number =>
+    jobs.reduce((all, job) => all + (job[field] ?? 0), 0);
+  return {
+    progress: jobs.map(({ text }) => text).join('; '),
+    doneBytes: sum('doneBytes'),
+    totalBytes: sum('totalBytes'),
+  };
 }
 
 function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
@@ -112,11 +126,12 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   if (input.desired.backup === undefined && running === null) return {};
   const last = goodBackups(input).at(-1);
   const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
-  const member = snapshotMember(input.state);
+  const members = snapshotMembers(input.state);
   return {
     backup: {
       ...(running === null ? {} : { running }),
-      ...(member === null ? {} : { member }),
+      ...(members[0] === undefined ? {} : { member: members[0] }),
+      ...(members.length > 1 && { members: [...members] }),
       ...(last?.status.restoreTo === undefined
         ? {}
         : { lastSuccessful: { name: last.name, restoreTo: last.status.restoreTo } }),
@@ -202,7 +217,7 @@ function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
 /** The first snapshot for which no member can be locked. */
 function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; readonly why: string } | null {
   const backup = unfinishedBackups(input).find(isSnapshot);
-  if (backup === undefined || snapshotMember(input.state) !== null || databaseObstacle(input)) return null;
+  if (backup === undefined || isTakingSnapshot(input.state) || databaseObstacle(input)) return null;
   const why = snapshotWait(input, storageNameOf(input, backup));
   return why === null ? null : { backup, why };
 }

@@ -1,6 +1,7 @@
 import { MINUTE } from '../../../../base/units.ts';
 import type { PbmFacts } from '../../../../protocol/pbm.ts';
 import { SNAPSHOT_LOCK_LIMIT } from '../../../../protocol/snapshot.ts';
+import { sentJobs } from '../../core/activity/backup.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
 import { views } from '../../core/interpret.ts';
@@ -26,7 +27,7 @@ import { withRenewal } from './renewal.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
 import { lockObstacle } from './snapshots.ts';
-import { backupState, taskTarget, withBackup, withUsedStorage } from './state.ts';
+import { backupState, taskTarget, withBackup, withSentJob, withUsedStorage } from './state.ts';
 import type { BackupStep } from './types.ts';
 
 const COMMON = {
@@ -46,13 +47,8 @@ const sceneOf = (input: Omit<PlannerInput, 'all'>): PlannerInput => ({
 const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State =>
   resend ? state : withBackup(state, { job: null });
 
-function withLocked(state: State, locked: boolean): State {
-  const { job } = backupState(state);
-  return withBackup(state, { job: job && { ...job, locked } });
-}
-
-const withoutUnsentLock = (state: State, { resend }: StepOf<'lockSnapshot'>): State =>
-  resend ? state : withLocked(state, false);
+const withoutUnsentLock = (state: State, { member, resend }: StepOf<'lockSnapshot'>): State =>
+  resend ? state : withSentJob(state, member, { locked: false });
 
 export const BACKUP_STEPS: StepTable<BackupStep> = {
   pbmGoal: {
@@ -79,22 +75,22 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     ...COMMON,
     target: memberTarget,
     guard: guardLock,
-    conflicts: { ...NO_CONFLICTS, locksHeld: ({ backup }) => (backup?.job?.locked ? [backup.job.via] : []) },
+    conflicts: {
+      ...NO_CONFLICTS,
+      locksHeld: (state) => sentJobs(state).flatMap(({ locked, via }) => (locked ? via : [])),
+    },
     // The agent unlocks at once if another member fails, so one that is already down need not prevent a snapshot.
     disruptions: ({ member }) => [
       { member, why: 'fsyncLock for a snapshot', mode: 'weak', duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE },
     ],
-    onIntent: (state) => withLocked(state, true),
+    onIntent: (state, { member }) => withSentJob(state, member, { locked: true }),
     onCancel: withoutUnsentLock,
     onFailure: withoutUnsentLock,
   },
   cancelBackup: {
     ...COMMON,
     target: clusterTarget,
-    onSuccess: (state) => {
-      const { job } = backupState(state);
-      return withBackup(state, { job: job && { ...job, cancelSent: true } });
-    },
+    onSuccess: (state, { via }) => withSentJob(state, via, { cancelSent: true }),
   },
   createBackup: {
     ...COMMON,

@@ -1,7 +1,7 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { Backup, BackupPolicy, BackupStorage } from '../../../../model/index.ts';
 import type { PbmBackup, PbmJob, StorageMarker } from '../../../../protocol/pbm.ts';
-import type { SnapshotSource } from '../../../../protocol/snapshot.ts';
+import type { SnapshotPart, SnapshotSource } from '../../../../protocol/snapshot.ts';
 
 export type BackupStatus = NonNullable<Backup['status']>;
 
@@ -79,6 +79,8 @@ export interface PbmConfig {
   readonly revision: string;
   readonly pitr: { readonly enabled: boolean; readonly oplogSpanMin: number; readonly compression: string };
   readonly oplogOnly?: true;
+  /** With `oplogOnly`, so that the saved oplog of a new shard is begun before its first snapshot. */
+  readonly shards?: number;
 }
 
 /** A PBM job without its secrets, as it is stored. */
@@ -105,7 +107,18 @@ export interface BackupTask {
   readonly provenance: Pick<BackupStatus, 'source' | 'prefix' | 'destination'>;
   /** PBM stops the balancer during a backup, and leaves it stopped if pbm-agent dies. */
   readonly balancerWasOn: boolean;
+  /** For a sharded cluster, that of the config servers. It comes first, and creates or repairs the repository. */
   readonly snapshot?: SnapshotTask;
+  readonly cluster?: ClusterTask;
+}
+
+/** The rest of a sharded cluster's snapshot. */
+export interface ClusterTask {
+  readonly shards: readonly SnapshotTask[];
+  /** As in `ClusterSnapshotJob`. */
+  readonly balancer: boolean;
+  /** The finished parts. Once there is one, the task is to complete the snapshot. */
+  readonly taken: readonly SnapshotPart[];
 }
 
 /** See `SnapshotJob`. */
@@ -115,6 +128,7 @@ export interface SnapshotTask {
   readonly source: SnapshotSource;
   readonly interrupts: boolean;
   readonly readData: boolean;
+  readonly part?: 'first' | 'later';
 }
 
 export interface RunningJob {
@@ -132,6 +146,10 @@ export interface RunningJob {
   readonly agentFailure?: string;
   /** Since when no agent has reported the job. */
   readonly silentSince: Millis | null;
+  /** The running snapshots of a cluster's shards. This job is sent when they have all succeeded. */
+  readonly parts?: readonly RunningJob[];
+  /** How the first part ended that did not succeed. The others are being cancelled. */
+  readonly failure?: { readonly state: 'failed' | 'cancelled'; readonly message: string };
 }
 
 export interface ScheduleState {

@@ -8,9 +8,12 @@ import { awaitsClone } from '../../core/activity/restore.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { isRouter } from '../../core/topology.ts';
+import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { type RestoreProblem, restoreProblems } from '../restore/checks.ts';
 import { availableMemory, hasMemory, memoryRemedy, memoryShortage } from '../restore/jobMemory.ts';
 import { hasPrimaries } from '../restore/members.ts';
+import { filesBytesOf } from '../restore/source.ts';
 import type { RestoreSource } from '../restore/types.ts';
 import type { CollectionRequest } from './types.ts';
 
@@ -25,8 +28,14 @@ export const reportOf = (view: MemberView | undefined, uid: string): RecoveryRep
 export const sourceOf = ({ source }: CollectionRequest): RestoreSource | null =>
   source === null || 'unavailable' in source ? null : source;
 
-const spaceNeeded = (request: CollectionRequest): Bytes =>
-  (sourceOf(request)?.snapshot?.filesBytes ?? 0) + SPACE_MARGIN;
+/** The replica sets of a sharded cluster are recovered one after the other. */
+function spaceNeeded(request: CollectionRequest): Bytes {
+  const source = sourceOf(request);
+  return Math.max(0, ...(source?.replicaSets.map((set) => filesBytesOf(source, set)) ?? [])) + SPACE_MARGIN;
+}
+
+const canRun = ({ member, facts }: MemberView): boolean =>
+  !isRouter(member) && supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
 const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
 /** Checked at admission, and again until the restore begins. */
@@ -53,7 +62,7 @@ export function collectionProblems(
   );
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
-  const able = reporting.filter(({ facts }) => supports(facts, 'recoveryJobs'));
+  const able = reporting.filter(canRun);
   const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
   if (roomiest === undefined)
     return reporting.length === 0
@@ -86,6 +95,7 @@ export function databaseObstacle(input: PlannerInput): string | null {
   if (desired.suspend) return 'the database is suspended';
   if (full !== undefined) return `restore ${full.name} is running`;
   if (awaitsClone(state)) return 'the database is being cloned';
+  if (desired.sharded !== null && workingRouter(input.all) === null) return 'no router is available';
   return hasPrimaries(input) ? null : NO_PRIMARY;
 }
 
@@ -104,7 +114,7 @@ export function chooseMember(
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
-      .filter((view) => supports(view.facts, 'recoveryJobs') && isHealthy(view, all))
+      .filter((view) => canRun(view) && isHealthy(view, all))
       .filter((view) => freeSpace(view) >= spaceNeeded(request) && hasMemory(input, view, JOB_MEMORY.small))
       .sort((a, b) => isPrimary(a) - isPrimary(b))[0]
   );

@@ -2,6 +2,7 @@
 
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
+import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../model/series.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
@@ -41,7 +42,8 @@ function topologyProblem(source: RestoreSource, { name, sharded }: Desired): str
     return shards === 0 ? null : `${has}, and ${name} is not sharded; restore it into a ShardedCluster`;
   if (shards === 0)
     return `backup ${source.name} is of a replica set, and ${name} is sharded; restore it into a ReplicaSet`;
-  const fits = source.physical ? sharded.shardCount === shards : sharded.shardCount >= shards;
+  const fits =
+    source.physical || source.snapshot ? sharded.shardCount === shards : sharded.shardCount >= shards;
   return fits
     ? null
     : `${has}, and ${name} has ${sharded.shardCount}; restore it into a database with shardCount ${shards}`;
@@ -59,9 +61,15 @@ function layoutProblem(source: RestoreSource, desired: Desired): string | null {
   return null;
 }
 
-function versionProblem(source: RestoreSource, { name, version }: Desired, state: State): string | null {
+function versionProblem(
+  source: RestoreSource,
+  { name, version, sharded }: Desired,
+  state: State,
+): string | null {
   const versions = state.members.map((member) => member.deployedVersion ?? version);
   if (source.snapshot) {
+    const series = sharded && versions.map(shardedSnapshotProblem).find(Boolean);
+    if (series) return `${series}; clone it into a database with version "${seriesOf(source.version)}"`;
     // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
     const other = versions.find(
       (v) => compareSeries(v, source.version) < 0 || !['same', 'next'].includes(upgradeStep(source.fcv, v)),

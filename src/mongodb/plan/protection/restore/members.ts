@@ -135,32 +135,37 @@ export function openingPending(input: PlannerInput, restore: ActiveRestore): str
   return retry?.message ?? (failed ? notStarted(input, failed) : `waiting for a primary of ${set.name}`);
 }
 
+const withPreparedData = (input: PlannerInput, restore: ActiveRestore): readonly MemberView[] =>
+  participants(input, restore).filter(({ member }) => member.data?.existing);
+
 /** The members with prepared data that are known not to start. One whose agent is silent may be running on it. */
-function failedToOpen(
-  input: PlannerInput,
-  restore: ActiveRestore,
-): { failed: readonly MemberView[]; all: boolean } {
-  const prepared = participants(input, restore).filter(({ member }) => member.data?.existing);
-  const over = input.state.restore?.reopening !== undefined && stillStarting(input, restore) === undefined;
-  const failed = over ? prepared.filter((view) => view.facts !== null && !hasStarted(input, view)) : [];
-  return { failed, all: failed.length === prepared.length };
+function failedToOpen(input: PlannerInput, restore: ActiveRestore): readonly MemberView[] {
+  const { reopening = [] } = input.state.restore ?? {};
+  if (stillStarting(input, restore) !== undefined) return [];
+  return withPreparedData(input, restore)
+    .filter(({ member }) => reopening.some(({ name }) => name === member.replicaSet))
+    .filter((view) => view.facts !== null && !hasStarted(input, view));
 }
 
-/** Null while any member may open the prepared data. */
+/** Null while a member of each replica set may open the prepared data. */
 export function openingFailure(input: PlannerInput, restore: ActiveRestore): string | null {
-  const { failed, all } = failedToOpen(input, restore);
-  return all && failed[0] !== undefined ? notStarted(input, failed[0]) : null;
+  const failed = failedToOpen(input, restore);
+  const others = withPreparedData(input, restore).filter((view) => !failed.includes(view));
+  const first = failed.find(
+    ({ member }) => !others.some((view) => view.member.replicaSet === member.replicaSet),
+  );
+  return first === undefined ? null : notStarted(input, first);
 }
 
 /** Takes the members that do not start out of the prepared config, whose majority they may be. Null if there are none. */
 export function withoutFailedMembers(input: PlannerInput, restore: ActiveRestore): State | null {
-  const [set] = input.state.restore?.reopening ?? [];
-  const { failed } = failedToOpen(input, restore);
-  if (set === undefined || failed.length === 0) return null;
+  const failed = failedToOpen(input, restore);
+  if (failed.length === 0) return null;
   const leftOut = [...(restore.leftOut ?? []), ...failed.map(({ member }) => member.name)];
   const warnings = [...(restore.warnings ?? []), ...failed.map((view) => notStarted(input, view))];
-  const gone = [...set.gone, ...failed.flatMap(({ member }) => memberHost(member) ?? [])];
-  return withRestore(withActive(input.state, { leftOut, warnings }), { reopening: [{ ...set, gone }] });
+  const hosts = failed.flatMap(({ member }) => memberHost(member) ?? []);
+  const reopening = input.state.restore?.reopening?.map((set) => ({ ...set, gone: [...set.gone, ...hosts] }));
+  return withRestore(withActive(input.state, { leftOut, warnings }), { reopening });
 }
 
 /** The member that initiates a replica set. */

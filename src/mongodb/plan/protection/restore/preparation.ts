@@ -4,21 +4,25 @@
  */
 
 import { equalValues } from '../../../../base/equal.ts';
+import { check } from '../../../../base/error.ts';
 import { hash } from '../../../../base/rng.ts';
 import { formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { RECOVERY_STAGES, type RecoveryReport } from '../../../../protocol/recovery.ts';
+import type { ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { IndexName } from '../../../../protocol/recovery.ts';
+import { type ClusterSeed, RECOVERY_STAGES, type RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import { memberHost, replicaSetName } from '../../core/topology.ts';
+import { groupsOf, isRouter, memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { jobsAtOnce, withMemoryRemedy } from './jobMemory.ts';
 import { nextEpoch } from './memberData.ts';
 import { newConfig } from './members.ts';
 import { wantedConfig } from './settings.ts';
+import { sourceSetOf } from './source.ts';
 import { withRestore } from './state.ts';
-import type { AcceptedRestore, Preparation, PreparingMember } from './types.ts';
+import type { AcceptedRestore, Preparation, PreparingMember, RestoreSource } from './types.ts';
 
 /** How long a silent agent is waited for, before and after another member is ready. */
 const SILENCE_LIMIT: Millis = 15 * MINUTE;
@@ -45,7 +49,56 @@ export const preparationOf = ({ restore }: State, uid: string): Preparation | un
 
 /** The agent has the member's config and is connected. Its mongod need not run. */
 export const canPrepare = ({ member, facts }: MemberView): boolean =>
-  facts !== null && member.activated !== null && member.stage !== 'removing' && !member.lost;
+  !isRouter(member) &&
+  facts !== null &&
+  member.activated !== null &&
+  member.stage !== 'removing' &&
+  !member.lost;
+
+/** The names of the replica sets that get data from the snapshot. */
+export const setsToPrepare = ({ desired }: PlannerInput, source: RestoreSource | null): readonly string[] =>
+  groupsOf(desired).flatMap((group) => (source && sourceSetOf(source, group) ? group.name : []));
+
+export const configsOf = ({ config, shards = [] }: Preparation): readonly ReplSetConfig[] => [
+  config,
+  ...shards,
+];
+
+/** The entries of each replica set. */
+const bySet = (
+  preparation: Preparation,
+  members = preparation.members,
+): readonly (readonly PreparingMember[])[] =>
+  configsOf(preparation).map(({ _id }) => members.filter(({ replicaSet = _id }) => replicaSet === _id));
+
+const isReady = ({ state }: PreparingMember): boolean => state === 'ready';
+
+/** Shards differ in size, so a member is compared only with those of its own replica set. */
+const firstReadyFor = (
+  { firstReadyAt, firstReadyIn }: Preparation,
+  { replicaSet }: PreparingMember,
+): Millis | undefined => (replicaSet === undefined ? firstReadyAt : firstReadyIn?.[replicaSet]);
+
+/** Undefined for a replica set. */
+export function clusterSeedOf(
+  { desired }: Pick<PlannerInput, 'desired'>,
+  { request: { source }, config, shards }: Preparation,
+): ClusterSeed | undefined {
+  if (shards === undefined || source === null) return undefined;
+  const addressOf = ({ _id, members }: ReplSetConfig): string =>
+    `${_id}/${members.flatMap(({ host, hidden }) => (hidden ? [] : host)).sort()}`;
+  return {
+    configServers: addressOf(config),
+    shards: shards.map((shard) => {
+      const group = groupsOf(desired).find(({ name }) => name === shard._id);
+      return {
+        from: (group && sourceSetOf(source, group)?.name) ?? '',
+        name: shard._id,
+        address: addressOf(shard),
+      };
+    }),
+  };
+}
 
 export const entryOf = (preparation: Preparation, member: MemberState): PreparingMember | undefined =>
   preparation.members.find(({ name, index }) => name === member.name && index === member.index);
@@ -65,26 +118,40 @@ export function turnLimit(views: readonly MemberView[], view: MemberView): numbe
 export function startPreparation(
   input: PlannerInput,
   request: AcceptedRestore,
-  views: readonly MemberView[],
+  candidates: readonly MemberView[],
   checkOnly = false,
 ): State {
   const epoch = nextEpoch(input);
-  const set = replicaSetName(input.desired);
-  const members = views.map(({ member }) => member);
-  const wanted = wantedConfig(input, input.state.restore?.active ?? request, set);
-  const config = newConfig(input, members, wanted, { seeded: true });
-  const id = [epoch, hash(request.uid), hash(input.state.uid)]
-    .map((part) => (part >>> 0).toString(16).padStart(8, '0'))
-    .join('');
+  const sets = setsToPrepare(input, request.source);
+  const views = candidates.filter(({ member }) => sets.includes(member.replicaSet));
+  const [config, ...shards] = sets.map((set, position): ReplSetConfig => {
+    const members = views.flatMap(({ member }) => (member.replicaSet === set ? member : []));
+    const wanted = wantedConfig(input, input.state.restore?.active ?? request, set);
+    const { settings, ...fields } = newConfig(input, members, wanted, { seeded: true });
+    const $oid = [epoch, hash(request.uid), hash(input.state.uid) + position]
+      .map((part) => (part >>> 0).toString(16).padStart(8, '0'))
+      .join('');
+    return { ...fields, _id: set, version: epoch, settings: { ...settings, replicaSetId: { $oid } } };
+  });
+  check(config !== undefined, 'restore', 'a snapshot has a replica set');
+  const sharded = shards.length > 0;
   const preparation: Preparation = {
     request,
     epoch,
     checkOnly,
-    config: { ...config, version: epoch, settings: { ...config.settings, replicaSetId: { $oid: id } } },
+    config,
+    ...(sharded && { shards }),
     startedAt: input.now,
     members: views.map((view) => {
-      const [{ name, index }, atOnce] = [view.member, turnLimit(views, view)];
-      return { name, index, state: 'working', attempts: 0, ...(atOnce !== undefined && { atOnce }) };
+      const [{ name, index, replicaSet }, atOnce] = [view.member, turnLimit(views, view)];
+      return {
+        name,
+        index,
+        ...(sharded && { replicaSet }),
+        state: 'working',
+        attempts: 0,
+        ...(atOnce !== undefined && { atOnce }),
+      };
     }),
   };
   return withRestore(endPreparation(input.state), { preparation, reserved: preparedDirectory(preparation) });
@@ -104,7 +171,7 @@ function jobOf(
   const view = viewOf(input, entry);
   const retry = retryOf(input.state, 'prepareData', entry.name);
   const seen = { connected: view?.facts != null, report: reportOf(preparation, view), retry };
-  const limit = preparation.firstReadyAt === undefined ? SILENCE_LIMIT : SHORT_SILENCE_LIMIT;
+  const limit = firstReadyFor(preparation, entry) === undefined ? SILENCE_LIMIT : SHORT_SILENCE_LIMIT;
   return jobState(entry, seen, input.now, limit);
 }
 
@@ -131,7 +198,7 @@ function followMember(
 ): PreparingMember {
   if (entry.state === 'leftOut') return entry;
   const { now } = input;
-  const { startedAt, firstReadyAt } = preparation;
+  const [{ startedAt }, firstReadyAt] = [preparation, firstReadyFor(preparation, entry)];
   const { silentSince: _, position: __, ...known } = entry;
   const leftOut = (reason: string): PreparingMember => ({ ...known, state: 'leftOut', reason });
   const view = viewOf(input, entry);
@@ -169,8 +236,14 @@ function withEqualData(members: readonly PreparingMember[]): readonly PreparingM
   );
 }
 
-const isElectable = ({ config }: Preparation, { member }: MemberView): boolean =>
-  config.members.some(({ host, priority }) => host === memberHost(member) && priority > 0);
+/** A replica set of which none of these members can be elected. */
+const setWithoutPrimary = (preparation: Preparation, views: readonly MemberView[]): string | undefined =>
+  configsOf(preparation).find(
+    ({ members }) =>
+      !members.some(
+        ({ host, priority }) => priority > 0 && views.some(({ member }) => memberHost(member) === host),
+      ),
+  )?._id;
 
 const readyViews = (input: PlannerInput, preparation: Preparation): readonly MemberView[] =>
   preparation.members.flatMap((entry) => (entry.state === 'ready' && viewOf(input, entry)) || []);
@@ -178,23 +251,32 @@ const readyViews = (input: PlannerInput, preparation: Preparation): readonly Mem
 /** Updates the preparation from the agents' reports. */
 export function followPreparation(input: PlannerInput, before: Preparation): State {
   const followed = before.members.map((entry) => followMember(input, before, entry));
-  const anyReady = followed.some(({ state }) => state === 'ready');
-  const done = anyReady && (before.checkOnly || followed.every(({ state }) => state !== 'working'));
+  const sets = bySet(before, followed);
+  const done =
+    sets.every((members) => members.some(isReady)) &&
+    (before.checkOnly || followed.every(({ state }) => state !== 'working'));
   const { readyAt = input.now, ...rest } = before;
+  const readySets = followed.filter(isReady).flatMap(({ replicaSet }) => replicaSet ?? []);
   const preparation: Preparation = {
     ...rest,
-    members: done ? withEqualData(followed) : followed,
-    ...(anyReady && { firstReadyAt: before.firstReadyAt ?? input.now }),
+    members: done ? sets.flatMap(withEqualData) : followed,
+    ...(followed.some(isReady) && { firstReadyAt: before.firstReadyAt ?? input.now }),
+    ...(readySets.length > 0 && {
+      firstReadyIn: {
+        ...Object.fromEntries(readySets.map((set) => [set, input.now])),
+        ...before.firstReadyIn,
+      },
+    }),
     ...(done && { readyAt }),
   };
   const ready = readyViews(input, preparation);
   // Their replica set config could elect no primary, so they start again with one of their own.
-  if (done && !before.checkOnly && !ready.some((view) => isElectable(preparation, view)))
+  if (done && !before.checkOnly && setWithoutPrimary(preparation, ready) !== undefined)
     return startPreparation(input, before.request, ready);
   return equalValues(preparation, before) ? input.state : withRestore(input.state, { preparation });
 }
 
-const leftOutReasons = ({ members }: Preparation): readonly string[] =>
+const leftOutReasons = (members: readonly PreparingMember[]): readonly string[] =>
   [
     ...Map.groupBy(
       members.filter(({ state }) => state === 'leftOut'),
@@ -202,13 +284,14 @@ const leftOutReasons = ({ members }: Preparation): readonly string[] =>
     ),
   ].map(([reason, group]) => `${group.map(({ name }) => name).join(', ')}: ${reason}`);
 
-/** Null while any member may still succeed. One that is ready disproves a fault in the source. */
+/** Null while a member of each replica set may still succeed. One that is ready disproves a fault in its source. */
 export function preparationFailure(preparation: Preparation): string | null {
-  const { members } = preparation;
-  const hopeless =
-    members.every(({ state }) => state === 'leftOut') ||
-    (members.some(({ sourceFault }) => sourceFault) && !members.some(({ state }) => state === 'ready'));
-  return hopeless ? leftOutReasons(preparation).join('; ') : null;
+  const hopeless = bySet(preparation).filter(
+    (members) =>
+      members.every(({ state }) => state === 'leftOut') ||
+      (members.some(({ sourceFault }) => sourceFault) && !members.some(isReady)),
+  );
+  return hopeless.length > 0 ? leftOutReasons(hopeless.flat()).join('; ') : null;
 }
 
 /** The members that can open the prepared data now. */
@@ -221,10 +304,19 @@ export const preparedMembers = (input: PlannerInput, preparation: Preparation): 
 export function preparationPending(input: PlannerInput, preparation: Preparation | undefined): string | null {
   if (preparation?.readyAt === undefined)
     return `the members are ${preparation?.checkOnly ? 'checking the snapshot' : 'preparing the data'}`;
-  return preparation.checkOnly ||
-    preparedMembers(input, preparation).some((view) => isElectable(preparation, view))
+  const set = preparation.checkOnly
+    ? undefined
+    : setWithoutPrimary(preparation, preparedMembers(input, preparation));
+  return set === undefined
     ? null
-    : 'no electable member with the prepared data is reachable';
+    : `no electable member${preparation.shards ? ` of ${set}` : ''} with the prepared data is reachable`;
+}
+
+export function unfinishedIndexesOf(input: PlannerInput, preparation: Preparation): readonly IndexName[] {
+  const all = readyViews(input, preparation).flatMap(
+    (view) => reportOf(preparation, view)?.unfinishedIndexes ?? [],
+  );
+  return all.filter((index, i) => all.findIndex((other) => equalValues(other, index)) === i);
 }
 
 /** For the result of the restore. */
@@ -234,6 +326,7 @@ export function preparationWarnings(input: PlannerInput, preparation: Preparatio
   );
   const prepared = preparedMembers(input, preparation);
   const others = input.all
+    .filter(({ member }) => configsOf(preparation).some(({ _id }) => _id === member.replicaSet))
     .filter((view) => view.member.stage !== 'removing' && !prepared.includes(view))
     .map(({ member }) => {
       const { reason = 'it was unavailable or had too little disk space or memory' } =

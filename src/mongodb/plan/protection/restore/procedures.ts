@@ -1,4 +1,5 @@
 /** The order of the stages for each method of restoring. `stages.ts` defines what a stage does. */
+
 import { lacks, supports } from '../../../../protocol/features.ts';
 import { damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
@@ -6,6 +7,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
 import { hasPrimaries } from './members.ts';
+import { reportedBalancer } from './settings.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
 
 /** Evaluated when the stage before has ended. */
@@ -243,17 +245,36 @@ const PHYSICAL: Procedure = {
   cleanup: [...when(isKnown, ...REVOKE_ACCESS), ...AFTER_PBM],
 };
 
+/** The AutoMerger follows the balancer unless it was set. */
+const hasOtherBalancer: Condition = ({ balancer }, input) => {
+  const now = reportedBalancer(input);
+  return (
+    now === undefined ||
+    now.enabled !== balancer?.enabled ||
+    (now.autoMerge ?? now.enabled) !== (balancer.autoMerge ?? balancer.enabled)
+  );
+};
+
 /** The members normally prepare and compare the data before the restore begins. `reopenSet` resets the users. */
 const SNAPSHOT: Procedure = {
   load: [
     ...SAFETY_BACKUP,
     ...SAVE_OPLOG,
+    ...when(isSharded, 'stopRouters'),
     ...when(({ before }) => before !== 'prepare', 'switchData', 'loadSnapshot'),
     'openSnapshot',
   ],
   access: [],
-  check: SETTINGS_AND_CHECK,
-  cleanup: [...UNBLOCK_WRITES, ...REAPPLY_USERS],
+  check: [
+    ...when(canCheck, 'restoreSettings'),
+    ...when(({ unfinishedIndexes }) => unfinishedIndexes !== undefined, 'dropIndexes'),
+    ...CHECK_RESULT,
+  ],
+  cleanup: [
+    ...UNBLOCK_WRITES,
+    ...when(isSharded, ...when(hasCompleteData, ...when(hasOtherBalancer, 'resumeBalancer'))),
+    ...REAPPLY_USERS,
+  ],
 };
 
 /** An undo or a rollback to data directories that were set aside. */

@@ -33,6 +33,7 @@ import {
   preparationPending,
   preparationWarnings,
   startPreparation,
+  unfinishedIndexesOf,
 } from './preparation.ts';
 import {
   followsOutcome,
@@ -45,7 +46,7 @@ import {
   wantsCheck,
 } from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
-import { settingsNotes } from './settings.ts';
+import { keptBalancer, settingsNotes } from './settings.ts';
 import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
@@ -103,8 +104,10 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     return finish(state, restore, { state: 'Failed', message: DELETED, at: now });
   if (desired.paused)
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
-  if (restore.stage === 'verifyBackup' && !includesStage(stagesOf(restore), restore.stage))
-    return nextStage(input, restore);
+  if (restore.stage === 'verifyBackup' && !includesStage(stagesOf(restore), restore.stage)) {
+    const readsBalancer = desired.sharded !== null && restore.source?.snapshot !== undefined;
+    return nextStage(input, readsBalancer ? { ...restore, balancer: keptBalancer(input, restore) } : restore);
+  }
   const failure = snapshotFailure(input, restore);
   if (failure !== null) return fail(input, restore, failure, false);
   const moved =
@@ -202,7 +205,7 @@ const withWarning = (restore: ActiveRestore, warning: string | null): ActiveRest
 function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknown: boolean): State {
   const { stage, touched, failure } = restore;
   const problem = `could not ${STAGES[stage].description}: ${cause}`;
-  const checking = stage === 'restoreSettings' || stage === 'checkResult';
+  const checking = stage === 'restoreSettings' || stage === 'dropIndexes' || stage === 'checkResult';
   if (STAGES[stage].optional || (checking && !wantsCheck(restore)))
     return nextStage(input, withWarning(restore, problem));
   // A rollback would lose the writes that applications have made since the snapshot's data was opened.
@@ -325,7 +328,11 @@ function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage)
       const preparation = preparationOf(state, restore.uid);
       const found = preparation === undefined ? [] : preparationWarnings(input, preparation);
       const warnings = [...(state.restore?.active?.warnings ?? []), ...found];
-      return withActive(switchData(input, restore, preparation), { warnings });
+      const unfinishedIndexes = preparation === undefined ? [] : unfinishedIndexesOf(input, preparation);
+      return withActive(switchData(input, restore, preparation), {
+        warnings,
+        ...(unfinishedIndexes.length > 0 && { unfinishedIndexes }),
+      });
     }
     case 'initiateSets': {
       const late = participants(input, restore).filter((view) => !hasStarted(input, view));

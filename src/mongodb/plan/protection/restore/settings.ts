@@ -17,11 +17,12 @@ import {
 import { ADOPTED_PREFIX, systemPrefix } from '../../core/activity/adoption.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
+import { BALANCER_PROPAGATION } from '../../core/limits.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { type Group, groupsOf, memberHost, wantedMember } from '../../core/topology.ts';
 import type { DesiredMember } from '../../core/types.ts';
 import { replicaSetMapping } from './checks.ts';
-import type { ActiveRestore, RestoreSource } from './types.ts';
+import type { ActiveRestore, BalancerSetting, RestoreSource } from './types.ts';
 
 export type SettingsInput = Pick<PlannerInput, 'state' | 'desired' | 'all'>;
 
@@ -223,6 +224,26 @@ function userNotes(input: SettingsInput, source: RestoreSource): readonly string
 export const stopsBalancer = ({ state }: SettingsInput, { source }: Pick<Request, 'source'>): boolean =>
   awaitsClone(state) && source?.settings?.balancer === false;
 
+/** Undefined if no router reports it. */
+export function reportedBalancer({ all }: SettingsInput): BalancerSetting | undefined {
+  const router = all.find(({ database }) => database?.router?.balancer != null)?.database?.router;
+  return (
+    router && {
+      enabled: router.balancer === 'full',
+      ...(router.autoMerge !== undefined && { autoMerge: router.autoMerge }),
+    }
+  );
+}
+
+/** The state that the balancer gets after a snapshot, whose data may be from a moment at which Belay or PBM had stopped it. */
+export function keptBalancer(input: PlannerInput, request: Pick<Request, 'source'>): BalancerSetting {
+  const { restore, balancerSet } = input.state;
+  if (restore?.hold?.balancer !== undefined) return restore.hold.balancer;
+  if (stopsBalancer(input, request)) return { enabled: false };
+  const recent = balancerSet !== undefined && input.now - balancerSet.at < BALANCER_PROPAGATION;
+  return (recent ? undefined : reportedBalancer(input)) ?? { enabled: balancerSet?.on ?? true };
+}
+
 function balancerNotes(
   input: SettingsInput,
   { source }: Request,
@@ -247,11 +268,10 @@ export function settingsNotes(
       `backup ${source.name} has no record of its settings, so its ${logical ? 'cluster parameters, ' : ''}replica set settings and server options are not restored`,
       ...concernNotes(input, restore),
     ];
-  const router = input.all.find(({ database }) => database?.router?.balancer != null)?.database?.router;
   return [
     ...dataGroups(input).flatMap((group) => replicaSetNotes(input, restore, group)),
     ...concernNotes(input, restore),
-    ...balancerNotes(input, restore, balancer?.enabled ?? (router && router.balancer === 'full')),
+    ...balancerNotes(input, restore, (balancer ?? reportedBalancer(input))?.enabled),
     ...userNotes(input, source),
   ];
 }

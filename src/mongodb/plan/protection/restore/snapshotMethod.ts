@@ -16,15 +16,18 @@ import {
   memoryShortage,
   neighbours,
 } from './jobMemory.ts';
-import { canPrepare, preparationOf, turnLimit } from './preparation.ts';
+import { canPrepare, preparationOf, setsToPrepare, turnLimit } from './preparation.ts';
+import { filesBytesOf, sourceSetOf } from './source.ts';
 import type { RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
 /** The journal and the replayed oplog, and what the running member needs in the meantime. */
 const SPACE_MARGIN: Bytes = 700 * MIB;
 
 /** For all members on this member's host. */
-const spaceNeeded = (input: PlannerInput, view: MemberView, { snapshot }: RestoreSource): Bytes =>
-  neighbours(input, view).length * ((snapshot?.filesBytes ?? 0) + SPACE_MARGIN);
+const spaceNeeded = (input: PlannerInput, view: MemberView, source: RestoreSource): Bytes =>
+  neighbours(input, view)
+    .flatMap(({ member }) => sourceSetOf(source, member) ?? [])
+    .reduce((sum, set) => sum + filesBytesOf(source, set) + SPACE_MARGIN, 0);
 
 const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
@@ -34,8 +37,11 @@ interface Load extends Pick<RestoreRequest, 'time'> {
 
 const memoryNeeded = ({ time }: Load): Bytes => (time === null ? JOB_MEMORY.withoutReplay : JOB_MEMORY.small);
 
+const ableMembers = ({ all }: PlannerInput, { source }: Load): readonly MemberView[] =>
+  all.filter((view) => canPrepare(view) && sourceSetOf(source, view.member) !== undefined);
+
 export const membersWithRoom = (input: PlannerInput, load: Load): readonly MemberView[] =>
-  input.all.filter((view) => canPrepare(view) && shortageOf(input, view, load) === null);
+  ableMembers(input, load).filter((view) => shortageOf(input, view, load) === null);
 
 interface Shortage {
   readonly problem: string;
@@ -76,7 +82,7 @@ function shortageAlone(input: PlannerInput, view: MemberView, load: Load): Short
 /** For the plan: how a lack of disk space or memory changes the preparation. */
 export function preparationNotes(input: PlannerInput, load: Load, checkOnly: boolean): readonly string[] {
   const roomy = membersWithRoom(input, load);
-  const notes = input.all.filter(canPrepare).flatMap((view) => {
+  const notes = ableMembers(input, load).flatMap((view) => {
     const { name, host } = view.member;
     const shortage = shortageOf(input, view, load);
     if (shortage !== null)
@@ -100,7 +106,8 @@ export function snapshotMethod(
   noBackup: string | null,
 ): Result<RestoreMethod, RestoreProblem> {
   const { state, all } = input;
-  const outdated = all.find(({ facts }) => lacks(facts, 'recoveryJobs'))?.member;
+  const feature = input.desired.sharded === null ? 'recoveryJobs' : 'shardedSnapshots';
+  const outdated = all.find(({ facts }) => lacks(facts, feature))?.member;
   if (outdated !== undefined)
     return err({
       field: 'backup',
@@ -117,12 +124,23 @@ export function snapshotMethod(
     });
   const keeps = previousData === 'Backup' ? 'backup' : awaitsClone(state) ? 'nothing' : 'directories';
   const load = { source, time };
-  const able = all.filter(canPrepare);
+  const sets = setsToPrepare(input, source).map((name) =>
+    ableMembers(input, load).filter(({ member }) => member.replicaSet === name),
+  );
   const roomy = membersWithRoom(input, load);
-  const [shortage] = able.flatMap((view) => shortageOf(input, view, load) ?? []);
-  if (shortage === undefined || roomy.length >= majority(able.length))
-    return ok({ switches: true, keeps, before: able.length === 0 ? 'nothing' : 'prepare' });
-  const remaining = able.map((view) => shortageAlone(input, view, load));
+  const cramped = sets.filter(
+    (able) => able.filter((view) => roomy.includes(view)).length < majority(able.length),
+  );
+  const [shortage] = cramped.flat().flatMap((view) => shortageOf(input, view, load) ?? []);
+  const needsNewMembers = sets.some((able) => able.length === 0);
+  if (shortage === undefined)
+    return ok({ switches: true, keeps, before: needsNewMembers ? 'nothing' : 'prepare' });
+  if (input.desired.sharded !== null)
+    return err({
+      field: 'backup',
+      message: `${shortage.problem}; ${shortage.remedy}, or clone the snapshot`,
+    });
+  const remaining = cramped.flat().map((view) => shortageAlone(input, view, load));
   const [lasting] = remaining;
   if (lasting && !remaining.includes(null))
     return err({

@@ -1,6 +1,21 @@
 import { belay } from '../../../../base/commandLine.ts';
+import type { Bytes } from '../../../../base/units.ts';
+import type { ComponentKey } from '../../core/topology.ts';
 import type { BackupRequest } from '../backup/types.ts';
-import type { RestoreRequest } from './types.ts';
+import type { RestoreRequest, RestoreSource } from './types.ts';
+
+export type SourceSet = RestoreSource['replicaSets'][number];
+
+/** The replica set whose data a member or group gets. A router has none, and neither has a shard that the source lacked. */
+export const sourceSetOf = (
+  { replicaSets }: RestoreSource,
+  { role, shardIndex = null }: ComponentKey,
+): SourceSet | undefined =>
+  role === 'router' ? undefined : replicaSets.find((set) => set.shardIndex === shardIndex);
+
+/** The size of its files in a snapshot. */
+export const filesBytesOf = ({ snapshot }: RestoreSource, { part }: SourceSet): Bytes =>
+  (part ?? snapshot)?.filesBytes ?? 0;
 
 /** A Backup as the source of a restore. */
 export function sourceOf(
@@ -26,6 +41,10 @@ export function sourceOf(
     (backup.spec.type === 'snapshot' && !snapshot)
   )
     return { unavailable: `the status of ${title} does not say where its files are` };
+  const partOf = (set: string): Pick<SourceSet, 'part'> => {
+    const part = snapshot?.parts?.find(({ replicaSet }) => replicaSet === set);
+    return part ? { part: { id: part.id, filesBytes: part.restoredBytes, oplog: part.oplogId } } : {};
+  };
   return {
     namespace,
     name,
@@ -39,6 +58,7 @@ export function sourceOf(
       name: set.name,
       shardIndex: set.shardIndex ?? null,
       ...(set.fileLayout && { fileLayout: set.fileLayout }),
+      ...partOf(set.name),
     })),
     version: status.mongodbVersion ?? 'unknown',
     fcv: status.featureCompatibilityVersion ?? 'unknown',

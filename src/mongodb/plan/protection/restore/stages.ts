@@ -252,7 +252,9 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'stop the routers',
     limit: 5 * MINUTE,
     tasks: (input) => provisionedRouters(input).map((via) => ({ target: via.member.name, via })),
-    awaits: (input) => {
+    awaits: (input, { source }) => {
+      // They quiesce while the members switch, and cannot log in to the members afterwards.
+      if (source?.snapshot !== undefined) return null;
       const running = provisionedRouters(input).find((view) => !hasEnded(view));
       return running === undefined ? null : `${running.member.name} has not stopped`;
     },
@@ -287,6 +289,11 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: "set the backup's settings",
     limit: 5 * MINUTE,
     tasks: onPrimariesAndRouter,
+  },
+  dropIndexes: {
+    description: 'drop the indexes that only some shards had finished',
+    limit: 5 * MINUTE,
+    tasks: onEndpoint,
   },
   checkResult: {
     description: 'check the result',

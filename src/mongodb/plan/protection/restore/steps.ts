@@ -156,6 +156,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   resetUsers: { ...TASK, onSuccess: (state, step) => withUsersReset(complete(state, step), step.target) },
   announcePrimary: TASK,
   restoreSettings: REPORTING_TASK,
+  dropIndexes: TASK,
   checkResult: REPORTING_TASK,
   revokeAccess: TASK,
   unblockWrites: TASK,

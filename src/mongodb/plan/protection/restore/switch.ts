@@ -19,7 +19,7 @@ import { withDataKeptOn } from './keptRecovery.ts';
 import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberData.ts';
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
-import { endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
+import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
 import { configSettings, reportedConcerns } from './settings.ts';
 import { withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
@@ -43,7 +43,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
   state = cancelOperations(settleMembers({ ...input, state }, target === undefined), restore, input);
   const hold = state.restore?.hold;
   const hosts = state.members.filter((member) => !prepared || keptMember(target, member)).map(memberHost);
-  const listed = (prepared?.config ?? target)?.members ?? [];
+  const listed = prepared ? configsOf(prepared).flatMap(({ members }) => members) : (target?.members ?? []);
   const gone = listed.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host));
   const settings = restore.settings ?? configSettings(input);
   const defaultConcerns = restore.defaultConcerns ?? reportedConcerns(input);
@@ -51,7 +51,8 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
     withActive(endPreparation(state), {
       touched: true,
       blocked: false,
-      routersStopped: false,
+      // No client may write to one shard while another can still fail to open a snapshot's data.
+      routersStopped: restore.routersStopped === true && source?.snapshot !== undefined,
       leftOut: [],
       settings,
       defaultConcerns,
@@ -108,7 +109,9 @@ const describeData = (input: PlannerInput): KeptDirectories => ({
 const describePrepared = (input: PlannerInput, preparation: Preparation, epoch: number): KeptDirectories => ({
   generation: epoch,
   available: true,
-  replicaSets: input.state.replicaSets.map((set) => switchedSet(set, undefined)),
+  replicaSets: input.state.replicaSets
+    .filter(({ name }) => configsOf(preparation).some(({ _id }) => _id === name))
+    .map((set) => ({ ...switchedSet(set, undefined), registered: set.role === 'shardServer' })),
   users: [],
   members: preparedMembers(input, preparation).map(({ member }) => ({
     name: member.name,

@@ -4,6 +4,7 @@ import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { ClusterSettings, DatabaseSettings } from '../../../../protocol/databaseSettings.ts';
 import type { ExpiryGoal } from '../../../../protocol/expiry.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
+import type { IndexName } from '../../../../protocol/recovery.ts';
 import type { AppliedUser } from '../../changes/users/types.ts';
 import type { JobRecord } from '../../core/jobRecord.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
@@ -24,6 +25,8 @@ export interface RestoreSource {
     readonly name: string;
     readonly shardIndex: number | null;
     readonly fileLayout?: Readonly<Record<string, string>>;
+    /** Its share of a sharded cluster's snapshot, with restic's id of its oplog. */
+    readonly part?: { readonly id: string; readonly filesBytes: Bytes; readonly oplog: string };
   }[];
   readonly version: string;
   readonly fcv: string;
@@ -83,6 +86,8 @@ export interface AcceptedRestore extends RestoreRequest, RestoreMethod {
 export interface PreparingMember extends JobRecord {
   readonly name: string;
   readonly index: number;
+  /** Only in a sharded cluster. */
+  readonly replicaSet?: string;
   readonly state: 'working' | 'ready' | 'leftOut';
   /** Why it is left out. */
   readonly reason?: string;
@@ -101,13 +106,18 @@ export interface Preparation {
   readonly request: AcceptedRestore;
   /** Reserved for the switch. It is the first term and config version of the prepared replica set. */
   readonly epoch: number;
+  /** Of the replica set, or of the config servers. */
   readonly config: ReplSetConfig;
+  /** Those of the shards that the snapshot has. */
+  readonly shards?: readonly ReplSetConfig[];
   /** The snapshot is only read. */
   readonly checkOnly: boolean;
   readonly members: readonly PreparingMember[];
   readonly startedAt: Millis;
   readonly firstReadyAt?: Millis;
-  /** Since when a member is ready and none is still working. */
+  /** The same for each replica set of a sharded cluster. */
+  readonly firstReadyIn?: Readonly<Record<string, Millis>>;
+  /** Since when each replica set has a member that is ready, and none is still working. */
   readonly readyAt?: Millis;
 }
 
@@ -178,6 +188,7 @@ export type RestoreStage =
   | 'resetUsers'
   | 'announcePrimary'
   | 'restoreSettings'
+  | 'dropIndexes'
   | 'checkResult'
   | 'revokeAccess'
   | 'unblockWrites'
@@ -229,6 +240,8 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly restoredSettings?: ClusterSettings | undefined;
   /** Why the check of a snapshot failed after applications could write to its data, so that it is not rolled back. */
   readonly unverified?: string;
+  /** Those that a shard was still building at the target time. Other shards may have finished them. */
+  readonly unfinishedIndexes?: readonly IndexName[];
   /** Appended to the message of the result. */
   readonly warnings?: readonly string[];
   /** Present during the rollback, which runs the stages again with the kept data as their source. */

@@ -1,0 +1,185 @@
+/** A sharded cluster's snapshot on S3, taken under transfers and migrations. The tests build on each other. */
+
+import { createServer } from 'node:net';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { openStorage } from '../../../src/backup/storage/run.ts';
+import { secret } from '../../../src/base/secret.ts';
+import { objectPath } from '../../../src/cli/connection/client.ts';
+import type { Backup } from '../../../src/model/index.ts';
+import { applyS3Storage, Backups } from '../../support/backups.ts';
+import {
+  type Books,
+  bankSpec,
+  divideShards,
+  inspectBank,
+  nextSecond,
+  openBank,
+  readBooks,
+  soundBank,
+  TOTAL,
+  underTransfers,
+} from '../../support/bank.ts';
+import { untilSaved } from '../../support/comparison/restores.ts';
+import { Database } from '../../support/database.ts';
+import { pbmEnvironment } from '../../support/pbm.ts';
+import { clone, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { startS3, type TestS3 } from '../../support/s3.ts';
+import { nextBackup, snapshotPolicy } from '../../support/snapshotRestores.ts';
+import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { Stack } from '../../support/stack.ts';
+
+let s3: TestS3;
+let stack: Stack;
+let db: Database;
+let backup: string;
+let [busy, divided] = ['', ''];
+let books: Readonly<Record<'snapshot' | 'busy' | 'divided' | 'latest', Books>>;
+
+async function install(): Promise<void> {
+  stack = await Stack.start({ env: await pbmEnvironment() });
+  stack.patience *= 2;
+  await applyS3Storage(stack, s3, 's3', ENCRYPTION);
+  await applyPassword(stack);
+}
+
+beforeAll(async () => {
+  s3 = await startS3();
+  await install();
+  db = await Database.create(stack, 'bank', bankSpec(1));
+  await openBank(db);
+  await underTransfers(db, async () => {
+    await db.apply(snapshotPolicy('s3', true, '10s'));
+    backup = await nextBackup(db);
+    await nextSecond();
+    busy = await nextSecond();
+  });
+  divided = await divideShards(db);
+  const { restoreTo } = await new Backups(db).finished(backup);
+  books = {
+    snapshot: await readBooks(db, restoreTo),
+    busy: await readBooks(db, busy),
+    divided: await readBooks(db, divided),
+    latest: await readBooks(db),
+  };
+  await untilSaved(db, backup, divided);
+});
+afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
+
+test('the snapshot covers every replica set (core)', async () => {
+  const { snapshot, rangeEndReason } = await new Backups(db).finished(backup);
+  expect(snapshot?.parts?.map(({ replicaSet }) => replicaSet)).toEqual(['bank-cfg', 'bank-s0', 'bank-s1']);
+  expect(rangeEndReason).toBeUndefined();
+  expect((await db.status()).connectionString).toContain('tls=true');
+  expect(Object.values(books).map(({ total }) => total)).toEqual([TOTAL, TOTAL, TOTAL, TOTAL]);
+});
+
+test("a restore is exact between two shards' commits, between their index commits and inside a migration (core)", async () => {
+  await restore(db, 'divided', { backup, pointInTime: divided });
+  expect(await readBooks(db)).toEqual(books.divided);
+  expect((await untilRestore(stack, 'divided')).message).toMatch(
+    /^[^;]*; [^;]*; warning: index tags_1 of bank.indexed was still being built, and is not restored$/,
+  );
+  expect(await inspectBank(db)).toEqual(soundBank(db));
+});
+
+test('an undo returns every shard to its previous data', async () => {
+  await restore(db, 'undo', { undo: 'divided' });
+  expect(await readBooks(db)).toEqual(books.latest);
+});
+
+test('a collection is restored under another name, with its shard key and without orphans', async () => {
+  for (const name of ['moving', 'accounts', 'ledger']) {
+    await restore(db, name, {
+      backup,
+      pointInTime: divided,
+      namespaces: [`bank.${name}`],
+      restoreAs: `bank.old-${name}`,
+    });
+    await db.withClient(async (client) => {
+      expect(await client.db('bank').collection(`old-${name}`).find().sort({ _id: 1 }).toArray()).toEqual(
+        books.divided.documents[name],
+      );
+      const entry = await client
+        .db('config')
+        .collection<{ _id: string; key: unknown }>('collections')
+        .findOne({ _id: `bank.old-${name}` });
+      expect(entry?.key).toEqual(name === 'ledger' ? undefined : { _id: 1 });
+    }, 'backup');
+  }
+  expect(await readBooks(db)).toEqual(books.latest);
+});
+
+test('a restore that fails on one shard leaves the cluster running on its data', async () => {
+  const { prefix = '', snapshot } = await new Backups(db).finished(backup);
+  const { bucket, endpointUrl, caPem } = s3;
+  const credentials = { accessKeyId: secret(s3.accessKeyId), secretAccessKey: secret(s3.secretAccessKey) };
+  const files = await openStorage(
+    {
+      type: 's3',
+      bucket,
+      endpointUrl,
+      caPem,
+      prefix,
+      credentials,
+      region: 'us-east-1',
+      forcePathStyle: true,
+    },
+    new AbortController().signal,
+  );
+  const key = `restic/snapshots/${snapshot?.parts?.at(-1)?.oplogId}`;
+  const [content, processes] = [await files.read(key), stack.mongods()];
+  await files.write(key, Buffer.alloc(content!.length, 1));
+  await stack.apply(restoreDocument(db, 'damaged', { backup }));
+  const status = await untilRestore(stack, 'damaged');
+  await files.write(key, content!);
+  files.close?.();
+  expect(status).toMatchObject({
+    state: 'Failed',
+    message: expect.stringMatching(/on bank-s1-0: .*no data was changed/),
+  });
+  expect(processes).toEqual(expect.arrayContaining((await db.members()).map((member) => db.pidOf(member))));
+  expect(await readBooks(db)).toEqual(books.latest);
+});
+
+test("without a time, all shards have the snapshot's time", async () => {
+  await restore(db, 'plain', { backup });
+  expect(await readBooks(db)).toEqual(books.snapshot);
+  expect(await inspectBank(db)).toEqual(soundBank(db));
+});
+
+test("a new installation clones it from the bucket alone, and never connects to the source's ports", async () => {
+  const ports = (await db.members()).map(({ port }) => port);
+  const { pbmName } = await new Backups(db).finished(backup);
+  await stack.stop();
+  let connections = 0;
+  const listeners = ports.map((port) =>
+    createServer((socket) => {
+      connections++;
+      socket.destroy();
+    }).listen(port, '127.0.0.1'),
+  );
+  try {
+    await install();
+    await stack.until(
+      async () => (await stack.belay(['backup', 'import', 's3'])).code === 0,
+      'the backups are imported',
+    );
+    const { items } = await stack.server.api.get<{ items: Backup[] }>(objectPath('backups', 'default'));
+    const imported = items.find(({ status }) => status?.pbmName === pbmName)?.metadata.name;
+    for (const [name, time] of [
+      ['divided', divided],
+      ['busy', busy],
+    ] as const) {
+      const copy = await clone(stack, name, {
+        ...bankSpec(1),
+        dataSource: { backup: imported, pointInTime: time },
+      });
+      expect(await readBooks(copy)).toEqual(books[name]);
+      expect(await inspectBank(copy)).toEqual(soundBank(copy));
+      await stack.run('delete', 'mongodb', name, '--yes');
+    }
+    expect(connections).toBe(0);
+  } finally {
+    for (const listener of listeners) listener.close();
+  }
+});
