@@ -76,7 +76,10 @@ test.each<[string, (restic: number, member: string) => unknown]>([
   await db.ready();
   const before = await readBooks(db);
   await backups.request(name, SNAPSHOT);
-  await backups.untilSummary(({ member }) => member?.startsWith('bank-s') === true);
+  // The base backup that follows the restore may run first.
+  await backups.untilSummary(
+    ({ running, member }) => running === name && member?.startsWith('bank-s') === true,
+  );
   const restic = await suspendRestic(stack, LOCKED_PASS);
   const member = /--host=(\S+)/.exec(commandOf(restic).join(' '))?.[1] ?? '';
   await fault(restic, member);
