@@ -219,9 +219,9 @@ export function hostRecovery(input: PlannerInput, member: MemberState): readonly
   if (capabilitiesOf(input.desired).schedulesMembers)
     return [startAgent(input, host, name), ...memberRecovery(input, name), ...lostPod(input, member, host)];
   const start = startAgent(input, host, name);
-  // Giving up a host restores no majority, so that choice can wait until the survivors have a primary.
+  // During an adoption, giving up a host can wait until the survivors have a primary.
   const needsMajority = setRecovery(input, member.replicaSet).some(
-    ({ action }) => action === 'ForceReconfig' || action === 'ForceReconfigManually',
+    ({ action }) => action === 'ForceReconfigManually',
   );
   if (needsMajority || peerInContact(input, member) !== undefined) return [start];
   return [
