@@ -40,6 +40,8 @@ export class SlowEntries {
     if (numberAt(entry, 'id') !== SLOW_QUERY || millis === undefined || type === 'none') return null;
     // PBM restores under the name of the library that it uses.
     if (OWN_APP.test(app) || app === 'mongorestore') return null;
+    // The primary repeats a sample of its reads on the secondaries, to warm their caches.
+    if (mapAt(attr, 'command')['mirrored'] === true) return null;
 
     const source = 'originatingCommand' in attr ? 'originatingCommand' : 'command';
     const command = mapAt(attr, source);

@@ -36,6 +36,12 @@ function scratchLog(): string {
   return join(folder, 'mongod.log');
 }
 
+test('a mirrored read is not counted as an execution', () => {
+  const entries = new SlowEntries();
+  expect(entries.parse(line(NOW, { command: find({ a: 1 }, { mirrored: true }) }), 0)).toBeNull();
+  expect(entries.parse(line(NOW), 0)).not.toBeNull();
+});
+
 test('no value, and no key of a literal document, is part of a shape', () => {
   const { literal } = fc.letrec((tie) => ({
     literal: fc.oneof(
