@@ -66,7 +66,7 @@ test.each([
   ['primary secondary silent', 'StartAgent DeclareHostLost'],
   ['secondary wiped corrupt', 'ForceReconfig'],
   ['secondary lost lost', 'ForceReconfig'],
-  ['secondary wiped silent', 'StartAgent ForceReconfig'],
+  ['secondary wiped silent', 'StartAgent DeclareHostLost ForceReconfig'],
   ['secondary wiped full', 'FreeDisk'],
   ['secondary wiped restarting', ''],
   ['stale wiped lost', 'RestoreBackup'],
