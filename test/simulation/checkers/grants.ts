@@ -18,6 +18,8 @@ export const grants: Checker = (ctx) => ({
           'S13',
           `${plane.name} sends ${step.kind} in ${name} without a grant for ${without.member}`,
         );
+      // A switchover forces its lock while another member is down, because the former primary keeps voting.
+      if (step.kind === 'switchover') return perform(step, subject, context);
       // A member without a process may be repaired whatever other locks are held.
       const running = down.filter(({ member }) =>
         membersOf(sim, uid).some(({ record, mongod }) => record.owner?.member === member && mongod !== null),

@@ -4,6 +4,7 @@ import { formatMoment } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
 import { manual } from '../../../../model/remedy.ts';
 import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
+import { brief } from '../../core/brief.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
@@ -239,7 +240,10 @@ function snapshotObstacle(input: PlannerInput): Obstacle | null {
   const stuck = stuckSnapshot(input);
   if (stuck === null || input.now - stuck.backup.createdAt < SNAPSHOT_PATIENCE) return null;
   if (timeOf(goodBackups(input).at(-1)?.status.startedAt) > stuck.backup.createdAt) return null;
-  return { reason: 'SnapshotWaiting', message: `snapshot ${stuck.backup.name} cannot start: ${stuck.why}` };
+  return {
+    reason: 'SnapshotWaiting',
+    message: brief(`snapshot ${stuck.backup.name} cannot start: ${stuck.why}`),
+  };
 }
 
 function policyObstacle(input: PlannerInput): Notice | null {
