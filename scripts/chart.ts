@@ -212,7 +212,11 @@ function definition({
       ...structural(toJson(spec.describe('The desired state.')), native?.properties?.['spec']),
       'x-kubernetes-validations': rules,
     },
-    status: status && structural(toJson(status.describe('The state that the operator last observed.'))),
+    status: status && {
+      ...structural(toJson(status.describe('The state that the operator last observed.'))),
+      // Flux and Helm take a resource without a status for ready.
+      default: { observedGeneration: -1 },
+    },
   };
   const shown = status ? { Phase: '.status.phase', ...columns } : {};
   const version = {

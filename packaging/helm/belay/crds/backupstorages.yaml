@@ -93,3 +93,4 @@ spec:
                   description: Risks, and fields that have no effect.
                   type: array
                   items: {type: string}
+              default: {observedGeneration: -1}

@@ -441,3 +441,4 @@ spec:
                   x-kubernetes-preserve-unknown-fields: true
                   properties:
                     state: {description: "Down: writes fail or stall. Interrupted: the same, as planned. Unknown: too few members report. Degraded: writes work despite a fault. Inactive: not created yet, suspended or being deleted.", type: string}
+              default: {observedGeneration: -1}

@@ -71,3 +71,4 @@ spec:
                   description: Risks, and fields that have no effect.
                   type: array
                   items: {type: string}
+              default: {observedGeneration: -1}
