@@ -22,7 +22,8 @@ export interface BenchResult {
 /** The exports of a benchmark file. */
 export interface Bench {
   readonly name: string;
-  run(): Promise<readonly BenchResult[]>;
+  /** A generator has each result printed as soon as it is known. */
+  run(): Promise<readonly BenchResult[]> | AsyncIterable<BenchResult>;
 }
 
 /** A measurement without a baseline. `below` is its target. */

@@ -24,7 +24,7 @@ async function main(names: readonly string[]): Promise<number> {
   for (const bench of all.filter(({ name }) => names.length === 0 || names.includes(name))) {
     say(`── ${bench.name}`);
     try {
-      for (const result of await bench.run()) {
+      for await (const result of await bench.run()) {
         print(result);
         if (result.ok === false) missed++;
       }

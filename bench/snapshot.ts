@@ -3,39 +3,27 @@
  * indexes, on a filesystem storage. A first round on a tenth of the data and oplog is the baseline for the outage and
  * the agent's memory. At the end Belay is stopped, and bare pbm backs up and restores the same members.
  */
-import { execFile, spawn } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
-import path from 'node:path';
-import { promisify } from 'node:util';
-import type { Collection } from 'mongodb';
 import { MIB, MINUTE, SECOND } from '../src/base/units.ts';
 import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
-import { killChild } from '../test/support/hosts.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
-import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
-import { resticProcesses } from '../test/support/snapshots.ts';
-import { kill, lineOf } from '../test/support/stack.ts';
 import { MajorityWriter } from '../test/support/writer.ts';
-import { type BenchResult, compared, load, measured, rssBytes, say, sleep, until } from './lib.ts';
+import { type BenchResult, compared, load, measured, rssBytes, sleep } from './lib.ts';
+import {
+  DOCUMENTS,
+  MEGABYTES,
+  MONGOD,
+  nextSecond,
+  note,
+  type Order,
+  Orders,
+  withPbm,
+} from './snapshot.part.ts';
 
 export const name = 'snapshot';
-
-const MEGABYTES = Number(process.env['BELAY_BENCH_MEGABYTES'] ?? 2048);
-const DOCUMENT_BYTES = 512;
-/** The rest of a document is its id, the indexed fields and BSON's framing. */
-const PAYLOAD_BYTES = DOCUMENT_BYTES - 88;
-const DOCUMENTS = (MEGABYTES * MIB) / DOCUMENT_BYTES;
-const BATCH = 8192;
-
-interface Order {
-  readonly _id: number;
-  readonly [field: string]: unknown;
-}
 
 interface Round {
   readonly first: BackupStatus;
@@ -50,58 +38,6 @@ interface Round {
   readonly steps: string;
 }
 
-class Orders {
-  count: number = 0;
-  readonly #collection: Collection<Order>;
-
-  constructor(collection: Collection<Order>) {
-    this.#collection = collection;
-  }
-
-  /** Building the indexes afterwards is faster than maintaining them. */
-  async fillTo(count: number): Promise<void> {
-    if (this.count > 0) await this.#collection.dropIndexes();
-    await this.append(count - this.count);
-    await this.#collection.createIndexes([
-      { key: { customer: 1 } },
-      { key: { code: 1 } },
-      { key: { at: 1 } },
-    ]);
-  }
-
-  async append(count: number): Promise<void> {
-    for (const end = this.count + Math.round(count); this.count < end; ) {
-      const length = Math.min(BATCH, end - this.count);
-      const bytes = randomBytes(length * PAYLOAD_BYTES);
-      const batch = Array.from({ length }, (_, i) => {
-        const payload = bytes.subarray(i * PAYLOAD_BYTES, (i + 1) * PAYLOAD_BYTES);
-        const [customer, code] = [randomInt(100_000), payload.toString('hex', 0, 8)];
-        return { _id: this.count + i, customer, code, at: new Date(), payload };
-      });
-      await this.#collection.insertMany(batch, { ordered: false });
-      this.count += length;
-    }
-  }
-
-  async updateEveryHundredth(): Promise<void> {
-    const ids = Array.from({ length: Math.floor(this.count / 100) }, (_, i) => i * 100);
-    await this.#collection.updateMany({ _id: { $in: ids } }, { $set: { customer: 0 } });
-  }
-
-  /** Deletes a document, and checks that `work` brings it back. */
-  async timeRestore(work: () => Promise<unknown>): Promise<number> {
-    await this.#collection.deleteOne({ _id: 0 });
-    const started = performance.now();
-    await work();
-    const millis = performance.now() - started;
-    const found = await this.#collection.countDocuments({}, { hint: '_id_' });
-    const indexes = (await this.#collection.indexes()).length;
-    if (found !== this.count || indexes !== 4)
-      throw new Error(`restored ${found} of ${this.count} documents and ${indexes} of 4 indexes`);
-    return millis;
-  }
-}
-
 export async function run(): Promise<readonly BenchResult[]> {
   const stack = await startWithPassword();
   stack.patience = 60 * MINUTE;
@@ -110,10 +46,7 @@ export async function run(): Promise<readonly BenchResult[]> {
       type: 'ReplicaSet',
       members: 3,
       version: MONGODB_8,
-      additionalMongodConfig: {
-        storage: { wiredTiger: { engineConfig: { cacheSizeGB: 0.5 } } },
-        replication: { oplogSizeMB: 990 },
-      },
+      ...MONGOD,
       ...snapshotPolicy('disk', false),
     });
     return await database.withClient(async (client) => {
@@ -122,22 +55,19 @@ export async function run(): Promise<readonly BenchResult[]> {
       await nextBackup(database, small.requestedAt);
       await database.change(snapshotPolicy('disk', false));
       const large = await round(database, orders, 'large', DOCUMENTS);
-      return results(small, large, await withPbm(database, orders));
+      return results(small, large, await withPbm(database, orders, (timeRestore) => timeRestore()));
     });
   } finally {
     await stack.stop();
   }
 }
 
-const nextSecond = (): number => Math.ceil(Date.now() / SECOND + 1) * SECOND;
-
 /** The oplog is not saved during the load. Turning that on takes the first snapshot. */
 async function round(database: Database, orders: Orders, title: string, documents: number): Promise<Round> {
   const { stack } = database;
   const backups = new Backups(database);
-  const note = (text: string): void => say(`${Math.round(performance.now() / SECOND)} s, ${title}: ${text}`);
   await orders.fillTo(documents);
-  note(`loaded ${orders.count} documents`);
+  note(`${title}: loaded ${orders.count} documents`);
   let peak = 0;
   const sampler = setInterval(() => {
     peak = Math.max(peak, rssBytes(stack.agents.get('local')?.pid ?? 0));
@@ -154,7 +84,7 @@ async function round(database: Database, orders: Orders, title: string, document
     await orders.updateEveryHundredth();
     const afterUpdates = nextSecond();
     const updated = title === 'large' ? await backups.take('updated', { type: 'snapshot' }) : null;
-    note('took the snapshots');
+    note(`${title}: took the snapshots`);
     const writer = await MajorityWriter.start(await stack.connect('big', 'big-app'), 50);
     await backups.until(backup, ({ restorableUntil = '' }) => Date.parse(restorableUntil) >= afterUpdates);
     const restoreTo = async (time: number): Promise<number> => {
@@ -166,14 +96,14 @@ async function round(database: Database, orders: Orders, title: string, document
     const millis = await restoreTo(beforeUpdates);
     await writer.proceeds();
     const { longestGapMillis: outage } = await writer.stop();
-    note(`restored in ${Math.round(millis)} ms with an outage of ${outage} ms`);
+    note(`${title}: restored in ${Math.round(millis)} ms with an outage of ${outage} ms`);
     const steps = (await database.journal()).flatMap(({ step, at }) =>
       at < started ? [] : `${step}@${at - started}`,
     );
     await backups.finished(await nextBackup(database, started));
     const requestedAt = Date.now();
     const replayed = await restoreTo(afterUpdates);
-    note(`restored with the updates in ${Math.round(replayed)} ms`);
+    note(`${title}: restored with the updates in ${Math.round(replayed)} ms`);
     return {
       first,
       appended,
@@ -187,64 +117,6 @@ async function round(database: Database, orders: Orders, title: string, document
     };
   } finally {
     clearInterval(sampler);
-  }
-}
-
-/** Stops Belay, and with it the snapshot that follows a restore. Returns the time of a logical restore. */
-async function withPbm(database: Database, orders: Orders): Promise<number> {
-  const { stack } = database;
-  const [members, admin, { connectionString, caPem }] = await Promise.all([
-    database.members(),
-    database.login(),
-    database.login('backup'),
-  ]);
-  await Promise.all([stack.server.process, ...stack.agents.values()].map(killChild));
-  for (const pid of [...stack.pbmAgents(), ...resticProcesses(stack, 'backup')]) kill(pid);
-  for (const member of members)
-    if ((await database.commandOn(member, { currentOp: 1, op: 'none' }, admin))['fsyncLock'])
-      await database.commandOn(member, { fsyncUnlock: 1 }, admin);
-  const [caFile, config] = [path.join(stack.dir, 'ca.pem'), path.join(stack.dir, 'pbm.json')];
-  writeFileSync(caFile, caPem);
-  writeFileSync(
-    config,
-    JSON.stringify({ storage: { type: 'filesystem', filesystem: { path: `${stack.dir}/bare` } } }),
-  );
-  const uri = `${connectionString}&tlsCAFile=${caFile}`;
-  const [hosts = ''] = /(?<=@)[^/]+/.exec(uri) ?? [];
-  const [{ directory }, environment] = await Promise.all([pbmBuild(), pbmEnvironment()]);
-  const pbm = async (...args: readonly string[]): Promise<string> =>
-    (
-      await promisify(execFile)(path.join(directory, 'pbm'), args, {
-        env: { ...environment, PBM_MONGODB_URI: uri },
-      })
-    ).stdout;
-  const agents = hosts.split(',').map((host) =>
-    spawn(path.join(directory, 'pbm-agent'), {
-      env: { ...environment, PBM_MONGODB_URI: uri.replace(hosts, host) },
-    }),
-  );
-  try {
-    await Promise.all(agents.map((agent) => lineOf(agent, 'listening for the commands')));
-    for (const agent of agents) agent.stderr.resume();
-    // A lock of a killed pbm-agent expires after 30 seconds.
-    const retried = async (...args: readonly string[]): Promise<string> => {
-      let output: string | null = null;
-      const attempt = async (): Promise<boolean> => {
-        output = await pbm(...args).catch((error: unknown) => say(String(error)) ?? null);
-        return output !== null;
-      };
-      await until(`pbm ${args[0]}`, attempt, stack.patience / 10, 2 * SECOND);
-      return output ?? '';
-    };
-    await retried('config', '--file', config, '--wait');
-    const output = await retried('backup', '--compression=s2', '--wait');
-    const millis = await orders.timeRestore(() =>
-      pbm('restore', /\d{4}-\d\d-\d\dT[\d:]+Z/.exec(output)?.[0] ?? '', '--wait'),
-    );
-    say(`pbm: restored in ${Math.round(millis)} ms`);
-    return millis;
-  } finally {
-    for (const agent of agents) agent.kill('SIGKILL');
   }
 }
 
