@@ -350,6 +350,10 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     kind: 'maintainedSharded',
     found: 'a rollout waited for a router that could not start without it',
   },
+  {
+    seed: 132_000_616,
+    found: 'heartbeats about a restarted primary made a database without a majority writable',
+  },
   { seed: 920_198, kind: 'damaged', found: 'a backup that finished without a report was not advised' },
   { seed: 920_642, kind: 'damaged', found: 'a restore began before a lost host had timed out' },
   { seed: 920_693, kind: 'damaged', found: 'a restore began on a lost host that still appeared connected' },

@@ -20,9 +20,11 @@ export const grants: Checker = (ctx) => ({
         );
       // A switchover forces its lock while another member is down, because the former primary keeps voting.
       if (step.kind === 'switchover') return perform(step, subject, context);
-      // A member without a process may be repaired whatever other locks are held.
+      // A member that does not listen casts no vote, and may be repaired whatever other locks are held.
       const running = down.filter(({ member }) =>
-        membersOf(sim, uid).some(({ record, mongod }) => record.owner?.member === member && mongod !== null),
+        membersOf(sim, uid).some(
+          ({ record, mongod }) => record.owner?.member === member && mongod?.phase === 'listening',
+        ),
       );
       for (const part of new Set(running.map(({ member }) => `${uid}/${groupOf(member)}`))) {
         const hosts = quorumOf(sim, part)?.voters ?? [];

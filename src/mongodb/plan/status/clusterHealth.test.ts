@@ -57,6 +57,16 @@ test.each(CASES)('L6 %j of %i members: %s', (conditions, count, expected, messag
   expect([`${status.phase} ${health.state} ${health.writes}`, status.message]).toEqual([expected, message]);
 });
 
+test('L6 heartbeats that still name a restarted primary do not make the database writable', () => {
+  const { observed, ...rest } = situation({ 2: EXITED }, 3);
+  const process = { kind: 'starting', pid: 7, since: 0 } as const;
+  const members = observed.members.map((member, i) =>
+    i === 0 && member.facts ? { ...member, facts: { ...member.facts, process, database: null } } : member,
+  );
+  const { health } = statusOf({ ...rest, observed: { ...observed, members } });
+  expect(health).toMatchObject({ state: 'Down', writes: 'Unavailable' });
+});
+
 test('a configuration that the agents have not read yet is no lost majority', () => {
   const out = { loggedOut: true };
   const healthOf = (conditions: MemberConditions, count: number) =>

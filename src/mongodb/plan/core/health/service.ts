@@ -33,6 +33,11 @@ const VOTING: readonly (MemberStateName | null)[] = [...REPLICATING, 'RECOVERING
 /** A member that was dropped from the configuration knows only the past. */
 const isReporter = (view: MemberView): boolean => !view.member.excluded && VOTING.includes(stateOf(view));
 
+/** A process that has not answered since its start is down. Heartbeats may still describe its predecessor. */
+const isDown = (view: MemberView): boolean =>
+  hasEnded(view) ||
+  (view.database === null && view.facts?.process.kind === 'starting' && !view.facts.process.answered);
+
 /** How the other members of `set` see the member at `host`. */
 export const heartbeatsOf = (host: string | null, set: readonly MemberView[]): readonly PeerFacts[] =>
   set
@@ -44,7 +49,7 @@ function witnessOf(set: readonly MemberView[]): MemberView | null {
   const primary = primaryOf(set);
   if (primary !== null) return primary;
   const speaksForItself = (host: string): boolean =>
-    set.some((view) => memberHost(view.member) === host && (view.database !== null || hasEnded(view)));
+    set.some((view) => memberHost(view.member) === host && (view.database !== null || isDown(view)));
   const follows = ({ database }: MemberView): boolean =>
     database?.peers.some(
       ({ host, state, healthy }) => healthy && state === 'PRIMARY' && !speaksForItself(host),
@@ -73,7 +78,7 @@ function rowOf(
 ): Row {
   const view = views.find((each) => memberHost(each.member) === entry.host);
   const row = { ...member, hidden: entry.hidden === true, silent: (view?.facts ?? null) === null };
-  if (view !== undefined && (hasEnded(view) || isStopping(view) || isCutOff(view, views)))
+  if (view !== undefined && (isDown(view) || isStopping(view) || isCutOff(view, views)))
     return { ...row, state: null };
   const heartbeats = heartbeatsOf(entry.host, witness === null ? views : [witness]);
   const reached = heartbeats.find(({ healthy }) => healthy);
