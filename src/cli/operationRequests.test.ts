@@ -40,6 +40,10 @@ test.each<readonly [string, Readonly<Record<string, unknown>>]>([
     'move orders orders-2 --to db4 --avoid db3 --avoid db5',
     { type: 'Move', member: 'orders-2', avoidHosts: ['db3', 'db5'], host: 'db4' },
   ],
+  [
+    'move orders orders-2 --avoid-domain rack=r1',
+    { type: 'Move', member: 'orders-2', avoidHosts: [], avoidDomains: ['rack=r1'] },
+  ],
   ['rotate users orders', { type: 'RotateUsers', users: [] }],
   ['rotate users orders --user clusterMonitor', { type: 'RotateUsers', users: ['clusterMonitor'] }],
   ['rotate tls orders', { type: 'RotateTLS' }],

@@ -157,6 +157,9 @@ test('a refused operation exits with 4, and each subcommand requests its own typ
   expect(host.code).toBe(4);
   expect(host.err).toContain('spec.host  host db77 does not exist');
   expect(host.err).toContain('spec.avoidHosts.0  host db78 does not exist');
+  const avoiding = (domain: string) => cli.belay(['move', 'orders', 'orders-1', '--avoid-domain', domain]);
+  expect((await avoiding('rack=r9')).err).toContain('no host is in rack=r9; set spec.failureDomains');
+  expect((await avoiding('r9')).err).toContain('must be key=value');
 });
 
 test('restart --plan shows the steps and does nothing', async () => {

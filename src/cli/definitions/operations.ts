@@ -82,12 +82,15 @@ function memberCommands(program: Command, operation: MakeOperation): void {
       type: 'Move',
       member,
       avoidHosts: list(o, 'avoid'),
+      ...(list(o, 'avoidDomain').length > 0 && { avoidDomains: list(o, 'avoidDomain') }),
       ...given('host', text(o, 'to')),
     }))
       .option('--to <host>', 'target host (default: chosen automatically)')
-      .option('--avoid <host>', 'host to exclude (repeatable)', collect, []),
+      .option('--avoid <host>', 'host to exclude (repeatable)', collect, [])
+      .option('--avoid-domain <key=value>', 'failure domain to exclude (repeatable)', collect, []),
     'belay move orders orders-2 --to db4',
     'belay move orders orders-2 --avoid db3',
+    'belay move orders orders-2 --avoid-domain rack=r1',
   );
 }
 

@@ -125,6 +125,10 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
     member,
     host: nameText('db4').optional().describe('Target host. Chosen automatically if omitted.'),
     avoidHosts: z.array(nameText('db3')).default([]).describe('Hosts to exclude.'),
+    avoidDomains: z
+      .array(z.string().regex(/^[^=]+=.*$/, 'must be key=value, such as rack=r1'))
+      .optional()
+      .describe('Failure domains to exclude, such as rack=r1. Hosts without the key are excluded too.'),
   }),
 ]);
 export type OperationSpec = DeepReadonly<z.output<typeof operationSpecSchema>>;

@@ -15,6 +15,7 @@ import {
   REQUESTED_BY_ANNOTATION,
 } from '../../mongodb/effects/core/names.ts';
 import { hasEnded, operationTarget, requestOf } from '../../mongodb/effects/core/operationObjects.ts';
+import { sameKindOfDomain } from '../../mongodb/plan/core/failureDomains.ts';
 import {
   desiredFrom,
   initialState,
@@ -143,7 +144,7 @@ async function noTarget(deps: ApiDeps, { namespace, name }: ObjectKey): Promise<
   };
 }
 
-/** A misspelt host would silently not be avoided. */
+/** A misspelt host or failure domain would silently not be avoided. */
 async function hostProblems(deps: ApiDeps, { spec }: Operation): Promise<readonly Problem[]> {
   if (spec.type !== 'Move') return [];
   const named = [
@@ -154,7 +155,26 @@ async function hostProblems(deps: ApiDeps, { spec }: Operation): Promise<readonl
   for (const { path, name } of named)
     if ((await deps.store.get({ kind: 'Host', namespace: 'default', name })) === null)
       found.push({ path, message: `host ${name} does not exist` });
-  return found;
+  return [...found, ...(await domainProblems(deps, spec.avoidDomains ?? []))];
+}
+
+async function domainProblems(deps: ApiDeps, domains: readonly string[]): Promise<readonly Problem[]> {
+  if (domains.length === 0) return [];
+  const { items } = await deps.store.list({ kind: 'Host' });
+  const hosts = items.map(({ metadata: { labels }, spec: { failureDomains } }) => ({
+    labels,
+    failureDomains,
+  }));
+  return domains.flatMap((domain, i) => {
+    const known = new Set(hosts.flatMap((host) => sameKindOfDomain(host, domain) ?? []));
+    const fix =
+      known.size === 0
+        ? 'set spec.failureDomains of the hosts'
+        : `available: ${[...known].sort().slice(0, 10).join(', ')}`;
+    return known.has(domain)
+      ? []
+      : { path: `spec.avoidDomains.${i}`, message: `no host is in ${domain}; ${fix}` };
+  });
 }
 
 /** The cluster's current planner input. Read-only. */

@@ -2,14 +2,36 @@
 import type { Remedy } from '../../../model/remedy.ts';
 import { type StatusWarning, warning } from './notices.ts';
 import { wantedMember } from './topology.ts';
-import type { Desired, Observed, ObservedHost, State } from './types.ts';
+import type { Desired, Observed, ObservedHost, Replacement, State } from './types.ts';
 
 const domainsOf = (host: ObservedHost | undefined): readonly string[] =>
   Object.entries(host?.failureDomains ?? {}).map(([key, value]) => `${key}=${value}`);
 
-/** The host's value for spec.placement.spreadLabel, from its failure domains or else its labels. */
+type Located = Pick<ObservedHost, 'labels' | 'failureDomains'>;
+
+/** The host's value for a key, from its failure domains or else its labels. */
+const valueOn = (host: Located | undefined, wanted: string | undefined): string | undefined =>
+  Object.entries({ ...host?.labels, ...host?.failureDomains }).find(([key]) => key === wanted)?.[1];
+
+/** The host's value for spec.placement.spreadLabel. */
 export const domainOf = ({ spreadLabel }: Desired, host: ObservedHost | undefined): string | undefined =>
-  Object.entries({ ...host?.labels, ...host?.failureDomains }).find(([key]) => key === spreadLabel)?.[1];
+  valueOn(host, spreadLabel);
+
+/** The host's domain of the same kind as `domain`, both as `key=value`. Null if the host lacks the key. */
+export function sameKindOfDomain(host: Located, domain: string): string | null {
+  const [key] = domain.split('=');
+  const value = valueOn(host, key);
+  return value === undefined ? null : `${key}=${value}`;
+}
+
+/** The host satisfies the constraints of a move. A host whose domain is unknown may be in an avoided one. */
+export const isAllowedTarget = (
+  { host: target, avoidHosts, avoidDomains = [] }: Pick<Replacement, 'host' | 'avoidHosts' | 'avoidDomains'>,
+  host: ObservedHost,
+): boolean =>
+  (target ?? host.name) === host.name &&
+  !avoidHosts.includes(host.name) &&
+  avoidDomains.every((domain) => (sameKindOfDomain(host, domain) ?? domain) !== domain);
 
 /** The host satisfies spec.placement.hosts and hostSelector. */
 export const matchesPlacement = ({ hosts, hostLabels = {} }: Desired, host: ObservedHost): boolean =>

@@ -229,6 +229,8 @@ export interface Replacement {
   /** The target host; null lets the platform choose. */
   readonly host: string | null;
   readonly avoidHosts: readonly string[];
+  /** Failure domains, as `key=value`. */
+  readonly avoidDomains?: readonly string[];
   readonly because: 'Replacing' | 'Moving';
 }
 

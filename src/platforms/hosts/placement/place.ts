@@ -2,7 +2,12 @@ import { LAST_PORT } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
-import { byDomainLoad, matchesPlacement } from '../../../mongodb/plan/core/failureDomains.ts';
+import {
+  byDomainLoad,
+  isAllowedTarget,
+  matchesPlacement,
+  sameKindOfDomain,
+} from '../../../mongodb/plan/core/failureDomains.ts';
 import { FIRST_PORT } from '../../../mongodb/plan/core/limits.ts';
 import { taskText } from '../../../mongodb/plan/core/maintenanceLocks.ts';
 import { retryOf } from '../../../mongodb/plan/core/state.ts';
@@ -198,11 +203,7 @@ function isEligible(
 ): boolean {
   if (!host.schedulable || !matchesPlacement(input.desired, host)) return false;
   if (replacement === null) return true;
-  if (
-    replacement.avoidHosts.includes(host.name) ||
-    (replacement.host !== null && replacement.host !== host.name)
-  )
-    return false;
+  if (!isAllowedTarget(replacement, host)) return false;
   // A replacement must use the same kind of address as the rest of its replica set.
   const localOn = localHost(input, own);
   return localOn === null ? !isLocal(host) : host.name === localOn;
@@ -246,11 +247,21 @@ function explainNoHost(
     return [`host ${replacement.host} does not exist`, join];
   if (target !== undefined && !target.schedulable)
     return [`host ${target.name} is unschedulable`, manual('set spec.unschedulable of the host to false')];
-  const avoided =
-    replacement.avoidHosts.length === 0 ? '' : `, excluding ${replacement.avoidHosts.join(', ')}`;
+  const { avoidHosts, avoidDomains = [] } = replacement;
+  const excluded = [...avoidHosts, ...avoidDomains];
+  const avoided = excluded.length === 0 ? '' : `, excluding ${excluded.join(', ')}`;
+  const unknown = avoidDomains.flatMap((domain) =>
+    (target === undefined ? hosts : [target])
+      .filter((h) => h.schedulable && sameKindOfDomain(h, domain) === null)
+      .map((h) => `set spec.failureDomains.${domain.split('=')[0]} of host ${h.name}`),
+  );
+  const locate = unknown.slice(0, 1).map((fix) => manual(fix));
+  if (target !== undefined && !isAllowedTarget(replacement, target))
+    return [`host ${target.name} is not eligible${avoided}`, manual('choose another host'), ...locate];
   return [
     `no eligible host (spec.placement: ${wanted}${avoided})`,
     ADD_HOST,
+    ...locate,
     editSpec('list more hosts in spec.placement.hosts', 'spec.placement.hosts'),
   ];
 }

@@ -11,7 +11,7 @@ import {
 } from '../../core/topology.ts';
 import type { DesiredMember, MemberState, Replacement, State } from '../../core/types.ts';
 
-type Constraints = Pick<Replacement, 'host' | 'avoidHosts' | 'because'>;
+export type Constraints = Omit<Replacement, 'of' | 'settings'>;
 
 export const ANY_HOST: Constraints = { host: null, avoidHosts: [], because: 'Replacing' };
 
@@ -31,12 +31,13 @@ export function successorOf(state: State, old: MemberState): MemberState {
 export function substituteFor(
   input: PlannerInput,
   old: MemberState,
-  { host, avoidHosts, because }: Constraints,
+  { host, avoidHosts, avoidDomains, because }: Constraints,
 ): MemberState {
   const of = isReplacement(input.state, old) ? (old.replacement?.of ?? old.name) : old.name;
+  const constraints = { host, avoidHosts, ...(avoidDomains && { avoidDomains }), because };
   return {
     ...successorOf(input.state, old),
-    replacement: { of, settings: settingsOf(input, old), host, avoidHosts, because },
+    replacement: { of, settings: settingsOf(input, old), ...constraints },
   };
 }
 

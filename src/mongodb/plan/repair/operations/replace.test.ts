@@ -19,6 +19,7 @@ import { operationStatus } from '../../status/operationStatus.ts';
 import { status } from '../../status/status.ts';
 import { applyOutcome } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
+import { MOVE } from './move.ts';
 import { REPLACE } from './replace.ts';
 
 const ref = { mongodbResourceRef: { name: 'orders' } } as const;
@@ -30,7 +31,10 @@ const replace = (member: string, change: Partial<OperationRequest> = {}): Operat
   cancelRequested: false,
   ...change,
 });
-const move = (member: string, where: { host?: string; avoidHosts?: string[] } = {}): OperationRequest => ({
+const move = (
+  member: string,
+  where: { host?: string; avoidHosts?: string[]; avoidDomains?: string[] } = {},
+): OperationRequest => ({
   ...replace(member),
   name: 'orders-move',
   spec: { type: 'Move', ...ref, member, avoidHosts: [], ...where },
@@ -421,9 +425,50 @@ test('A13.7 a move honours its target host and avoided hosts, even if the spec c
   expect(off.state.members.map((m) => m.host)).toEqual(['db1', 'db3', 'db6']);
 });
 
+/** db4 is in rack r1, db5 has no rack, db6 is in r2, and db7 has the label rack=r3. */
+const RACKS = [
+  ...hostsUpTo(3),
+  host('db4', { failureDomains: { rack: 'r1' } }),
+  host('db5'),
+  host('db6', { failureDomains: { rack: 'r2' }, labels: { rack: 'r1' } }),
+  host('db7', { labels: { rack: 'r3' } }),
+];
+
+test.each([
+  [['rack=r1', 'rack=r3'], 'db6'],
+  [['rack=r1', 'rack=r2'], 'db7'],
+])('A13.7 a move that avoids %j skips the hosts without a rack too', (avoidDomains, target) => {
+  const set = play(move('orders-1', { avoidDomains }), desired(), RACKS);
+  run(set);
+  expect(set.state.members.map((m) => m.host)).toEqual(['db1', 'db3', target]);
+});
+
+test('A13.7 a move does not follow a running replacement that is in an avoided domain', () => {
+  const set = play(replace('orders-1'), desired({ hosts: ['db1', 'db2', 'db3', 'db4'] }), RACKS);
+  run(set, 3);
+  const request = move('orders-1', { avoidDomains: ['rack=r1'] });
+  const [{ state, now }, seen] = [set, set.reading()];
+  const input = { state, now, desired: set.desired, observed: seen, all: views(state, seen) };
+  expect(MOVE.refuse(input, request)).toBe(
+    'orders-3 is already replacing orders-1 on host db4; move orders-3 when that has finished',
+  );
+});
+
 test('A13.7 a permanently refused placement fails the operation before the old member is touched', () => {
   const cases: readonly [OperationRequest, Desired, ObservedHost[], RegExp][] = [
     [move('orders-1', { host: 'db9' }), desired(), hostsUpTo(4), /host db9 does not exist/],
+    [
+      move('orders-1', { avoidDomains: ['rack=r1'] }),
+      desired(),
+      RACKS.slice(0, 5),
+      /excluding db2, rack=r1\).*set spec.failureDomains.rack of host db/,
+    ],
+    [
+      move('orders-1', { host: 'db4', avoidDomains: ['rack=r1'] }),
+      desired(),
+      RACKS,
+      /host db4 is not eligible, excluding db2, rack=r1/,
+    ],
     [move('orders-1', { host: 'db2' }), desired(), hostsUpTo(4), /orders-1 is already on host db2/],
     [
       move('orders-1', { host: 'db4' }),

@@ -4,6 +4,7 @@ import { findView } from '../../core/cluster.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import { isDamaged, isOnLostHost } from '../../core/damage.ts';
 import type { Decision } from '../../core/decisions.ts';
+import { isAllowedTarget } from '../../core/failureDomains.ts';
 import {
   configOf,
   isHealthy,
@@ -18,7 +19,7 @@ import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningOperations } from '../../core/operations/running.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';
-import { memberOf, pendingOf, retryOf } from '../../core/state.ts';
+import { memberOf, pendingOf, retryOf, withMember } from '../../core/state.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isBeingReplaced, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
 import type {
@@ -31,6 +32,7 @@ import type {
 import {
   ANY_HOST,
   abandonReplacement,
+  type Constraints,
   substituteFor,
   withSubstitute,
 } from '../../lifecycle/membership/substitutes.ts';
@@ -38,7 +40,7 @@ import { conflict, foreignVolume } from '../../lifecycle/provisioning/ownership.
 import { restartObstacle, routersToRestart } from './routerRestarts.ts';
 
 /** The member to replace, and the placement constraints of the new one. */
-type Intent = Pick<Replacement, 'host' | 'avoidHosts' | 'because'> & { readonly member: string };
+type Intent = Constraints & { readonly member: string };
 
 /**
  * Replaces a member, healthy or lost, with one that has a new index. The membership planner acts on
@@ -74,14 +76,17 @@ export function replacing(
       const intent = intentOf(input, request) as Intent;
       const old = memberOf(state, intent.member) as MemberState;
       // The operation follows a replacement that Belay has started by itself.
-      const started = state.members.find((m) => m.replacement?.of === old.name && m.stage !== 'removing');
+      const started = startedFor(state, old);
       const substitute = started ?? substituteFor(input, old, intent);
       return {
         begun: {
           members: [substitute.replacement?.of ?? ''],
           work: { kind: 'Replace', substitute: substitute.name },
         },
-        state: started === undefined ? withSubstitute(state, old, substitute) : state,
+        state:
+          started === undefined
+            ? withSubstitute(state, old, substitute)
+            : withConstraints(input, old, started, intent),
       };
     },
     progress,
@@ -89,12 +94,28 @@ export function replacing(
   };
 }
 
+/** A move directs a replacement that has no host yet. */
+const withConstraints = (
+  input: PlannerInput,
+  old: MemberState,
+  started: MemberState,
+  intent: Intent,
+): State =>
+  started.host === null && intent.because === 'Moving'
+    ? withMember(input.state, started.name, {
+        replacement: substituteFor(input, old, intent).replacement as Replacement,
+      })
+    : input.state;
+
 /** Replace: the platform chooses the host, preferring one without a member of this replica set. */
 export const REPLACE: OperationRule = replacing((_, { spec }) =>
   spec.type === 'Replace' ? { member: spec.member, ...ANY_HOST } : null,
 );
 
 // ── preconditions ──────────────────────────────────────────────────────────────────────────────────────────────────
+
+const startedFor = ({ members }: State, old: MemberState): MemberState | undefined =>
+  members.find((m) => m.replacement?.of === old.name && m.stage !== 'removing');
 
 function refusal(input: PlannerInput, intent: Intent): string | null {
   const { state, desired } = input;
@@ -109,6 +130,10 @@ function refusal(input: PlannerInput, intent: Intent): string | null {
   if (wantedMember(state, desired, member) === null) return `${member.name} is no longer part of the spec`;
   if (intent.host !== null && intent.host === member.host)
     return `${member.name} is already on host ${member.host}`;
+  const started = startedFor(state, member);
+  const target = input.observed.hosts.find(({ name }) => name === started?.host);
+  if (started !== undefined && intent.because === 'Moving' && target && !isAllowedTarget(intent, target))
+    return `${started.name} is already replacing ${member.name} on host ${target.name}; move ${started.name} when that has finished`;
   const substitute = substituteFor(input, member, intent);
   const config = configOf(membersOf(input, member));
   const row = config?.members.find((r) => r.host === memberHost(member));
