@@ -38,6 +38,12 @@ export const messageOf = (error: unknown): string =>
     ? error.message || ((error as NodeJS.ErrnoException).code ?? error.name)
     : String(error);
 
+/** The TLS error code, if `requestJson` failed because the server's CA is not trusted. */
+export function unknownCaCode(error: Error): string | undefined {
+  const code = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? '';
+  return /SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)|CERT_SIGNATURE_FAILURE/.test(code) ? code : undefined;
+}
+
 export async function requestJson(
   url: URL,
   options: https.RequestOptions,

@@ -1,5 +1,6 @@
 /** Assembles and runs the operator. Every replica watches and serves webhooks; only the leader reconciles. */
 import { setMaxListeners } from 'node:events';
+import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
@@ -21,6 +22,8 @@ import {
   serveWebhooks,
   type WebhookCredentials,
 } from './servers.ts';
+import { VaultSecrets } from './vault/secrets.ts';
+import { readSettings } from './vault/settings.ts';
 
 const WATCHED: readonly Kind[] = [
   'MongoDB',
@@ -49,6 +52,8 @@ interface OperatorOptions extends Pick<Context, 'pods' | 'clusterDomain' | 'clus
   readonly webhookCertDir: string | undefined;
   /** The name of the chart's ConfigMap, in the namespace of the Lease. */
   readonly releaseConfig: string | undefined;
+  /** Its settings are in the namespace of the Lease. */
+  readonly useVault: boolean;
   readonly log: Log;
   readonly clock: Clock;
 }
@@ -56,6 +61,7 @@ interface OperatorOptions extends Pick<Context, 'pods' | 'clusterDomain' | 'clus
 /** Shorter than the 5 s that Kubernetes waits before it deletes the contents of a namespace. */
 const NAMESPACE_POLL: Millis = 2 * SECOND;
 const RELEASE_POLL: Millis = 10 * SECOND;
+const SERVICE_ACCOUNT_TOKEN = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 
 /** Runs until `stopped` resolves. */
 export async function runOperator(options: OperatorOptions, stopped: Promise<void>): Promise<void> {
@@ -72,7 +78,22 @@ export async function runOperator(options: OperatorOptions, stopped: Promise<voi
       return lease.isLeader && !terminating;
     },
   };
-  const context: Context = { ...options, client, cache, election, sessions: new Map(), accepted: new Map() };
+  const vault = options.useVault
+    ? new VaultSecrets({
+        settings: () => readSettings(client, ownNamespace),
+        serviceAccountToken: async () => (await readFile(SERVICE_ACCOUNT_TOKEN, 'utf8')).trim(),
+        log,
+      })
+    : undefined;
+  const context: Context = {
+    ...options,
+    client,
+    cache,
+    election,
+    vault,
+    sessions: new Map(),
+    accepted: new Map(),
+  };
   const metrics = createMetrics(context);
   const manager = new Manager(context, metrics, options.clock);
   const release =

@@ -5,10 +5,14 @@ import { Installation } from '../support/kubernetes/installation.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { PAGES } from '../support/pages.ts';
 
-/** These need a damaged installation, so other test files run them. */
-const RECOVERY_PAGES = ['docs/tasks/kubernetes-recovery.md', 'docs/tasks/kubernetes-control-plane.md'];
+/** These need a damaged installation or Vault, so other test files run them. */
+const RUN_ELSEWHERE = [
+  'docs/tasks/vault.md',
+  'docs/tasks/kubernetes-recovery.md',
+  'docs/tasks/kubernetes-control-plane.md',
+];
 
-test.each(PAGES.filter((page) => clusterCommands(page).length > 0 && !RECOVERY_PAGES.includes(page)))(
+test.each(PAGES.filter((page) => clusterCommands(page).length > 0 && !RUN_ELSEWHERE.includes(page)))(
   'B5.2 %s: every command does what the page shows',
   async (page) => {
     const belay = new Installation(`docs-${randomBytes(2).toString('hex')}`);

@@ -53,6 +53,22 @@ operator:
   # Whether the operator gets ClusterRoles to read ClusterMongoDBRoles, and to remove its finalizers from a watched
   # namespace that is being deleted.
   clusterRoles: true
+  # Reads API keys, passwords, certificates and storage keys from HashiCorp Vault instead of Secrets.
+  vaultSecretBackend:
+    enabled: false
+    # Empty: port 8200 of the Service vault in the namespace vault, with https if tlsSecretRef is set.
+    address: ""
+    # A Secret in the release's namespace whose ca.crt verifies Vault's certificate.
+    tlsSecretRef: ""
+    # The Kubernetes auth method, and the operator's role in it.
+    authMount: kubernetes
+    role: mongodbenterprise
+    # A KV version 2 store. Secrets are at KV_MOUNT/BASE_PATH/NAMESPACE/NAME.
+    kvMount: secret
+    operatorBasePath: mongodbenterprise/operator
+    databaseBasePath: mongodbenterprise/database
+    # false leaves users' passwords out of their connection Secrets.
+    copyPasswords: true
   resources: {requests: {cpu: 100m, memory: 256Mi}}
   extraArgs: []
   env: []

@@ -35,8 +35,16 @@ export async function operator(flags: OperatorFlags): Promise<void> {
       retry: 'never',
       fix: 'repeat the flag for each namespace, or omit it to watch all',
     });
+  // The variable and its values are those of MongoDB's operator.
+  const backend = process.env['SECRET_BACKEND'] || 'K8S_SECRET_BACKEND';
+  if (backend !== 'K8S_SECRET_BACKEND' && backend !== 'VAULT_BACKEND')
+    throw new BelayError('Usage', `SECRET_BACKEND=${backend} is not a secret storage tool`, {
+      retry: 'never',
+      fix: 'set it to VAULT_BACKEND or K8S_SECRET_BACKEND',
+    });
   const options = {
     ...flags,
+    useVault: backend === 'VAULT_BACKEND',
     namespaces: flags.watchNamespace,
     listen: parseAddress(flags.listen),
     webhookListen: parseAddress(flags.webhookListen),

@@ -59,13 +59,13 @@ export async function readConnection(
     );
   const setting = (key: string): string | undefined => settings[key]?.trim() || undefined;
   const key = async (name: string): Promise<string> =>
-    (await reader.value('Secret', namespace, ref.credentials, name)).trim();
-  const legacy = (await reader.data('Secret', namespace, ref.credentials))?.['publicApiKey'] !== undefined;
+    (await reader.value('ApiKey', namespace, ref.credentials, name)).trim();
+  const legacy = (await reader.data('ApiKey', namespace, ref.credentials))?.['publicApiKey'] !== undefined;
   const caConfigMap = setting('sslMMSCAConfigMap');
   const verifyCertificate = setting('sslRequireValidMMSServerCertificates') !== 'false';
   const connection: Connection = {
     baseUrl,
-    credentials: ref.credentials,
+    credentials: (await reader.inVault('ApiKey', namespace, ref.credentials)) ?? `Secret ${ref.credentials}`,
     publicKey: await key(legacy ? 'user' : 'publicKey'),
     privateKey: await key(legacy ? 'publicApiKey' : 'privateKey'),
     ca: caConfigMap && (await reader.value('ConfigMap', namespace, caConfigMap, 'mms-ca.crt')),
@@ -113,7 +113,7 @@ export async function connect(
   return session;
 }
 
-/** Falls back to the last working settings, for work that must go on after the ConfigMap or Secret is deleted. */
+/** Falls back to the last working settings, for work that must go on while the ConfigMap or API key cannot be read. */
 export async function reconnect(reader: Reader, owner: KubeObject, ref?: ProjectRef): Promise<Project> {
   try {
     return (await connect(reader, owner, ref)).project;

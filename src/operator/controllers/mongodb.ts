@@ -17,21 +17,22 @@ import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
 import { healthIn, UNREAD_HEALTH } from '../plan/health.ts';
 import { configuredSettings } from '../plan/mergeOpsManager.ts';
 import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
-import { controllerOf, idOf, type KubeObject, ownerLabels } from '../plan/objects.ts';
+import { controllerOf, idOf, type KubeObject } from '../plan/objects.ts';
 import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
-import { agentKeySecret, pemSecret } from '../plan/statefulSet.ts';
+import { pemSecret } from '../plan/statefulSet.ts';
 import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
+import { ensureAgentKey } from './agentKey.ts';
 import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
 import { provideScratch } from './drills.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
-import { encodeSecret, refuse, type Scope } from './scope.ts';
+import { refuse, type Scope } from './scope.ts';
 
 const DELETE_VOLUMES_ANNOTATION = 'belay.dev/delete-volumes';
 
@@ -187,26 +188,6 @@ async function observe(scope: Scope, project: Project, config: Observed['config'
     pods: scope.related('Pod', idOf(resource)),
     claims: scope.related('PersistentVolumeClaim', idOf(resource)),
   };
-}
-
-/** The Secret has no owner: like the project, it outlives the resource. */
-async function ensureAgentKey(scope: Scope, project: Project): Promise<void> {
-  const metadata = {
-    namespace: scope.namespace,
-    name: agentKeySecret(project.id),
-    labels: ownerLabels(scope.resource.metadata.name),
-  };
-  if (scope.get('Secret', `${metadata.namespace}/${metadata.name}`) !== undefined) return;
-  await project.issueAgentKey(async (agentApiKey) => {
-    scope.context.cache.record(
-      await scope.writer.create({
-        apiVersion: 'v1',
-        kind: 'Secret',
-        metadata,
-        data: encodeSecret({ agentApiKey }),
-      }),
-    );
-  });
 }
 
 async function perform(scope: Scope, action: Action): Promise<void> {

@@ -11,6 +11,7 @@ import type { Kind, KubeObject, StringMap } from '../plan/objects.ts';
 import type { Identity } from '../plan/ownership.ts';
 import type { PodDefaults } from '../plan/statefulSet.ts';
 import { Halt, pending } from '../plan/status.ts';
+import type { SecretRef, VaultSecrets } from '../vault/secrets.ts';
 
 export interface Session {
   readonly project: Project;
@@ -31,6 +32,8 @@ export interface Context {
   readonly clusterDomain: string;
   readonly clusterRoles: boolean;
   readonly secretsDir: string | undefined;
+  /** If set, it replaces the Secrets that users supply. */
+  readonly vault: VaultSecrets | undefined;
   /** By the UID of the resource. */
   readonly sessions: Map<string, Session>;
   /** See `isApplied`. */
@@ -67,6 +70,12 @@ async function readSecretFiles(
   );
 }
 
+/** An API key is a Secret too, but has its own base path in Vault. */
+type Source = 'ConfigMap' | 'Secret' | 'ApiKey';
+
+const baseOf = (source: 'Secret' | 'ApiKey'): SecretRef['base'] =>
+  source === 'ApiKey' ? 'operator' : 'database';
+
 export class Reader {
   readonly context: Context;
   readonly #dependOn: (key: string) => void;
@@ -91,24 +100,37 @@ export class Reader {
     return this.context.cache.content(kind, id);
   }
 
-  /** Mounted files take precedence over the Secret of the same name. */
-  async data(kind: 'Secret' | 'ConfigMap', namespace: string, name: string): Promise<StringMap | undefined> {
-    const { secretsDir } = this.context;
-    const files =
-      kind === 'Secret' && secretsDir !== undefined
-        ? await readSecretFiles(secretsDir, namespace, name)
-        : undefined;
+  /** Undefined only if it is known not to exist. Mounted files take precedence over Vault and Secrets. */
+  async data(source: Source, namespace: string, name: string): Promise<StringMap | undefined> {
+    const id = `${namespace}/${name}`;
+    if (source === 'ConfigMap') {
+      const object = await this.content(source, id);
+      return object && (mapAt(object, 'data') as StringMap);
+    }
+    const { secretsDir, vault } = this.context;
+    const files = secretsDir === undefined ? undefined : await readSecretFiles(secretsDir, namespace, name);
     if (files !== undefined) return files;
-    const object = await this.content(kind, `${namespace}/${name}`);
-    return object && (kind === 'Secret' ? decodeSecret(object) : (mapAt(object, 'data') as StringMap));
+    if (vault !== undefined) return (await vault.read({ base: baseOf(source), namespace, name })).data;
+    const object = await this.content('Secret', id);
+    return object && decodeSecret(object);
   }
 
   /** Halts the reconcile if the object or its key is missing. */
-  async value(kind: 'Secret' | 'ConfigMap', namespace: string, name: string, key: string): Promise<string> {
-    const data = await this.data(kind, namespace, name);
+  async value(source: Source, namespace: string, name: string, key: string): Promise<string> {
+    const data = await this.data(source, namespace, name);
     const value = data?.[key];
     if (typeof value === 'string' && value !== '') return value;
-    const problem = data === undefined ? 'does not exist' : `has no value for the key ${key}`;
-    throw new Halt(pending(`${kind}Missing`, `${kind} ${namespace}/${name} ${problem}`));
+    const kind = source === 'ConfigMap' ? source : 'Secret';
+    const inVault = await this.inVault(source, namespace, name);
+    const problem =
+      data === undefined ? 'does not exist' : `has no ${inVault ? 'string ' : ''}value for the key ${key}`;
+    throw new Halt(pending(`${kind}Missing`, `${inVault ?? `${kind} ${namespace}/${name}`} ${problem}`));
+  }
+
+  /** Names the secret for a message, if it is kept in Vault. */
+  async inVault(source: Source, namespace: string, name: string): Promise<string | undefined> {
+    const { vault } = this.context;
+    if (vault === undefined || source === 'ConfigMap') return undefined;
+    return `Vault secret ${await vault.folderOf(baseOf(source), namespace)}${name}`;
   }
 }

@@ -19,7 +19,11 @@ export async function readCertificates(scope: Scope, database: Database): Promis
     })),
   );
   const problems = secrets.flatMap(({ group, data }) => certificateProblem(database, group, data) ?? []);
-  if (problems.length > 0) throw new Halt(pending('InvalidCertificate', problems.join('. ')));
+  if (problems.length > 0) {
+    const folder = await scope.context.vault?.folderOf('database', scope.namespace);
+    const where = folder === undefined ? [] : [`Certificates are read from Vault, in ${folder}`];
+    throw new Halt(pending('InvalidCertificate', [...problems, ...where].join('. ')));
+  }
   const named = textAt(database.spec, 'security', 'tls', 'ca');
   const configMap = named || `${database.name}-ca`;
   const bundled = [...new Set(secrets.flatMap(({ data }) => data?.['ca.crt'] || []))].join('\n');

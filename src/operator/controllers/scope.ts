@@ -22,6 +22,7 @@ import {
 import { OPERATOR_ANNOTATION, operatorOf } from '../plan/ownership.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { check, describeProblem, type Server } from '../plan/validate.ts';
+import { VaultFault } from '../vault/fault.ts';
 import { type Context, decodeSecret, Reader } from './reader.ts';
 
 /** How long a deletion waits for an unreachable project. */
@@ -142,6 +143,12 @@ export class Scope extends Reader {
       await work();
     } catch (error) {
       if (hasStatus(error, 412)) throw error;
+      // Vault's outage says nothing about the project, which would keep the deployment.
+      if (error instanceof VaultFault)
+        throw new Halt({
+          ...error.outcome,
+          message: `${error.message}. To delete the resource and leave its project as it is, remove the finalizer ${this.#finalizer}`,
+        });
       // A server that refuses, as for an unpublished draft, would keep the deployment in the project for good.
       if (hasStatus(error, 400, 409, 422, 423, 429))
         throw new Halt(

@@ -40,6 +40,7 @@ export async function reconcileUser(scope: Scope): Promise<Outcome> {
   if (holder !== undefined && idOf(holder) !== idOf(resource))
     return failed('NameConflict', `User ${username}@${db} belongs to MongoDBUser ${idOf(holder)}`);
   const password = ref && (await scope.value('Secret', namespace, ref.name, ref.key));
+  const copyPassword = (await scope.context.vault?.settings())?.copyPasswords;
   const { project } = await connect(scope, database);
 
   let stored = await project.read();
@@ -81,7 +82,7 @@ export async function reconcileUser(scope: Scope): Promise<Outcome> {
   const secret =
     spec.connectionStringSecretName ?? defaultSecretName(database.metadata.name, resource.metadata.name, db);
   const srvHost = serviceDomain(database, clientService(database), scope.context.clusterDomain);
-  await scope.writeSecret(secret, connectionData(stored.config, srvHost, spec, password));
+  await scope.writeSecret(secret, connectionData(stored.config, srvHost, spec, password, copyPassword));
   const previous = textAt(resource.status, 'connectionStringSecretName') ?? secret;
   if (previous !== secret) await scope.writeSecret(previous, {});
   Object.assign(scope.status, { roles: spec.roles, connectionStringSecretName: secret });

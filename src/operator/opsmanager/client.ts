@@ -1,7 +1,7 @@
 /** Ops Manager public API requests with HTTP digest authentication. */
 import { createHash, randomBytes } from 'node:crypto';
 import { textAt } from '../../model/paths.ts';
-import { ApiError, type JsonResponse, requestJson } from '../http.ts';
+import { ApiError, type JsonResponse, requestJson, unknownCaCode } from '../http.ts';
 import type { StringMap } from '../plan/objects.ts';
 import { failed, Halt } from '../plan/status.ts';
 
@@ -9,13 +9,11 @@ export interface Connection {
   readonly baseUrl: string;
   readonly publicKey: string;
   readonly privateKey: string;
-  /** Name of the Secret with the key, for messages. */
+  /** Where the key is stored, for messages. */
   readonly credentials: string;
   readonly ca: string | undefined;
   readonly verifyCertificate: boolean;
 }
-
-const UNKNOWN_CA = /SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)|CERT_SIGNATURE_FAILURE/;
 
 const md5 = (...parts: readonly string[]): string => createHash('md5').update(parts.join(':')).digest('hex');
 
@@ -44,8 +42,8 @@ export class OpsManagerClient {
         { method, ca, rejectUnauthorized: verifyCertificate, headers: all },
         body,
       ).catch((error: Error) => {
-        const code = (error.cause as NodeJS.ErrnoException | undefined)?.code ?? '';
-        if (!UNKNOWN_CA.test(code)) throw error;
+        const code = unknownCaCode(error);
+        if (code === undefined) throw error;
         throw new Error(
           `The certificate of ${baseUrl} is not trusted (${code}); set sslMMSCAConfigMap in the project ConfigMap to a ConfigMap with its CA in mms-ca.crt, such as the chart's belay-ca`,
         );
@@ -63,7 +61,7 @@ export class OpsManagerClient {
       throw new Halt(
         failed(
           'Unauthorized',
-          `${baseUrl} rejected the API key in Secret ${credentials} (${response.status}): ${detail}`,
+          `${baseUrl} rejected the API key in ${credentials} (${response.status}): ${detail}`,
         ),
       );
     if (textAt(response.body, 'errorCode') === 'AUTOMATION_CONFIG_CONCURRENT_MODIFICATION')

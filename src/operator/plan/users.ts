@@ -77,6 +77,7 @@ export function connectionData(
   srvHost: string,
   { username, db }: Identity,
   password: string | undefined,
+  copyPassword = true,
 ): StringMap {
   const all = listAt(config, 'processes');
   const routers = all.filter((process) => textAt(process, 'processType') === 'mongos');
@@ -89,8 +90,9 @@ export function connectionData(
     ...(replicaSet === undefined ? {} : { replicaSet }),
     tls: String(textAt(options, 'net', 'tls', 'mode') !== 'disabled'),
   });
+  const copied = copyPassword ? password : undefined;
   const credentials =
-    password === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(password)}@`;
+    copied === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(copied)}@`;
   const uri = (hosts: readonly string[]): string => `mongodb://${credentials}${hosts.join(',')}/?${query}`;
   const hosts = processes.map(
     (process) => `${textAt(process, 'hostname')}:${numberAt(process, 'args2_6', 'net', 'port')}`,
@@ -107,6 +109,6 @@ export function connectionData(
     'connectionString.standardSrv': `mongodb+srv://${credentials}${srvHost}/?${query}`,
     ...Object.fromEntries(external),
     username,
-    ...(password === undefined ? {} : { password }),
+    ...(copied === undefined ? {} : { password: copied }),
   };
 }

@@ -190,7 +190,7 @@ export class ReleaseMaintainer {
       throw new Error(`ConfigMap ${release.name}-project is missing or belongs to another release`);
     // It has no owner, because database pods mount it and outlive the release.
     if (ca !== undefined) await this.#write({ ...header('ConfigMap', 'ca'), data: { 'mms-ca.crt': ca } });
-    if (project !== undefined && apiKey !== undefined)
+    if (project !== undefined && apiKey !== undefined && !release.vault)
       await this.#write({
         ...header('Secret', 'credentials', deletedWith(project)),
         data: mapAt(apiKey, 'data'),

@@ -15,6 +15,8 @@ export const releaseSchema = z.object({
   hostname: z.string(),
   projectNamespaces: z.array(z.string()),
   webhooks: z.boolean(),
+  /** With Vault, nothing would read a copy of the API key. */
+  vault: z.boolean().default(false),
   storage: z.string(),
 });
 export type Release = z.output<typeof releaseSchema> & { readonly namespace: string };

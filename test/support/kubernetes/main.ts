@@ -19,6 +19,7 @@ import {
 import { importArchive } from './containerd.ts';
 import { loadImage, loadPauseImage } from './image.ts';
 import { installTools, TOOLS } from './tools.ts';
+import { installVault } from './vault.ts';
 
 const interruption = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interruption.abort());
@@ -39,7 +40,7 @@ async function start(directory: string, detached: boolean, options: RunOptions =
   checkRequirements();
   await installTools();
   // Tests cannot download anything from inside the cluster's network. Only the upgrade test needs the release.
-  await Promise.all([pbmBuild(), installWeed(), installRelease('0.2.0').catch(() => {})]);
+  await Promise.all([pbmBuild(), installWeed(), installVault(), installRelease('0.2.0').catch(() => {})]);
   startCluster(directory, detached);
   try {
     await untilStarted(directory, 'containerd.sock');

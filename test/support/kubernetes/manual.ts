@@ -1,4 +1,4 @@
-/** Runs the kubectl and helm commands of the manual. */
+/** Runs the kubectl, helm and vault commands of the manual. */
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -14,15 +14,18 @@ export function clusterCommands(page: string, heading?: string): readonly ShownC
   const part =
     heading === undefined ? text : text.split(/^## /m).find((one) => one.startsWith(`${heading}\n`));
   if (part === undefined) throw new Error(`${page} has no section ${heading}`);
-  return commandsOf(part).filter((command) => /^(kubectl|helm) /.test(command.text));
+  return commandsOf(part).filter((command) => /^(kubectl|helm|vault) /.test(command.text));
 }
 
 /** A working directory like a checkout, in which the namespace `mongodb` stands for another. */
 export class Shell {
   readonly directory: string = mkdtempSync(path.join(os.tmpdir(), 'belay-docs-'));
   readonly #namespace: string;
+  readonly #env: readonly string[];
 
-  constructor(namespace: string) {
+  /** `env` has items like NAME=VALUE. */
+  constructor(namespace: string, env: readonly string[] = []) {
+    this.#env = env;
     this.#namespace = namespace;
     for (const folder of ['examples', 'packaging'])
       symlinkSync(path.join(ROOT, folder), path.join(this.directory, folder));
@@ -31,7 +34,9 @@ export class Shell {
   run(text: string): Promise<string> {
     const env = [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, `IMAGE=${setting('BELAY_TEST_IMAGE')}`];
     const command = text.replace(/(-n|namespace) mongodb\b/g, `$1 ${this.#namespace}`);
-    return run('env', [...env, 'bash', '-o', 'pipefail', '-c', command], { cwd: this.directory });
+    return run('env', [...env, ...this.#env, 'bash', '-o', 'pipefail', '-c', command], {
+      cwd: this.directory,
+    });
   }
 
   /** Throws if the command fails, or does not print what the page shows. */

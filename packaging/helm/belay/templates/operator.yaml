@@ -1,5 +1,6 @@
 {{- $name := print .Release.Name "-operator" }}
 {{- $operator := .Values.operator }}
+{{- $vault := ($operator.vaultSecretBackend | default dict).enabled }}
 {{- $labels := include "belay.labels" (list . "operator") }}
 {{- /* An image that no operator has ever run, as after a typing error, is not worth keeping. */}}
 {{- $hasRun := lookup "coordination.k8s.io/v1" "Lease" .Release.Namespace $name }}
@@ -29,6 +30,9 @@ data:
     hostname: {{ print .Release.Name "." (include "belay.domain" .) | quote }}
     projectNamespaces: {{ toJson .Values.projectNamespaces }}
     webhooks: {{ .Values.webhook.enabled }}
+    {{- if $vault }}
+    vault: true
+    {{- end }}
     storage: {{ .Values.server.postgresqlSecret | empty | ternary .Values.server.storage "" | quote }}
 ---
 apiVersion: v1
@@ -93,6 +97,9 @@ spec:
           env:
             # V8 otherwise sizes its young generation by the node's memory.
             - {name: NODE_OPTIONS, value: --max-semi-space-size=8}
+            {{- if $vault }}
+            - {name: SECRET_BACKEND, value: VAULT_BACKEND}
+            {{- end }}
             {{- include "belay.items" $operator.env | nindent 12 }}
           ports: [{name: metrics, containerPort: 8080}, {name: webhook, containerPort: 9443}]
           startupProbe: {httpGet: {port: metrics, path: /readyz}, periodSeconds: 1, failureThreshold: 600}
