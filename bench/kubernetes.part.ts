@@ -3,6 +3,7 @@ import { MongoClient } from 'mongodb';
 import { auditedWrites } from '../test/support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../test/support/kubernetes/installation.ts';
 import { setting } from '../test/support/kubernetes/kubectl.ts';
+import { startVault, type TestVault } from '../test/support/kubernetes/vault.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { type BenchResult, compared, load, measured, median, none, round, say, sleep, until } from './lib.ts';
 
@@ -96,7 +97,29 @@ async function startup(belay: Installation): Promise<BenchResult> {
   });
 }
 
-async function unchanged(belay: Installation): Promise<readonly BenchResult[]> {
+async function useVault(belay: Installation, vault: TestVault): Promise<void> {
+  await vault.addRole();
+  await vault.put(`operator/${belay.namespace}/belay-credentials`, await belay.secret('belay-credentials'));
+  await belay.kubectl('create', 'secret', 'generic', 'vault-tls', `--from-literal=ca.crt=${vault.ca}`);
+  const vaultSecretBackend = { enabled: true, address: vault.address, tlsSecretRef: 'vault-tls' };
+  await belay.upgrade({ operator: { vaultSecretBackend } });
+}
+
+/** Each resource has its own agent key, which can be read once in 10 seconds. */
+function vaultLoad(requests: readonly string[], seconds: number): readonly BenchResult[] {
+  const reads = requests.filter((request) => request.startsWith('read '));
+  const writes = requests.filter((request) => /^(?!read )\w+ secret\//.test(request));
+  const detail = { seconds: round(seconds), logins: requests.length - reads.length - writes.length };
+  return [
+    none(`kubernetes: writes to Vault for ${RESOURCES} unchanged resources`, writes.length, {}),
+    measured('kubernetes: reads from Vault', reads.length / seconds, 'per s', {
+      below: (RESOURCES + 1) / 10,
+      detail,
+    }),
+  ];
+}
+
+async function unchanged(belay: Installation, vault?: TestVault): Promise<readonly BenchResult[]> {
   const inOperator = (script: string) =>
     belay.kubectl('exec', 'deployment/belay-operator', '--', 'sh', '-c', script);
   const sum = (text: string): number =>
@@ -124,6 +147,7 @@ async function unchanged(belay: Installation): Promise<readonly BenchResult[]> {
   await sleep(45_000);
 
   const [before, firstPeak] = [writes().length, await peakMebibytes()];
+  const [requested, began] = [vault?.requests().length, performance.now()];
   // A new operator reconciles every resource and remembers nothing.
   await belay.kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=operator');
   await belay.kubectl('rollout', 'status', 'deployment/belay-operator', '--timeout=5m');
@@ -144,16 +168,23 @@ async function unchanged(belay: Installation): Promise<readonly BenchResult[]> {
     measured('kubernetes: peak memory of the operator', Math.max(firstPeak, await peakMebibytes()), 'MiB', {
       below: 300,
     }),
+    ...(vault ? vaultLoad(vault.requests().slice(requested), (performance.now() - began) / 1_000) : []),
   ];
 }
 
 const belay = await Installation.create('bench');
+let vault: TestVault | undefined;
 try {
+  if (process.env['BELAY_BENCH_VAULT']) {
+    vault = await startVault(belay.namespace);
+    await useVault(belay, vault);
+  }
   const results = [
     ...(ROUNDS > 0 ? [await startup(belay)] : []),
-    ...(RESOURCES > 0 ? await unchanged(belay) : []),
+    ...(RESOURCES > 0 ? await unchanged(belay, vault) : []),
   ];
   console.log(JSON.stringify(results));
 } finally {
+  await vault?.close();
   await belay.remove();
 }

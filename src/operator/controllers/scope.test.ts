@@ -2,6 +2,8 @@ import { expect, test, vi } from 'vitest';
 import { resourceOf } from '../../../test/support/operator.ts';
 import { ApiError } from '../http.ts';
 import { merge } from '../plan/merge.ts';
+import { pending } from '../plan/status.ts';
+import { VaultFault } from '../vault/fault.ts';
 import type { Context } from './reader.ts';
 import { Scope } from './scope.ts';
 
@@ -28,4 +30,10 @@ test.each([
   const { event, done } = cleanUpLongAfterDeletion(error);
   await done;
   expect(event).toHaveBeenCalledWith('Warning', 'CleanupSkipped', expect.stringContaining(error.message));
+});
+
+test('B2.13 a cleanup waits for a sealed Vault for as long as it takes', async () => {
+  const { event, done } = cleanUpLongAfterDeletion(new VaultFault(pending('VaultSealed', 'Vault is sealed')));
+  await expect(done).rejects.toThrow(/Vault is sealed.*remove the finalizer belay.dev\/cleanup/);
+  expect(event).not.toHaveBeenCalled();
 });
