@@ -36,6 +36,7 @@ import { CreateBackup } from './CreateBackup.tsx';
 import { Recovery } from './Recovery.tsx';
 import { Schedules } from './Schedules.tsx';
 import { Storages } from './Storages.tsx';
+import { snapshotCost } from './snapshots.ts';
 
 export function Backups({ database }: DatabaseProps): ReactNode {
   const { metadata, spec } = database;
@@ -165,13 +166,7 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
             status?.snapshot ? (
               <>
                 {formatBytes(status.snapshot.restoredBytes)}
-                <div className="muted small">
-                  {formatBytes(status.snapshot.addedBytes)} added;{' '}
-                  {status.snapshot.parts
-                    ? `${status.snapshot.parts.length} members were locked for up to`
-                    : `${status.snapshot.member} was locked for`}{' '}
-                  {formatDuration(status.snapshot.lockedMillis)}
-                </div>
+                <div className="muted small">{snapshotCost(status.snapshot)}</div>
               </>
             ) : status?.sizeBytes === undefined ? (
               '–'

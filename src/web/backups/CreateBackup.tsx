@@ -5,6 +5,7 @@ import { collectionPath, jobOf, request, useList } from '../api/client.ts';
 import type { DatabaseProps } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { BACKUP_METHODS } from './Schedules.tsx';
+import { versionProblem } from './snapshots.ts';
 
 export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: () => void }): ReactNode {
   const { metadata, spec } = database;
@@ -12,9 +13,12 @@ export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: (
   const [storage, setStorage] = useState(spec.backup?.storage ?? '');
   const [chosen, setChosen] = useState<string>();
   const encrypted = storages?.find((each) => each.metadata.name === storage)?.spec.encryption !== undefined;
-  const types = Object.keys(BACKUP_METHODS).filter((each) => each !== 'snapshot' || encrypted);
+  const noSnapshots =
+    versionProblem(database) ??
+    (encrypted ? null : 'Snapshots are faster to restore, and need a storage with a password.');
+  const types = Object.keys(BACKUP_METHODS).filter((each) => each !== 'snapshot' || noSnapshots === null);
   const type = types.find((each) => each === chosen) ?? types[0] ?? '';
-  const hint = encrypted ? '' : ' Snapshots are faster to restore, and need a storage with a password.';
+  const hint = noSnapshots === null ? '' : ` ${noSnapshots}`;
   return (
     <FormDialog
       title={`Back up ${metadata.namespace}/${metadata.name}`}

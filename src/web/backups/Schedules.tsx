@@ -4,10 +4,11 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { Problem } from '../../base/error.ts';
 import type { BackupStorage } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Ago, Card, Empty, SmallButton, Table } from '../ui/parts.tsx';
+import { canSnapshot, snapshotAdvice } from './snapshots.ts';
 
 const PATH = 'spec.backup.schedules';
 const PRESETS = [
@@ -22,20 +23,6 @@ export const BACKUP_METHODS: Readonly<Record<string, string>> = {
   physical: 'A full copy of the data files; Percona Server only.',
 };
 
-/** What snapshots of this database on this storage still need; null if nothing. */
-function snapshotNeed(document: unknown, storage: BackupStorage | undefined): string | null {
-  if (storage?.spec.encryption === undefined)
-    return 'a storage with a password, which you set on the Backups tab';
-  const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
-  const sizes = sharded ? ['mongodsPerShardCount', 'configServerCount'] : ['members'];
-  const stalls =
-    sizes.some((field) => (numberAt(document, 'spec', field) ?? 1) < 3) &&
-    !listAt(document, 'spec', 'memberConfig').some((member) => numberAt(member, 'votes') === 0);
-  return stalls && textAt(document, 'spec', 'maintenance', 'interruption') !== 'Allowed'
-    ? 'three members, or Allow downtime below'
-    : null;
-}
-
 const schedulesOf = (document: unknown): readonly Loose[] =>
   listAt(document, ...PATH.split('.')).map((schedule) => mapAt(schedule));
 
@@ -46,7 +33,7 @@ export function newSchedule(document: unknown, storage: BackupStorage | undefine
     ...PRESETS[0],
     name: '',
   };
-  return { name, cron, type: snapshotNeed(document, storage) === null ? 'snapshot' : 'logical', keep };
+  return { name, cron, type: canSnapshot(document, storage) ? 'snapshot' : 'logical', keep };
 }
 
 export function ScheduleFields({
@@ -73,8 +60,7 @@ export function ScheduleFields({
       },
     });
     const [type, storage] = [textAt(schedule, 'type') ?? 'logical', textAt(schedule, 'storage')];
-    const need = snapshotNeed(document, find(storage));
-    const advice = `Snapshots are recommended${need === null ? '' : `, and need ${need}`}.`;
+    const advice = snapshotAdvice(document, find(storage));
     return (
       <fieldset className="fields schedule" key={index} aria-label={`Schedule ${index + 1}`}>
         <TextInput label="Schedule" {...bind('name')} />

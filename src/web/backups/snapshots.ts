@@ -1,0 +1,42 @@
+/** When the console recommends snapshots, and how it describes one. */
+import { formatBytes, formatDuration } from '../../base/units.ts';
+import type { Backup, BackupStorage } from '../../model/index.ts';
+import { shardedSnapshotProblem } from '../../model/kinds/snapshotRules.ts';
+import { listAt, numberAt, textAt } from '../../model/paths.ts';
+
+/** Why the database's version has no snapshots, as a sentence; null if it has. */
+export function versionProblem(document: unknown): string | null {
+  const problem =
+    textAt(document, 'spec', 'type') === 'ShardedCluster' &&
+    shardedSnapshotProblem(textAt(document, 'spec', 'version') ?? 'no version');
+  return problem ? `${problem.charAt(0).toUpperCase()}${problem.slice(1)}.` : null;
+}
+
+/** What snapshots of this database on this storage still need; null if nothing. */
+function snapshotNeed(document: unknown, storage: BackupStorage | undefined): string | null {
+  if (storage?.spec.encryption === undefined)
+    return 'a storage with a password, which you set on the Backups tab';
+  const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
+  const sizes = sharded ? ['mongodsPerShardCount', 'configServerCount'] : ['members'];
+  const stalls =
+    sizes.some((field) => (numberAt(document, 'spec', field) ?? 1) < 3) &&
+    !listAt(document, 'spec', 'memberConfig').some((member) => numberAt(member, 'votes') === 0);
+  return stalls && textAt(document, 'spec', 'maintenance', 'interruption') !== 'Allowed'
+    ? 'three members, or Allow downtime below'
+    : null;
+}
+
+export const canSnapshot = (document: unknown, storage: BackupStorage | undefined): boolean =>
+  (versionProblem(document) ?? snapshotNeed(document, storage)) === null;
+
+export function snapshotAdvice(document: unknown, storage: BackupStorage | undefined): string {
+  const need = snapshotNeed(document, storage);
+  return versionProblem(document) ?? `Snapshots are recommended${need === null ? '' : `, and need ${need}`}.`;
+}
+
+type Snapshot = NonNullable<NonNullable<Backup['status']>['snapshot']>;
+
+export function snapshotCost({ addedBytes, parts, member, lockedMillis }: Snapshot): string {
+  const locked = parts ? `${parts.length} members were locked for up to` : `${member} was locked for`;
+  return `${formatBytes(addedBytes)} added; ${locked} ${formatDuration(lockedMillis)}`;
+}
