@@ -167,7 +167,9 @@ const backupSummarySchema = z.strictObject({
   lastSnapshot: z
     .strictObject({
       addedBytes: z.number().describe('Bytes that it added to the storage.'),
-      lockedMillis: z.number().describe('Time for which its member was under fsyncLock, in milliseconds.'),
+      lockedMillis: z
+        .number()
+        .describe('Longest time for which it kept a member under fsyncLock, in milliseconds.'),
     })
     .optional()
     .describe('The newest snapshot that can be restored.'),
@@ -180,7 +182,9 @@ const backupSummarySchema = z.strictObject({
         cloneOnly: z
           .boolean()
           .optional()
-          .describe('The feature compatibility version has changed since, so only a clone can restore it.'),
+          .describe(
+            'Only a clone can restore it, because the feature compatibility version or the number of shards has changed since.',
+          ),
       }),
     )
     .describe('Time ranges for point-in-time recovery, oldest first.'),

@@ -116,7 +116,7 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
   },
   {
     name: 'belay_snapshot_locked_seconds',
-    help: 'Time for which that snapshot kept its member under fsyncLock',
+    help: 'Longest time for which that snapshot kept a member under fsyncLock',
     value: ({ status }) => seconds(status.backup?.lastSnapshot?.lockedMillis),
   },
   {

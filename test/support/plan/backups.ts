@@ -1,6 +1,7 @@
-/** A healthy replica set with PBM set up, for tests of the backup planner. */
+/** A healthy replica set or sharded cluster with PBM set up, for tests of the backup planner. */
 import { DAY, MINUTE } from '../../../src/base/units.ts';
 import type { PlannerInput } from '../../../src/mongodb/plan/core/planner.ts';
+import { initialState } from '../../../src/mongodb/plan/core/state.ts';
 import {
   advance,
   applyOutcome,
@@ -13,6 +14,7 @@ import {
   startStep,
   views,
 } from '../../../src/mongodb/plan/index.ts';
+import { type DetailedPreview, detailedPreview } from '../../../src/mongodb/plan/preview/preview.ts';
 import { timeText } from '../../../src/mongodb/plan/protection/backup/catalog.ts';
 import { configTask } from '../../../src/mongodb/plan/protection/backup/config.ts';
 import { goalSteps } from '../../../src/mongodb/plan/protection/backup/goals.ts';
@@ -25,9 +27,20 @@ import type {
 } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import type { Feature } from '../../../src/protocol/features.ts';
 import type { PbmFacts, PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
-import { desired, running, seen } from './fixtures.ts';
+import { desired, host, observed, running, seen } from './fixtures.ts';
 
-const FEATURES: readonly Feature[] = ['resizeOplog', 'applySettings', 'storageMarker'];
+const FEATURES: readonly Feature[] = ['resizeOplog', 'applySettings', 'storageMarker', 'shardedSnapshots'];
+
+const clusters = new WeakMap<Desired, DetailedPreview>();
+
+/** A sharded cluster as its creation is predicted to leave it. */
+function created(want: Desired): DetailedPreview {
+  const { backup: _, ...plain } = want;
+  const hosts = [host('db1', { executables: { mongod: [want.version], mongos: [want.version] } })];
+  const cluster = clusters.get(want) ?? detailedPreview(observed({ hosts }), plain, initialState(want), 0);
+  clusters.set(want, cluster);
+  return cluster;
+}
 
 export class BackupFixture {
   now = 100 * DAY;
@@ -49,8 +62,8 @@ export class BackupFixture {
     pitr: { enabled: false, running: false, ranges: [] },
   };
 
-  constructor(policy: Partial<DesiredBackup> = {}) {
-    this.desired = desired({
+  constructor(policy: Partial<DesiredBackup> = {}, spec: (change: Partial<Desired>) => Desired = desired) {
+    this.desired = spec({
       backup: {
         storage: 'main',
         schedules: [],
@@ -61,7 +74,7 @@ export class BackupFixture {
       },
     });
     if (policy.schedules?.some(({ type }) => type === 'snapshot')) this.storage = { encrypted: true };
-    this.state = running(this.desired);
+    this.state = this.desired.sharded ? created(this.desired).state : running(this.desired);
     this.perform(goalSteps(this.scene()));
     this.configure();
   }
@@ -80,7 +93,9 @@ export class BackupFixture {
   /** Observes, and updates the state. */
   scene(): PlannerInput {
     const { desired, now, requests, inventory, waitingTask } = this;
-    const base = seen(this.state, desired, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
+    const base = desired.sharded
+      ? created(desired).observed
+      : seen(this.state, desired, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
     const members = base.members.map((member) => {
       const goalVersion = this.state.backup?.goals[member.name]?.version ?? 0;
       const agent = desired.deleting === null ? ('running' as const) : ('stopped' as const);
@@ -94,7 +109,14 @@ export class BackupFixture {
         inventory,
         ...this.pbm[member.name],
       };
-      return { ...member, facts: member.facts && { ...member.facts, features: FEATURES, pbm } };
+      return {
+        ...member,
+        facts: member.facts && {
+          ...member.facts,
+          features: FEATURES,
+          ...(!member.name.includes('-mongos-') && { pbm }),
+        },
+      };
     });
     const main = {
       location: '/main',

@@ -11,7 +11,7 @@ import { type PlannerInput, soon } from '../../core/planner.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
-import { agentObstacle } from './goals.ts';
+import { agentObstacle, inventoryOf } from './goals.ts';
 import { pbmMountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
 import { isSnapshot, snapshotWait } from './snapshots.ts';
@@ -104,8 +104,8 @@ export function queueReason(input: PlannerInput, backup: BackupRequest, busy: st
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
   const storage = storageNameOf(input, backup);
   const obstacle = databaseObstacle(input) ?? configObstacle(input, storage);
-  return (
-    obstacle?.message ??
-    (isSnapshot(backup) ? snapshotWait(input, storage) : (pbmMountObstacle(input, storage)?.message ?? null))
-  );
+  if (obstacle !== null) return obstacle.message;
+  if (!isSnapshot(backup)) return pbmMountObstacle(input, storage)?.message ?? null;
+  // It would fail, but only after copying every shard.
+  return inventoryOf(input)?.resharding ? 'waiting for resharding to finish' : snapshotWait(input, storage);
 }

@@ -70,14 +70,21 @@ function reportedRangeEnd(input: PlannerInput, { uid, status }: BackupRequest): 
     : withListedRange(reported, listed);
 }
 
+/** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */
+function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupRequest): boolean {
+  const shards = status.source?.replicaSets.filter(({ role }) => role === 'shardServer').length;
+  if (spec.type !== 'logical' && shards && shards !== desired.sharded?.shardCount) return true;
+  const fcv = state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
+  return spec.type !== 'snapshot' && fcv != null && (status.featureCompatibilityVersion ?? fcv) !== fcv;
+}
+
 export function restorableRanges(input: PlannerInput): readonly Range[] {
-  const fcv = input.state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv;
   const ranges: Range[] = [];
   for (const backup of goodBackups(input)) {
     const { restorableUntil: to, rangeEndReason: endReason } = rangeEndOf(input, backup);
-    const { restoreTo: from = '', featureCompatibilityVersion = fcv } = backup.status;
+    const { restoreTo: from = '' } = backup.status;
     if (to === undefined) continue;
-    const cloneOnly = backup.spec.type !== 'snapshot' && fcv != null && featureCompatibilityVersion !== fcv;
+    const cloneOnly = isCloneOnly(input, backup);
     const range = { from, to, ...(endReason && { endReason }), ...(cloneOnly && { cloneOnly }) };
     const last = ranges.at(-1);
     if (last === undefined || timeOf(from) > timeOf(last.to) || last.cloneOnly !== range.cloneOnly)
