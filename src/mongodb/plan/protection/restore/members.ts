@@ -130,7 +130,9 @@ export function openingPending(input: PlannerInput, restore: ActiveRestore): str
   if (late !== undefined) return notStarted(input, late);
   const [set] = input.state.restore?.reopening ?? [];
   if (set === undefined) return null;
-  const failed = participants(input, restore).find((view) => !hasStarted(input, view));
+  const failed = participants(input, restore).find(
+    (view) => view.member.replicaSet === set.name && !hasStarted(input, view),
+  );
   const retry = input.state.retries.find(({ action }) => action === 'reopenSet');
   return retry?.message ?? (failed ? notStarted(input, failed) : `waiting for a primary of ${set.name}`);
 }
