@@ -85,19 +85,21 @@ export async function runOperator(options: OperatorOptions, stopped: Promise<voi
         log,
       })
     : undefined;
+  const release =
+    releaseConfig === undefined ? undefined : new ReleaseMaintainer(client, ownNamespace, releaseConfig, log);
   const context: Context = {
     ...options,
     client,
     cache,
     election,
+    release,
     vault,
     sessions: new Map(),
     accepted: new Map(),
   };
   const metrics = createMetrics(context);
   const manager = new Manager(context, metrics, options.clock);
-  const release =
-    releaseConfig === undefined ? undefined : new ReleaseMaintainer(client, ownNamespace, releaseConfig, log);
+  if (release !== undefined) release.onRisks = () => manager.reconcileAll();
   const abort = new AbortController();
   setMaxListeners(0, abort.signal);
   const servers: (() => Promise<void>)[] = [];

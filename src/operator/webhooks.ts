@@ -9,13 +9,16 @@ import { changesOverrides, dryRunProblems } from './controllers/dryRun.ts';
 import { owned } from './controllers/mongodb.ts';
 import { belongsToAnother } from './controllers/ownership.ts';
 import { type Context, Reader } from './controllers/reader.ts';
+import { cachedTerminating, currentTerminating } from './controllers/risks.ts';
 import { messageOf } from './http.ts';
+import { holdOf } from './plan/claims.ts';
 import { type Database, describeDatabase } from './plan/database.ts';
 import { controlPlaneRefusal } from './plan/drainOrder.ts';
 import { merge } from './plan/merge.ts';
 import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } from './plan/objects.ts';
 import { operatorOf } from './plan/ownership.ts';
 import { isAboutToStop, isRunning } from './plan/pods.ts';
+import { riskText } from './plan/risks.ts';
 import { DOMAIN_ANNOTATION } from './plan/statefulSet.ts';
 import { describeProblem } from './plan/validate.ts';
 import { changeProblems, changeWarnings } from './plan/volumes.ts';
@@ -128,15 +131,38 @@ const retryLater = (message: string | undefined): Verdict =>
     ? { allowed: true }
     : { allowed: false, status: { code: 429, reason: 'TooManyRequests', message } };
 
-/** Reviews without side effects. The only evictions that the chart sends here are those of the control plane. */
+/** Reviews without side effects. The chart sends only the control plane's pod here: its eviction, and its deletion by a rollout. */
 export async function reviewReadOnly(context: Context, request: Loose): Promise<Verdict> {
-  if (request['subResource'] !== 'eviction') return reviewResource(context, request);
+  if (textAt(request, 'resource', 'resource') !== 'pods') return reviewResource(context, request);
+  const [risk] = (await context.release?.findRisks()) ?? [];
+  if (risk !== undefined || request['subResource'] !== 'eviction') return retryLater(risk && riskText(risk));
   const pod = await context.client.get(
     'Pod',
     textAt(request, 'namespace') ?? '',
     textAt(request, 'name') ?? '',
   );
   return retryLater(pod && controlPlaneRefusal(pod, context.cache.all()));
+}
+
+async function claimRefusal(
+  context: Context,
+  database: KubeObject,
+  pod: KubeObject,
+): Promise<string | undefined> {
+  const own = await currentTerminating(context.client, pod);
+  if (own.every(({ released }) => released)) return undefined;
+  const reader = new Reader(context);
+  const project = await reconnect(reader, database);
+  const others = cachedTerminating(reader, database).filter(
+    ({ claim }) => !own.some((one) => idOf(one.claim) === idOf(claim)),
+  );
+  const hold = holdOf(pod, {
+    config: (await project.read()).config,
+    goal: await project.goal(),
+    pods: reader.related('Pod', idOf(database)),
+    terminating: [...own, ...others],
+  });
+  return hold && `${hold.message}; see status.remedies of MongoDB ${idOf(database)}`;
 }
 
 async function evictionRefusal(context: Context, request: Loose): Promise<string | undefined> {
@@ -151,7 +177,9 @@ async function evictionRefusal(context: Context, request: Loose): Promise<string
     return undefined;
   if (belongsToAnother(new Reader(context), database)) return undefined;
   const pod = await context.client.get('Pod', namespace, name);
-  if (pod === undefined || isDeleting(pod) || !isRunning(pod)) return undefined;
+  if (pod === undefined || isDeleting(pod)) return undefined;
+  const hold = await claimRefusal(context, database, pod);
+  if (hold !== undefined || !isRunning(pod)) return hold;
   const project = await reconnect(new Reader(context), database);
   if (!project.isBelay) return undefined;
   const set = pod.metadata.labels?.[STATEFULSET_LABEL];

@@ -13,6 +13,7 @@ export const ALERT_TYPES = [
   'DrillOverdue',
   'DiskSpaceLow',
   'CertificateExpiring',
+  'DataAtRisk',
   'Test',
 ] as const;
 export type AlertType = (typeof ALERT_TYPES)[number];

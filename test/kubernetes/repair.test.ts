@@ -193,4 +193,19 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
     await expectWhole('saved');
     expect(await items.findOne({ _id: 'after the backup' })).toBeNull();
   });
+
+  // It leaves the claims Terminating, so it comes last. claims.test.ts follows the remedies.
+  test('a rollout and an eviction do not complete the deletion of the claims', async () => {
+    const pods = () => belay.kubectl('get', 'pods', ...PODS, '-o=jsonpath={.items[*].metadata.uid}');
+    const before = await pods();
+    await belay.kubectl('delete', 'pvc', ...PODS.map((pod) => `data-${pod}`), '--wait=false');
+    await belay.patch('mdb/orders', {
+      spec: { podSpec: { podTemplate: { metadata: { labels: { a: 'b' } } } } },
+    });
+    expect((await belay.phase('mdb/orders', 'Failed')).status?.message).toContain('The rollout is held');
+    expect(await belay.evict('orders-1')).toContain('data-orders-1 is being deleted');
+    expect(await advised(belay, 'orders', 'KeepVolume')).toContain('kubectl patch pv');
+    expect(await pods()).toBe(before);
+    await write('held');
+  });
 });

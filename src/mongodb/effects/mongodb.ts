@@ -7,6 +7,7 @@ import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.t
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
+import { risksOf, riskWarning } from '../../model/risk.ts';
 import type { Secrets } from '../../security/types.ts';
 import {
   advance,
@@ -142,6 +143,7 @@ function report(
   const planned = withoutBackupSteps(decided as Plan);
   const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
   const warnings = [
+    ...risksOf(object.metadata.annotations).map(riskWarning),
     ...warningsOf(object),
     ...userWarnings(observation.userObjects, state),
     ...backupWarnings(plannerInput),

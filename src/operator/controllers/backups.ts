@@ -2,9 +2,9 @@
 import { MINUTE } from '../../base/units.ts';
 import type { BackupStorage } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
-import { hasStatus, ignoreNotFound } from '../http.ts';
+import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
+import { goneStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
 import { hashOf } from '../plan/certificates.ts';
 import { idOf, isDeleting, type KubeObject, RESOURCES } from '../plan/objects.ts';
 import { DEFAULT_PROJECT } from '../plan/recoveryResources.ts';
@@ -25,7 +25,11 @@ const TRANSIENT = [
   'releasedPod',
   'attempts',
   'nextTryAt',
+  'undoUntil',
+  'safetyBackup',
 ];
+
+const CLEARED: Loose = Object.fromEntries(TRANSIENT.map((field) => [field, undefined]));
 
 const savedRef = ({ status }: KubeObject): ProjectRef | undefined =>
   status?.['projectRef'] as ProjectRef | undefined;
@@ -142,12 +146,13 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   const submitted = status['submittedGeneration'];
   if (submitted !== undefined && submitted !== metadata.generation)
     scope.warnings.push(`spec: changes have no effect after submission; create another ${kind}`);
-  if (kind !== 'Backup' && status['finishedAt'] !== undefined) return jobOutcome(status);
   const saved = submitted === undefined ? undefined : savedRef(resource);
+  if (kind !== 'Backup' && status['finishedAt'] !== undefined)
+    return kind === 'Restore' && saved !== undefined ? followKeptData(scope, saved) : jobOutcome(status);
   const project = await open(scope, saved ?? projectRefOf(publishedDatabase(scope, databaseOf(resource))));
   let stored = await project.call('GET', pathOf(resource)).catch(ignoreNotFound);
   if (stored === undefined && submitted !== undefined) {
-    scope.status['state'] = kind === 'Backup' ? 'Missing' : 'Unknown';
+    Object.assign(scope.status, CLEARED, { state: kind === 'Backup' ? 'Missing' : 'Unknown' });
     return failed('Gone', `The ${kind} has expired or was deleted in the control plane`);
   }
   if (submitted === undefined) {
@@ -164,10 +169,28 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
       ...(isCancellation(resource) && mapAt(stored, 'status')),
     });
   }
-  const remote = mapAt(withoutNulls(stored), 'status');
-  Object.assign(scope.status, Object.fromEntries(TRANSIENT.map((field) => [field, undefined])), remote);
+  return mirror(scope, mapAt(withoutNulls(stored), 'status'));
+}
+
+function mirror(scope: Scope, remote: Loose): Outcome {
+  Object.assign(scope.status, CLEARED, remote);
   scope.warnings.push(...listAt(remote, 'warnings').map(String));
   return jobOutcome(remote);
+}
+
+/** A finished Restore keeps its result, but the data for its undo expires or is deleted. */
+async function followKeptData(scope: Scope, ref: ProjectRef): Promise<Outcome> {
+  const { resource } = scope;
+  const { status = {} } = resource;
+  try {
+    const project = await reconnect(scope, resource, ref);
+    const stored = await project.call('GET', pathOf(resource)).catch(ignoreNotFound);
+    return mirror(scope, stored === undefined ? goneStatus(status) : mapAt(withoutNulls(stored), 'status'));
+  } catch (error) {
+    if (status['undoUntil'] !== undefined)
+      scope.warnings.push(`undoUntil may be out of date: ${messageOf(error)}`);
+    return jobOutcome(status);
+  }
 }
 
 const isCancellation = ({ kind, spec }: KubeObject): boolean =>

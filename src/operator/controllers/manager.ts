@@ -5,12 +5,13 @@ import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { WorkQueue } from '../../engine/queue.ts';
 import { listAt, valueAt } from '../../model/paths.ts';
+import { isRiskWarning } from '../../model/risk.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
 import type { Metrics } from '../metrics.ts';
 import { Multimap } from '../multimap.ts';
-import { healthEvent, healthIn, withOutage, withRemedy } from '../plan/health.ts';
+import { healthEvent, healthIn, otherObjectEvents, withOutage, withRemedy } from '../plan/health.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
@@ -20,6 +21,7 @@ import { reconcileOperation } from './operations.ts';
 import { whyPassive } from './ownership.ts';
 import type { Context } from './reader.ts';
 import { withRecoveryRecord } from './recoveryRecord.ts';
+import { withRisks } from './risks.ts';
 import { Scope } from './scope.ts';
 import { reconcileUser, removeUser } from './user.ts';
 
@@ -30,7 +32,10 @@ interface Controller {
 }
 
 const CONTROLLERS: Partial<Record<Kind, Controller>> = {
-  MongoDB: { reconcile: withHealth(withRecoveryRecord(reconcileMongoDB)), finalize: finalizeMongoDB },
+  MongoDB: {
+    reconcile: withRisks(withHealth(withRecoveryRecord(reconcileMongoDB))),
+    finalize: finalizeMongoDB,
+  },
   MongoDBUser: { reconcile: reconcileUser, finalize: removeUser },
   BackupStorage: { reconcile: reconcileStorage, finalize: finalizeStorage },
   Backup: { reconcile: reconcileJob, finalize: finalizeJob },
@@ -45,13 +50,17 @@ const DEBOUNCE: Millis = 200;
 const PASSIVE_REMINDER: Millis = 30 * MINUTE;
 
 /** The project cannot be watched, so it is polled: often after a change, and less often as nothing happens. */
-function pollDelay({ ready, phase, reason }: Outcome, quietFor: Millis): Millis {
-  if (ready || reason === 'InvalidSpec') return MINUTE * (1 - Math.random() / 4);
+function pollDelay({ ready, phase, reason }: Outcome, quietFor: Millis, idle: Millis): Millis {
+  if (ready || reason === 'InvalidSpec') return idle * (1 - Math.random() / 4);
   // A watch event usually ends these waits.
   if (/(NotReady|Missing)$/.test(reason)) return Math.min(MINUTE, 10 * SECOND + quietFor);
   if (phase === 'Failed') return Math.min(MINUTE, 2 * SECOND + quietFor);
   return Math.min(reason === 'RollingUpdate' ? 10 * SECOND : MINUTE, 500 + quietFor / 5);
 }
+
+/** A backup or kept data can be deleted in the control plane, which shows sooner while there are few resources to poll. */
+const idleDelay = (kind: Kind, resources: number): Millis =>
+  kind === 'Backup' || kind === 'Restore' ? Math.min(MINUTE, Math.max(5 * SECOND, resources * 300)) : MINUTE;
 
 /** Another writer came first; the next reconcile sees its result. */
 const isRace = (error: unknown): boolean =>
@@ -145,9 +154,9 @@ export class Manager {
       const outcome = passive ?? (await run(controller, scope).catch(outcomeOf));
       if (outcome !== undefined && (await report(scope, outcome))) this.#changedAt.set(key, Date.now());
       stopTimer({ result: outcome?.phase ?? 'Deleted' });
-      return outcome === undefined
-        ? null
-        : Date.now() + pollDelay(outcome, Date.now() - (this.#changedAt.get(key) ?? 0));
+      if (outcome === undefined) return null;
+      const quietFor = Date.now() - (this.#changedAt.get(key) ?? 0);
+      return Date.now() + pollDelay(outcome, quietFor, idleDelay(kind, this.#changedAt.size));
     } catch (error) {
       stopTimer({ result: 'Error' });
       if (isRace(error)) return Date.now() + DEBOUNCE + Math.random() * SECOND;
@@ -189,6 +198,7 @@ async function report(scope: Scope, result: Outcome): Promise<boolean> {
   const isFault = phase === 'Failed' || phase === 'Unsupported' || describesOutage;
   const events = [
     healthEvent(healthIn(before), health),
+    ...otherObjectEvents(before, scope.status),
     changed ? ({ type: isFault ? 'Warning' : 'Normal', reason, message } as const) : undefined,
   ].filter((event) => event !== undefined);
   for (const { type, reason, message } of events)
@@ -197,7 +207,9 @@ async function report(scope: Scope, result: Outcome): Promise<boolean> {
       reason,
       type === 'Warning' ? withRemedy(message, scope.status['remedies']) : message,
     );
-  const added = warnings.filter((warning) => !listAt(before, 'warnings').includes(warning));
+  const added = warnings.filter(
+    (warning) => !isRiskWarning(warning) && !listAt(before, 'warnings').includes(warning),
+  );
   if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
   const wording = (text: unknown): string => String(text).replace(/\d+/g, '');
   return events.length > 0 || wording(before?.['message']) !== wording(outcome.message);

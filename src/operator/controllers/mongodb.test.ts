@@ -24,6 +24,7 @@ async function statusWith(remedies: unknown) {
     rollout: { restarts: [], awaited: [] },
     notReady: [],
     resizing: [],
+    holds: [],
     outcome: pending('StatefulSetNotReady', 'not ready'),
   } as never);
   const scope = new Scope({ clusterDomain: 'cluster.local' } as Context, resourceOf(), () => {});

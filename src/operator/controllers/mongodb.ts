@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
 import { listAt, textAt, withoutNulls } from '../../model/paths.ts';
-import { hasStatus } from '../http.ts';
+import { ApiError, hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import {
   type Goal,
@@ -32,6 +32,7 @@ import { provideScratch } from './drills.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
+import { cachedTerminating, currentTerminating } from './risks.ts';
 import { refuse, type Scope } from './scope.ts';
 
 const DELETE_VOLUMES_ANNOTATION = 'belay.dev/delete-volumes';
@@ -123,11 +124,13 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     backup: withoutNulls(observed.goal.belay?.backup ?? undefined),
     ...diagnosis(observed.goal),
   });
-  for (const action of plan.actions) await perform(scope, action);
+  for (const action of plan.actions) await perform(scope, action, observed);
   // The maintenance service can only choose the order if it is told about all outdated pods.
   const { restarts } = plan.rollout;
   const grant =
-    restarts.length > 0 && plan.actions.length === 0 ? await restart(scope, project, restarts) : undefined;
+    restarts.length > 0 && plan.actions.length === 0
+      ? await restart(scope, project, restarts, observed)
+      : undefined;
   const rollout = rolloutOutcome(plan.rollout, grant);
   if (!plan.outcome.ready) {
     const hasCause = plan.outcome.phase === 'Failed' || plan.notReady.some(({ errors }) => errors.length > 0);
@@ -147,6 +150,7 @@ const diagnosis = ({ belay }: Goal): Record<string, unknown> => ({
   health: withoutNulls(belay?.health ?? undefined),
   blocks: withoutNulls(belay?.blocks ?? undefined),
   remedies: belay?.remedies ?? undefined,
+  otherObjects: unlessEmpty(belay?.otherObjects ?? []),
 });
 
 /** Keeps the health current when a reconcile ends before it reads the project, as it does for an invalid spec. */
@@ -187,10 +191,11 @@ async function observe(scope: Scope, project: Project, config: Observed['config'
     services: owned(scope, 'Service', resource),
     pods: scope.related('Pod', idOf(resource)),
     claims: scope.related('PersistentVolumeClaim', idOf(resource)),
+    terminating: cachedTerminating(scope, resource),
   };
 }
 
-async function perform(scope: Scope, action: Action): Promise<void> {
+async function perform(scope: Scope, action: Action, observed: Observed): Promise<void> {
   const subject = `${action.object.kind} ${action.object.metadata.name}`;
   switch (action.type) {
     case 'apply':
@@ -204,14 +209,27 @@ async function perform(scope: Scope, action: Action): Promise<void> {
       await scope.writer.delete(action.object, 'Orphan');
       return scope.event('Normal', 'VolumeResizing', `Recreating ${subject} without restarting its pods`);
     case 'delete':
+      await confirmClaims(scope, action.object, observed);
       await scope.writer.delete(action.object);
       return scope.event('Normal', 'Deleted', `Deleted outdated ${subject}`);
   }
 }
 
-async function restart(scope: Scope, project: Project, restarts: readonly Restart[]): Promise<Grant> {
+/** Fails like a lost race if a claim of the pod was deleted after the plan was made. */
+async function confirmClaims(scope: Scope, pod: KubeObject, { terminating }: Observed): Promise<void> {
+  for (const { claim } of await currentTerminating(scope.context.client, pod))
+    if (!terminating.some((known) => known.claim.metadata.resourceVersion === claim.metadata.resourceVersion))
+      throw new ApiError(412, `PersistentVolumeClaim ${claim.metadata.name} has changed`);
+}
+
+async function restart(
+  scope: Scope,
+  project: Project,
+  restarts: readonly Restart[],
+  observed: Observed,
+): Promise<Grant> {
   const grant = await scope.asLeader(project).requestDisruption('update', restarts);
-  for (const { pod } of grant.granted) await perform(scope, { type: 'delete', object: pod });
+  for (const { pod } of grant.granted) await perform(scope, { type: 'delete', object: pod }, observed);
   return grant;
 }
 

@@ -1,6 +1,7 @@
 /** Sends Operation resources to the control plane, and deletes the pod and claim of a member that it has released. */
 import { SECOND } from '../../base/units.ts';
 import { listAt, textAt } from '../../model/paths.ts';
+import { RELEASE_ANNOTATION } from '../plan/claims.ts';
 import { isDeleting, OWNER_LABEL } from '../plan/objects.ts';
 import type { Outcome } from '../plan/status.ts';
 import { reconcileJob } from './backups.ts';
@@ -31,7 +32,9 @@ async function deleteReleased(scope: Scope, name: string): Promise<string> {
   const replaced = (field: string): string | undefined => textAt(scope.resource.status, 'replaced', field);
   const oldClaim = claim?.metadata.uid === replaced('claimUid') ? claim : undefined;
   if (oldClaim !== undefined && !isDeleting(oldClaim)) {
-    await scope.writer.delete(oldClaim);
+    // The annotation keeps the deletion from being reported as a risk.
+    const metadata = { uid: oldClaim.metadata.uid, annotations: { [RELEASE_ANNOTATION]: 'true' } };
+    await scope.writer.delete(await scope.writer.patch(oldClaim, { metadata }));
     await scope.event('Normal', 'Deleted', `Deleted PersistentVolumeClaim ${oldClaim.metadata.name}`);
   }
   // Any scheduled pod of this name keeps the old claim from going.

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
 import { isDnsName } from '../../model/network.ts';
 import { mapAt } from '../../model/paths.ts';
+import type { Risk } from '../../model/risk.ts';
 import { type Cache, indexKey, objectKey } from '../kubernetes/cache.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { Project } from '../opsmanager/project.ts';
@@ -38,6 +39,8 @@ export interface Context {
   readonly sessions: Map<string, Session>;
   /** See `isApplied`. */
   readonly accepted: Map<string, string>;
+  /** The deletions that endanger the chart's control plane: as last seen, and as they are now. */
+  readonly release?: { readonly risks: readonly Risk[]; findRisks(): Promise<readonly Risk[]> } | undefined;
 }
 
 export const decodeSecret = (secret: KubeObject | undefined): StringMap =>

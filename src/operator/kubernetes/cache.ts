@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { backoff } from '../../base/backoff.ts';
 import type { Log } from '../../base/log.ts';
 import { SECOND } from '../../base/units.ts';
-import { type Loose, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { Multimap } from '../multimap.ts';
 import { storageNames } from '../plan/backups.ts';
@@ -19,7 +19,7 @@ import { databaseOf } from '../plan/users.ts';
 import type { KubeClient } from './client.ts';
 
 /** Kinds of which only the operator's own objects are watched. */
-const LABELLED: readonly Kind[] = ['StatefulSet', 'Service', 'Pod', 'PersistentVolumeClaim'];
+const LABELLED: readonly Kind[] = ['StatefulSet', 'Service', 'Pod'];
 const MAX_RETRY = 10 * SECOND;
 
 /** `id` is NAMESPACE/NAME. */
@@ -33,7 +33,8 @@ function parentsOf(object: KubeObject): readonly (string | undefined)[] {
   if (object.kind === 'MongoDB' || object.kind === 'Backup')
     return storageNames(object).map((name) => `${namespace}/${name}`);
   if (object.kind === 'MongoDBUser') return [databaseOf(object), textAt(object.status, 'mongodb')];
-  return LABELLED.includes(object.kind) ? [`${namespace}/${labels?.[OWNER_LABEL]}`] : [];
+  const isOwnClaim = object.kind === 'PersistentVolumeClaim' && labels?.[MANAGED_BY_LABEL] === OPERATOR;
+  return isOwnClaim || LABELLED.includes(object.kind) ? [`${namespace}/${labels?.[OWNER_LABEL]}`] : [];
 }
 
 export const indexKeysOf = (object: KubeObject | undefined): readonly string[] =>
@@ -51,7 +52,12 @@ function trim(object: KubeObject): KubeObject {
   };
   const header: Loose = { apiVersion, kind, metadata: { ...metadata, annotations: undefined } };
   if (kind === 'Secret' || kind === 'ConfigMap') return header as KubeObject;
-  return (kind === 'Pod' ? { ...header, status } : { ...object, metadata }) as KubeObject;
+  if (kind !== 'Pod') return { ...object, metadata } as KubeObject;
+  const volumes = listAt(object.spec, 'volumes').filter((volume) =>
+    textAt(volume, 'persistentVolumeClaim', 'claimName'),
+  );
+  const spec: Loose = { nodeName: object.spec?.['nodeName'], volumes };
+  return { ...header, spec, status } as KubeObject;
 }
 
 const versionOf = (object: KubeObject | undefined): bigint => BigInt(object?.metadata.resourceVersion ?? 0);

@@ -21,6 +21,8 @@ export const isRestored = (config: Loose): boolean => mapAt(config, 'belay')['re
 export class Project {
   readonly id: string;
   readonly name: string;
+  /** The risks that the control plane had at the last call of `goal`. */
+  knownRisks: unknown;
   readonly #client: OpsManagerClient;
   /** The agent key that came with a new project, or that was created and may not be stored yet. */
   #agentKey: string | undefined;
@@ -99,6 +101,7 @@ export class Project {
   async goal(): Promise<Goal> {
     const goal = goalSchema.safeParse(await this.call('GET', 'automationStatus'));
     if (!goal.success) throw new Error('The automationStatus response is malformed');
+    this.knownRisks = goal.data.belay?.risks;
     return goal.data;
   }
 

@@ -34,6 +34,8 @@ export const goalSchema = z.object({
       health: reportedHealthSchema.nullish(),
       blocks: z.unknown().optional(),
       remedies: z.unknown().optional(),
+      risks: z.unknown().optional(),
+      otherObjects: z.array(z.unknown()).optional(),
       users: z
         .array(
           z.object({ user: z.string(), db: z.string(), ready: z.boolean(), message: z.string().nullish() }),

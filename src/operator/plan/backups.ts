@@ -1,5 +1,6 @@
 /** References to backup storages, and the outcome that the control plane reports for a backup object. */
 import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { withoutUndo } from '../../model/undo.ts';
 import type { KubeObject } from './objects.ts';
 import { failed, type Outcome, pending, ready } from './status.ts';
 
@@ -16,6 +17,12 @@ export function jobOutcome(status: Loose): Outcome {
   if (state === 'Running') return { phase: state, reason: state, message };
   return (state === 'Waiting' || state === 'Deleting' ? pending : failed)(state, message);
 }
+
+/** The status of a finished Restore that the control plane no longer has. */
+export const goneStatus = (status: Loose): Loose => ({
+  state: status['state'],
+  message: withoutUndo(textAt(status, 'message') ?? '', 'the Restore was deleted in the control plane'),
+});
 
 export function storageOutcome(status: Loose): Outcome {
   const condition = listAt(status, 'conditions').find((item) => textAt(item, 'type') === 'Ready');

@@ -1,5 +1,6 @@
 /** The health that the control plane reports for a MongoDB, as a status field, a condition and Events. */
 import { z } from 'zod';
+import { listAt, textAt } from '../../model/paths.ts';
 import { nextStepText, urgentRemedies } from '../../model/summary.ts';
 
 /** Loose, because a newer control plane may add fields and values. */
@@ -84,6 +85,24 @@ export function healthEvent(
   return state === 'Healthy' && ['Down', 'Degraded', 'Unknown'].includes(before?.state ?? '')
     ? { type: 'Normal', reason, message: 'The database is Healthy' }
     : undefined;
+}
+
+/** An Event for each change of state in `status.otherObjects`. */
+export function otherObjectEvents(
+  before: unknown,
+  status: unknown,
+): readonly (Reported & { readonly type: 'Normal' })[] {
+  const describe = (object: unknown): string =>
+    `${textAt(object, 'kind')} ${textAt(object, 'name')} (${textAt(object, 'summary')}) is ${textAt(object, 'state')}`;
+  const known = listAt(before, 'otherObjects').map(describe);
+  return listAt(status, 'otherObjects')
+    .map(describe)
+    .filter((text) => !known.includes(text))
+    .map((text) => ({
+      type: 'Normal',
+      reason: 'ChangedOutsideKubernetes',
+      message: `${text}; it was created with Belay's CLI, console or API`,
+    }));
 }
 
 /** Longer messages are cut. */

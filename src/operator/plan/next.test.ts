@@ -59,6 +59,7 @@ function settled(db: Database, isBelay = true): Observed {
     services: servicesOf(db).map(stored),
     pods: db.groups.flatMap(({ name, size }) => range(size).map((ordinal) => pod(name, ordinal))),
     claims: [],
+    terminating: [],
     accepted: new Map(),
     now: 0,
   };

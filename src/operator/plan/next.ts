@@ -11,10 +11,18 @@ import {
   isReached,
   lagging,
 } from './automationConfig.ts';
+import {
+  CLAIM_TERMINATING,
+  type Hold,
+  holdOf,
+  outdatedIfReleased,
+  scaleDownHold,
+  type TerminatingClaim,
+} from './claims.ts';
 import type { Database, Group } from './database.ts';
 import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from './objects.ts';
 import { hasDataAtRoot } from './opsManagerPod.ts';
-import { isObserved, isRunning, type NotReady, notReady } from './pods.ts';
+import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
 import { planRollout, type Rollout, type Workload } from './rollout.ts';
 import { servicesOf } from './services.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
@@ -30,6 +38,7 @@ export interface Observed {
   readonly services: readonly KubeObject[];
   readonly pods: readonly KubeObject[];
   readonly claims: readonly KubeObject[];
+  readonly terminating: readonly TerminatingClaim[];
   readonly accepted: ReadonlyMap<string, string>;
   readonly now: Millis;
 }
@@ -45,6 +54,8 @@ interface Plan {
   readonly notReady: readonly NotReady[];
   /** Names of the StatefulSets whose volumes are being expanded. */
   readonly resizing: readonly string[];
+  /** The outdated pods that stay because of their claims. */
+  readonly holds: readonly Hold[];
   readonly outcome: Outcome;
 }
 
@@ -73,6 +84,7 @@ function nextStep(database: Database, { config, goal }: Observed): Database {
 
 /** The automation config to publish, if any. It precedes workload changes, so that a refused spec touches no pod. */
 export function nextConfig(database: Database, inputs: ConfigInputs, observed: Observed): Loose | undefined {
+  if (scaleDownHold(database, observed) !== undefined) return undefined;
   const config = automationConfigOf(nextStep(database, observed), inputs, observed.config);
   if (equalValues(withoutNulls(config), withoutNulls(observed.config))) return undefined;
   const { agents } = observed;
@@ -126,6 +138,7 @@ export function planWorkloads(
     rollout: agent.isBelay ? rollout : { ...rollout, restarts: [], awaited: [] },
     notReady: sets.flatMap((set) => set.notReady),
     resizing: sets.flatMap(({ resizing }) => resizing),
+    holds: sets.flatMap(({ holds }) => holds),
   };
   return { ...plan, outcome: outcomeOf(database, plan, observed) };
 }
@@ -133,13 +146,25 @@ export function planWorkloads(
 function planGroup(
   database: Database,
   group: Group,
-  desired: Manifest,
+  wanted: Manifest,
   observed: Observed,
-): Pick<Plan, 'actions' | 'notReady' | 'resizing'> & { readonly workload?: Workload } {
+): Pick<Plan, 'actions' | 'notReady' | 'resizing' | 'holds'> & { readonly workload?: Workload } {
   const set = named(observed.statefulSets, group.name);
-  const pods = observed.pods.filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name);
+  const pods = observed.pods
+    .filter(({ metadata }) => metadata.labels?.[STATEFULSET_LABEL] === group.name)
+    .map((pod) => (observed.goal.belay === undefined ? pod : outdatedIfReleased(pod, observed.terminating)));
+  const all = pods.flatMap((pod) => holdOf(pod, observed) ?? []);
+  const held = all.map(({ pod }) => pod);
+  // With Ops Manager, the StatefulSet controller would replace the pods.
+  const desired =
+    held.length === 0
+      ? wanted
+      : { ...wanted, spec: { ...wanted.spec, updateStrategy: { type: 'OnDelete' } } };
+  const holds = all.filter((hold) =>
+    pods.some((pod) => pod.metadata.name === hold.pod && set && isObserved(set) && !isUpdated(set, pod)),
+  );
   const state = notReady(group.name, group.size, set, pods);
-  const idle = { resizing: [], notReady: state === undefined ? [] : [state] };
+  const idle = { holds, resizing: [], notReady: state === undefined ? [] : [state] };
   if (set === undefined || isDeleting(set)) return { ...idle, actions: [{ type: 'apply', object: desired }] };
 
   const { claims, templateOutdated } = expansionOf(database, group, set, observed.claims);
@@ -162,15 +187,17 @@ function planGroup(
         .filter(({ requested }) => !requested)
         .map(({ claim, size }): Action => ({ type: 'expand', object: claim, size })),
     ],
-    ...(applied && isObserved(set) && { workload: { group, set, pods } }),
+    ...(applied && isObserved(set) && { workload: { group, set, pods, held } }),
   };
 }
 
-function outcomeOf(
-  database: Database,
-  plan: Omit<Plan, 'outcome'>,
-  { config, goal, agents, pods }: Observed,
-): Outcome {
+function outcomeOf(database: Database, plan: Omit<Plan, 'outcome'>, observed: Observed): Outcome {
+  const { config, goal, agents, pods } = observed;
+  const hold = plan.holds.find(({ needsUser }) => needsUser) ?? plan.holds[0];
+  const refusal =
+    scaleDownHold(database, observed) ??
+    (hold?.needsUser ? `The rollout is held: ${hold.message}` : undefined);
+  if (refusal !== undefined) return failed(CLAIM_TERMINATING, `${refusal}. See status.remedies`);
   const [first] = plan.notReady;
   const [error] = plan.notReady.flatMap(({ errors }) => errors);
   const waiting =
@@ -197,6 +224,7 @@ function outcomeOf(
       'SuspendedOutsideConfig',
       'the database is suspended, although spec.suspend is not set; set it, then remove it',
     );
+  if (hold !== undefined) return pending('RollingUpdate', `The rollout waits: ${hold.message}`);
   if (waiting !== undefined) return waiting;
   const unlisted = database.groups.find(({ name, size }) => podsFor(name, hostnamesOf(config)) !== size);
   if (unlisted !== undefined && agents !== 'any')

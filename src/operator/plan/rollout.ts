@@ -22,6 +22,8 @@ export interface Workload {
   readonly group: Group;
   readonly set: KubeObject;
   readonly pods: readonly KubeObject[];
+  /** Names of the pods that must stay, even if they are outdated. */
+  readonly held?: readonly string[];
 }
 
 export interface Rollout {
@@ -50,10 +52,11 @@ function isProven(set: KubeObject, pod: KubeObject, now: Millis): boolean {
   return isReady(pod) && (wait === 0 || now - readySince(pod) >= wait);
 }
 
-function progressOf({ group, set, pods }: Workload, now: Millis) {
+function progressOf({ group, set, pods, held = [] }: Workload, now: Millis) {
   const live = pods.filter((pod) => !isDeleting(pod));
   const updated = live.filter((pod) => isUpdated(set, pod));
-  const outdated = live.filter((pod) => !isUpdated(set, pod));
+  const old = live.filter((pod) => !isUpdated(set, pod));
+  const outdated = old.filter((pod) => !held.includes(nameOf(pod)));
   const proven = updated.filter((pod) => isProven(set, pod, now));
   // A stopped pod may recover, so it is not exchanged for a template that has started in no pod.
   const templateFails = updated.length > 0 && !updated.some(isRunning);
@@ -63,7 +66,7 @@ function progressOf({ group, set, pods }: Workload, now: Millis) {
     stopped: templateFails ? [] : outdated.filter((pod) => !isRunning(pod)),
     awaited: range(group.size)
       .map((ordinal) => `${group.name}-${ordinal}`)
-      .filter((name) => ![...outdated, ...proven].some((pod) => nameOf(pod) === name)),
+      .filter((name) => ![...old, ...proven].some((pod) => nameOf(pod) === name)),
     restarts: (pods.some(isAboutToStop) ? [] : outdated)
       .filter(isRunning)
       .toSorted((a, b) => Number(isReady(a)) - Number(isReady(b)))

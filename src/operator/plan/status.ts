@@ -3,6 +3,7 @@ import { formatMoment, type Millis } from '../../base/units.ts';
 import { type Loose, listAt, textAt } from '../../model/paths.ts';
 import { availability, healthIn } from './health.ts';
 import type { KubeObject } from './objects.ts';
+import { riskCondition } from './risks.ts';
 
 export interface Outcome {
   readonly phase: 'Pending' | 'Running' | 'Updated' | 'Ready' | 'Succeeded' | 'Failed' | 'Unsupported';
@@ -44,6 +45,7 @@ export function statusOf(
   };
   const readiness = { status: outcome.ready ? 'True' : 'False', reason, message: message ?? '' };
   const health = healthIn({ ...status, ...fields });
+  const risk = riskCondition({ ...status, ...fields });
   return {
     ...status,
     ...fields,
@@ -54,6 +56,7 @@ export function statusOf(
     conditions: [
       condition('Ready', readiness),
       ...(health === undefined ? [] : [condition('Available', availability(health))]),
+      ...(risk === undefined ? [] : [condition('DataAtRisk', risk)]),
     ],
   };
 }

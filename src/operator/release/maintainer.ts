@@ -7,15 +7,18 @@ import { parse } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
 import type { Log } from '../../base/log.ts';
 import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import type { Risk } from '../../model/risk.ts';
 import { decodeSecret } from '../controllers/reader.ts';
 import { encodeSecret } from '../controllers/scope.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import { contains, quantity } from '../plan/merge.ts';
 import type { KubeObject, Manifest, StringMap } from '../plan/objects.ts';
+import { riskText } from '../plan/risks.ts';
 import type { WebhookCredentials } from '../servers.ts';
 import {
   completedWebhooks,
+  controlPlaneRisks,
   deletedWith,
   evictionToken,
   mayHoldStore,
@@ -29,6 +32,9 @@ import {
 export class ReleaseMaintainer {
   /** Undefined until the TLS Secret has been read, and null if the release has no webhooks. */
   credentials: WebhookCredentials | null | undefined;
+  /** The deletions that endanger the control plane, as of the last `sync`. */
+  risks: readonly Risk[] = [];
+  onRisks = (): void => {};
   readonly #client: KubeClient;
   readonly #namespace: string;
   readonly #configMap: string;
@@ -56,6 +62,7 @@ export class ReleaseMaintainer {
         : this.#attempt('generate the API key', () => this.#ensure(`${name}-credentials`, newApiKey)),
       this.#attempt('generate the master key', () => this.#masterKey(release)),
       this.#attempt("expand the control plane's volume", () => this.#expand(release)),
+      this.#attempt("check the control plane's volume", () => this.#updateRisks(release)),
     ]);
     await Promise.all(
       [...new Set([namespace, ...release.projectNamespaces])].map((target) =>
@@ -64,6 +71,25 @@ export class ReleaseMaintainer {
         ),
       ),
     );
+  }
+
+  async findRisks(known?: Release): Promise<readonly Risk[]> {
+    const release = known ?? (await this.#read());
+    const { name, namespace, existingSecrets } = release;
+    const [pod, claim, hasKey] = await Promise.all([
+      this.#client.get('Pod', namespace, `${name}-server-0`),
+      this.#claim(release),
+      existingSecrets.masterKey || this.#client.get('Secret', namespace, `${name}-master-key`),
+    ]);
+    return pod === undefined ? [] : controlPlaneRisks(name, pod, claim, hasKey !== undefined);
+  }
+
+  async #updateRisks(release: Release): Promise<void> {
+    const risks = await this.findRisks(release);
+    if (equalValues(risks, this.risks)) return;
+    this.risks = risks;
+    for (const risk of risks) this.#log.warn(riskText(risk), { reason: risk.reason });
+    this.onRisks();
   }
 
   async #attempt<T>(action: string, work: () => Promise<T>): Promise<T | undefined> {

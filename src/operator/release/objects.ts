@@ -1,11 +1,14 @@
 /** The objects of a Helm release that cannot be rendered, because they contain generated values. */
 import { hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
+import { kubectl } from '../../model/kubectl.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import type { Risk } from '../../model/risk.ts';
 import { issueFromNewCa, splitCombined } from '../../security/ca.ts';
 import { generateMasterKeyText } from '../../security/seal.ts';
+import { claimRisk, terminatingClaims } from '../plan/claims.ts';
 import { merge } from '../plan/merge.ts';
-import type { KubeObject, StringMap } from '../plan/objects.ts';
+import { isDeleting, type KubeObject, type StringMap } from '../plan/objects.ts';
 
 /** The chart's release.yaml. An empty text means that the value is not set. */
 export const releaseSchema = z.object({
@@ -47,6 +50,47 @@ export function mayHoldStore(claim: KubeObject | undefined, lease: KubeObject | 
   const renewed = textAt(lease?.spec, 'renewTime');
   if (claim === undefined || renewed === undefined) return false;
   return Date.parse(claim.metadata.creationTimestamp) <= Date.parse(renewed);
+}
+
+/** The deleted objects of which only the control plane's pod still has a copy. */
+export function controlPlaneRisks(
+  release: string,
+  pod: KubeObject,
+  claim: KubeObject | undefined,
+  hasMasterKey: boolean,
+): readonly Risk[] {
+  const risks = terminatingClaims([pod], claim === undefined ? [] : [claim]).map((one) =>
+    claimRisk(one, false),
+  );
+  if (hasMasterKey || isDeleting(pod) || textAt(pod.status, 'phase') !== 'Running') return risks;
+  const { namespace, name } = pod.metadata;
+  const secret = `${release}-master-key`;
+  const read = `${kubectl(namespace, 'exec', name, '-c', 'server')} -- cat /etc/belay/belay-master-key`;
+  const create = kubectl(
+    namespace,
+    'create',
+    'secret',
+    'generic',
+    secret,
+    '--from-file=belay-master-key=/dev/stdin',
+  );
+  return [
+    // Restarting the pod, which keeps its volume, needs the key.
+    {
+      reason: 'MasterKeyMissing',
+      object: `Secret/${namespace}/${secret}`,
+      message: `Secret ${namespace}/${secret} was deleted, and pod ${name} has the master key only until it ends`,
+      remedies: [
+        {
+          action: 'SaveMasterKey',
+          description: 'create the Secret again from the copy in the pod',
+          command: `key=$(${read}) && printf '%s\\n' "$key" | ${create}`,
+          losesData: false,
+        },
+      ],
+    },
+    ...risks,
+  ];
 }
 
 const base64 = (text: string): string => Buffer.from(text).toString('base64');

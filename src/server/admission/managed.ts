@@ -1,8 +1,12 @@
 /** Objects that belong to an Ops Manager project or organisation can be changed only through that API. */
 import { BelayError, type Problem } from '../../base/error.ts';
-import type { StoredObject } from '../../engine/store.ts';
+import { listAll } from '../../engine/listAll.ts';
+import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
+import { kubectl } from '../../model/kubectl.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
+import { desiredFrom } from '../../mongodb/plan/index.ts';
 
 export const managerOf = (object: StoredObject | null): string | undefined =>
   object?.metadata.annotations[MANAGER_ANNOTATION];
@@ -10,16 +14,45 @@ export const managerOf = (object: StoredObject | null): string | undefined =>
 const describe = ({ kind, metadata }: StoredObject): string =>
   `${kind} ${metadata.namespace}/${metadata.name}`;
 
-const managedError = (object: StoredObject): BelayError =>
-  new BelayError('Refused', `${describe(object)} is managed by Ops Manager ${managerOf(object)}`, {
+type Change = 'edit' | 'delete' | 'secret';
+
+/** The name of a user's resource is known only in Kubernetes. */
+const USER_COLUMNS = 'NAME:.metadata.name,USER:.spec.username,SECRET:.spec.passwordSecretKeyRef.name';
+
+function inKubernetes(object: StoredObject, change: Change): string {
+  const { namespace, name, annotations } = object.metadata;
+  if (isKind(object, 'MongoDB')) {
+    if (annotations[KEPT_ANNOTATION] !== undefined)
+      return 'its resource was deleted; apply it again with kubectl';
+    const { kubernetesNamespace = namespace } = scopeOf(desiredFrom(object));
+    return `${change} its resource: ${kubectl(kubernetesNamespace, change, 'mongodb', name)}`;
+  }
+  if (isKind(object, 'MongoDBUser')) {
+    const action = change === 'secret' ? 'change the password Secret of' : change;
+    return `${action} the resource of user ${object.spec.username}, which this lists: ${kubectl(namespace, 'get', 'mongodbusers', '-o', `custom-columns=${USER_COLUMNS}`)}`;
+  }
+  const plural = `${object.kind.toLowerCase()}s.belay.dev`;
+  if (object.kind !== 'BackupStorage')
+    return `it runs once, so create another resource like those in: ${kubectl(namespace, 'get', plural)}`;
+  return change === 'secret'
+    ? `change the Secret that its resource names: ${kubectl(namespace, 'describe', plural, name)}`
+    : `edit its resource: ${kubectl(namespace, 'edit', plural, name)}`;
+}
+
+const managedError = (object: StoredObject, change: Change, subject = describe(object)): BelayError =>
+  new BelayError('Refused', `${subject} is managed by Ops Manager ${managerOf(object)}`, {
     retry: 'never',
-    fix: 'change its Kubernetes resource, or use the Ops Manager API',
+    fix: `without Kubernetes, use the Ops Manager API; otherwise ${inKubernetes(object, change)}`,
   });
 
 /** `manager` is undefined for the REST API. */
-export function checkManager(current: StoredObject | null, manager: string | undefined): void {
+export function checkManager(
+  current: StoredObject | null,
+  manager: string | undefined,
+  change: Change = 'edit',
+): void {
   if (current === null || managerOf(current) === manager) return;
-  if (manager === undefined) throw managedError(current);
+  if (manager === undefined) throw managedError(current, change);
   throw new BelayError('AlreadyExists', `${describe(current)} already exists outside this project`, {
     retry: 'never',
     fix: 'choose another name',
@@ -39,5 +72,17 @@ export function platformProblems(document: unknown, manager: string | undefined)
 export function checkManagedDeletion(object: StoredObject, manager: string | undefined): void {
   const released = object.metadata.annotations[KEPT_ANNOTATION] !== undefined;
   if (manager !== undefined || object.kind === 'MongoDBUser' || (object.kind === 'MongoDB' && !released))
-    checkManager(object, manager);
+    checkManager(object, manager, 'delete');
+}
+
+/** For the REST API. A project writes the credentials of its users and storages, and would not notice a change. */
+export async function refuseManagedSecret(store: Store, namespace: string, name: string): Promise<void> {
+  const user = await store.get({ kind: 'MongoDBUser', namespace, name });
+  const storages = (await listAll(store, 'BackupStorage', { namespace })).filter(
+    ({ spec }) =>
+      (spec.type === 'S3' && spec.credentialsSecretRef?.name === name) ||
+      spec.encryption?.passwordSecretKeyRef.name === name,
+  );
+  const owner = [...(user === null ? [] : [user]), ...storages].find((one) => managerOf(one) !== undefined);
+  if (owner !== undefined) throw managedError(owner, 'secret', `secret ${name} of ${describe(owner)}`);
 }

@@ -6,6 +6,7 @@ import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { Json } from '../rest/routes.ts';
 import { snapshotUsing } from './backups.ts';
+import { refuseManagedSecret } from './managed.ts';
 
 type SecretDeps = Pick<ApiDeps, 'secrets' | 'store'>;
 
@@ -46,6 +47,7 @@ export async function applySecret(
 }> {
   const { namespace, name, values } = secret;
   const known = await keysOf(deps, namespace, name);
+  if (by !== null) await refuseManagedSecret(deps.store, namespace, name);
   await refuseOwned(deps, namespace, name, known, 'written');
   // A comparison would let the caller test guesses of a value that it cannot read.
   if (dryRun && known.length > 0 && by !== null && !allows(by, 'admin', namespace)) {
@@ -107,6 +109,7 @@ export async function readSecret(deps: SecretDeps, namespace: string, name: stri
 /** Throws `NotFound`, or `Refused` for a managed secret. */
 export async function removeSecret(deps: SecretDeps, namespace: string, name: string): Promise<void> {
   await readSecret(deps, namespace, name);
+  await refuseManagedSecret(deps.store, namespace, name);
   await refuseOwned(deps, namespace, name, await keysOf(deps, namespace, name), 'deleted');
   const prefix = namedSecretPrefix(namespace, name);
   const snapshot = await snapshotUsing(deps.store, namespace, (one) => one.startsWith(prefix));

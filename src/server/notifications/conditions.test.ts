@@ -58,6 +58,17 @@ test.each([
   expect(found(statusWith({}, condition(type, status, reason)))).toEqual(expected);
 });
 
+test('a risk that the operator reports is a finding, also for a suspended database', () => {
+  const remedies = [{ action: 'KeepVolume', description: 'keep it', command: 'kubectl', losesData: false }];
+  const risks = JSON.stringify([
+    { reason: 'ClaimTerminating', object: 'claim', message: 'deleted', remedies },
+  ]);
+  for (const phase of ['Ready', 'Suspended'])
+    expect(found({ ...statusWith({}), phase }, {}, { 'belay.dev/risks': risks })).toEqual([
+      `DataAtRisk ${1 / 6}`,
+    ]);
+});
+
 test('a planned restart is no finding, but a crash during one is', () => {
   expect(found(statusWith({ 1: RESTARTING }))).toEqual([]);
   expect(found(statusOf(situation({ 1: RESTARTING, 2: EXITED }, 5)))).toEqual(['Degraded 0']);

@@ -9,6 +9,7 @@ import { type HealthProblem, isMemberProblem, isOutage, isWritable } from '../..
 import { kubectl } from '../../model/kubectl.ts';
 import { parseDuration } from '../../model/quantity.ts';
 import type { RemedyScope } from '../../model/remedy.ts';
+import { risksOf } from '../../model/risk.ts';
 import { isProblem } from '../../model/summary.ts';
 import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
 import { backUpText, scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
@@ -23,6 +24,7 @@ import {
   CERTIFICATE_AFTER,
   FIRE_AFTER,
   OVERDUE_AFTER,
+  RISK_AFTER,
   RUNNING_OVERDUE_AFTER,
 } from './limits.ts';
 
@@ -60,13 +62,24 @@ type Rule = (database: Database) => readonly (Finding | AlertType)[];
 export function databaseFindings(object: StoredObject<'MongoDB'>, now: Millis): Findings {
   const status = knownStatus(object.status);
   // A drill reports the failure of its scratch database as its own.
-  if (status === null || status.phase === 'Suspended' || isScratchDatabase(object.metadata.annotations))
-    return NOTHING;
+  if (status === null || isScratchDatabase(object.metadata.annotations)) return NOTHING;
   const database = { object, spec: object.spec, status, now };
   const rules: readonly Rule[] =
-    status.phase === 'Deleting'
-      ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
-      : [degraded, notWritable, blocked, backupFailing, backupOverdue, drills, diskSpace, certificate];
+    status.phase === 'Suspended'
+      ? [dataAtRisk]
+      : status.phase === 'Deleting'
+        ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
+        : [
+            degraded,
+            notWritable,
+            blocked,
+            backupFailing,
+            backupOverdue,
+            drills,
+            diskSpace,
+            certificate,
+            dataAtRisk,
+          ];
   const results = rules.flatMap((rule) => rule(database));
   if (results.length === 0) return NOTHING;
   return {
@@ -271,6 +284,21 @@ const diskSpace: Rule = (database) => {
   return remedies.some(({ reason }) => reason === 'DiskFull')
     ? [{ ...finding, cause: 'DiskFull', remedies: statusRemedies(database) }]
     : [{ ...finding, remedies: [describe(database, 'free or add disk space, or move the member')] }];
+};
+
+const dataAtRisk: Rule = ({ object }) => {
+  const risks = risksOf(object.metadata.annotations);
+  const message = risks.map((risk) => risk.message).join('; ');
+  const remedies = risks
+    .flatMap((risk) => risk.remedies.map(({ action: _, ...rest }) => rest))
+    .toSorted((a, b) => Number(a.losesData) - Number(b.losesData));
+  return risks.map(({ object: cause }) => ({
+    type: 'DataAtRisk',
+    cause,
+    after: RISK_AFTER,
+    message,
+    remedies,
+  }));
 };
 
 const certificate: Rule = (database) => {

@@ -14,6 +14,8 @@ export const PACE: Millis = SECOND;
 /** How often the conditions that depend only on the time are checked. */
 export const SWEEP_EVERY: Millis = MINUTE;
 
+/** Outlasts the intended deletion of a claim together with its pod. */
+export const RISK_AFTER: Millis = 10 * SECOND;
 export const BACKUP_FAULT_AFTER: Millis = 5 * MINUTE;
 export const BACKUP_NOT_READY_AFTER: Millis = 30 * MINUTE;
 /** The time that a scheduled backup or drill has to finish. */

@@ -13,6 +13,7 @@ import { isChangeOf, keyOf, type ObjectChanged } from '../../engine/informer.ts'
 import type { Reconciler } from '../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
+import { RISKS_ANNOTATION } from '../../model/risk.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import { batches } from '../metrics/exposition.ts';
 import {
@@ -166,7 +167,8 @@ export class Notifier implements Reconciler {
     const { informer } = this.#deps.engine;
     if (kind === 'ControlPlane') return true;
     const object = informer.get({ kind, namespace: namespace || 'default', name });
-    return object !== null && !(isKind(object, 'MongoDB') && object.status?.phase === 'Suspended');
+    if (!isKind(object, 'MongoDB')) return object !== null;
+    return object.status?.phase !== 'Suspended' || RISKS_ANNOTATION in object.metadata.annotations;
   }
 
   /** Finds what changes with time alone. It reads caches, and yields between batches. */

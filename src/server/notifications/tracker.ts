@@ -35,6 +35,7 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
   DrillOverdue: 'no restore drill is overdue',
   DiskSpaceLow: 'disk space is no longer low',
   CertificateExpiring: 'no certificate is near its expiry',
+  DataAtRisk: 'no deletion in Kubernetes is pending',
   Test: '',
 };
 
@@ -45,7 +46,8 @@ const subjectOf = (key: string): Subject => key.slice(key.indexOf('/') + 1);
 
 function identityOf(key: string): Pick<Alert, 'key' | 'type' | 'severity' | 'kind' | 'namespace' | 'name'> {
   const [type, kind, namespace, name] = key.split('/') as [AlertType, Alert['kind'], string, string];
-  return { key, type, severity: type === 'NotWritable' ? 'critical' : 'warning', kind, namespace, name };
+  const severity = type === 'NotWritable' || type === 'DataAtRisk' ? 'critical' : 'warning';
+  return { key, type, severity, kind, namespace, name };
 }
 
 /** Holds only subjects with a problem. After a change of control plane its timers start again, which loses no alert. */

@@ -18,6 +18,7 @@ import { INVENTORY_ROUTES } from './inventoryRoutes.ts';
 import { type ApiKey, allowsProject, readKey } from './keys.ts';
 import { projectNotFound, readProject } from './projects.ts';
 import { EXPORT_RECORD_ROUTE, IMPORT_RECORD_ROUTE } from './recordRoutes.ts';
+import { RISKS_ROUTE } from './risksRoute.ts';
 import type { ProjectRoute, PublicCall, PublicRoute } from './route.ts';
 import { SNAPSHOT_ROUTES } from './snapshotRoutes.ts';
 
@@ -35,6 +36,7 @@ const PROJECT_ROUTES: readonly ProjectRoute[] = [
   ...BACKUP_CONFIG_ROUTES,
   ...BACKUP_ROUTES,
   DISRUPTION_ROUTE,
+  RISKS_ROUTE,
   EXPORT_RECORD_ROUTE,
 ];
 

@@ -1,7 +1,9 @@
 /** The automation config, its sub-resources and its status. */
 import { z } from 'zod';
 import { isMap, type Loose } from '../../model/paths.ts';
+import { risksOf } from '../../model/risk.ts';
 import { ApiError, invalidRequest, parse } from './errors.ts';
+import { otherObjects } from './otherObjects.ts';
 import { type Published, type PublishResult, publish, readLatest } from './publish.ts';
 import type { ProjectCall, ProjectRoute } from './route.ts';
 import { automationStatus, observeProject } from './status.ts';
@@ -100,7 +102,16 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
     method: 'GET',
     path: '/automationStatus',
     action: 'getAutomationStatus',
-    handle: async ({ deps, project }) => automationStatus(await observeProject(deps, project)),
+    handle: async ({ deps, project }) => {
+      const observation = await observeProject(deps, project);
+      const { database } = observation;
+      const status = automationStatus(observation);
+      const more = database && {
+        risks: risksOf(database.metadata.annotations),
+        otherObjects: otherObjects(deps.informer, database),
+      };
+      return { ...status, belay: { ...status.belay, ...more } };
+    },
   },
 ];
 

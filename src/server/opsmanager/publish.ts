@@ -203,9 +203,9 @@ async function checkAdmission(
     );
   }
   if (refused.length > 0 && current !== null && project.goal.processes.length === 0)
-    problems.push({
+    problems.unshift({
       path: 'processes',
-      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard its data: ${belay(project.namespace, 'delete', 'mongodb', name, '--keep-backups')}`,
+      message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard the old one with Belay's CLI, for example in the control plane's pod: ${belay(project.namespace, 'delete', 'mongodb', name, '--keep-backups', '--yes')}`,
     });
   if (problems.length > 0) throw invalidConfig(problems);
 }

@@ -28,6 +28,8 @@ interface Listing {
   readonly found: ReturnType<typeof listStorage>;
   /** When a request first got the result. */
   collectedAt?: Millis;
+  /** The uids of the storage's Backups at the last request. The deletion of one outdates the listing. */
+  backups?: readonly string[];
 }
 
 /** By the uid of the storage. */
@@ -47,11 +49,17 @@ async function contentsOf(
   for (const [id, { collectedAt = clock.now() }] of known)
     if (clock.now() - collectedAt > SHOWN_FOR) known.delete(id);
   const [id, key] = [`${uid}/${maxAge}`, `${generation}/${revision}`];
+  const backups = new Set((await backupsOn(store, storage.metadata)).map(({ metadata }) => metadata.uid));
   let listing = known.get(id);
-  if (listing?.key !== key || clock.now() - (listing.collectedAt ?? clock.now()) > maxAge) {
+  if (
+    listing?.key !== key ||
+    listing.backups?.some((one) => !backups.has(one)) ||
+    clock.now() - (listing.collectedAt ?? clock.now()) > maxAge
+  ) {
     listing = { key, found: listStorage(deps, storage) };
     known.set(id, listing);
   }
+  listing.backups = [...backups];
   const timeout = Promise.withResolvers<null>();
   const cancel = clock.at(clock.now() + WAIT, () => timeout.resolve(null));
   const found = await Promise.race([listing.found, timeout.promise])

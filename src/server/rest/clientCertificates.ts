@@ -23,7 +23,7 @@ const refused = (message: string, fix: string): BelayError =>
   new BelayError('Refused', message, { retry: 'never', fix });
 
 export function refuseSuppliedCa({ metadata, spec }: StoredObject<'MongoDB'>, fix: string): void {
-  if (spec.security.tls.certsSecretPrefix !== undefined)
+  if ((spec.security.tls.certsSecretPrefix ?? spec.kubernetes?.caFile) !== undefined)
     throw refused(`${metadata.name} uses a supplied CA, whose key Belay does not have`, fix);
 }
 

@@ -61,7 +61,7 @@ async function replaceableSecret(deps: ApiDeps, user: StoredObject<'MongoDBUser'
   const { namespace, name, uid, deletionTimestamp } = user.metadata;
   const refused = (why: string, fix: string): BelayError =>
     new BelayError('Refused', `MongoDBUser ${namespace}/${name} ${why}`, { retry: 'never', fix });
-  checkManager(user, undefined);
+  checkManager(user, undefined, 'secret');
   const path = passwordSecret(user);
   if (deletionTimestamp !== null) throw refused('is being deleted', 'create it again afterwards');
   if (path === null)

@@ -193,6 +193,17 @@ test('data that members keep without a note gets a Restore, whose deletion frees
   await run.until(() => run.setAside === 0);
 });
 
+test('a Restore stops promising an undo when its kept data has expired', async () => {
+  const run = await new RestoreRun(15).setUp();
+  expect(await run.restored({ keepFor: '10m' })).toHaveProperty('undoUntil');
+  await run.until(() => run.setAside === 0);
+  expect(run.restores[0]).toMatchObject({
+    ...SUCCEEDED,
+    message: expect.stringContaining('no longer be undone'),
+  });
+  expect(run.restores[0]).not.toHaveProperty('undoUntil');
+});
+
 test('a restore of a cluster that has lost a shard promises no undo', async () => {
   const run = await new RestoreRun(14).setUp({ sharded: true });
   for (const machine of machines(run))

@@ -64,7 +64,15 @@ webhooks:
   - {{- include "belay.webhook" (list . "drain") | nindent 4 }}
     sideEffects: None
     failurePolicy: Ignore
-    rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/eviction]}]
-    matchConditions: [{name: control-plane, expression: "request.name == '{{ .Release.Name }}-server-0'"}]
+    rules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/eviction]}
+      # A rollout must not end the pod while only it keeps a deleted claim or master key.
+      - {apiGroups: [""], apiVersions: [v1], operations: [DELETE], resources: [pods]}
+    matchConditions:
+      - {name: control-plane, expression: "request.name == '{{ .Release.Name }}-server-0'"}
+      - name: eviction-or-rollout
+        expression: >-
+          request.operation == 'CREATE' ||
+          request.userInfo.username == 'system:serviceaccount:kube-system:statefulset-controller'
   {{- end }}
 {{- end }}

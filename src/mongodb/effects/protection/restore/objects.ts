@@ -11,7 +11,7 @@ import { type Observed, type Plan, views } from '../../../plan/index.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
-import { restoreStatus } from '../../../plan/protection/restore/status.ts';
+import { restoreStatus, statusWithoutUndo } from '../../../plan/protection/restore/status.ts';
 import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
 
 type Spec = Restore['spec'];
@@ -126,11 +126,17 @@ export const restoreStatuses = (
   cluster: StoredObject,
   objects: readonly StoredObject<'Restore'>[] | undefined,
   input: Omit<PlannerInput, 'all'> & { readonly plan: Plan },
-): Report['others'] =>
-  openRestores(cluster, objects).map((object) => {
+): Report['others'] => [
+  ...(objects ?? []).flatMap((object) => {
+    const { uid } = object.metadata;
+    const value = object.status && statusWithoutUndo(input.state, uid, object.status);
+    return value ? { key: keyOf(object), uid, value } : [];
+  }),
+  ...openRestores(cluster, objects).map((object) => {
     const { uid, generation } = object.metadata;
     const scene = { ...input, all: views(input.state, input.observed) };
     const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
     const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
     return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status } };
-  });
+  }),
+];

@@ -1,9 +1,11 @@
 /** The status of a Restore, and how restores show in the status of their database. */
 import type { Restore } from '../../../../model/kinds/backup.ts';
 import type { Phase } from '../../../../model/meta.ts';
+import { withoutUndo } from '../../../../model/undo.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
 import { formatTime } from './checks.ts';
 import { CLEANUP_LIMIT, describeUndo } from './outcome.ts';
 import { describeProgress, holdOf } from './planner.ts';
@@ -74,6 +76,19 @@ function keptStatus({ state }: PlannerInput, uid: string): Partial<Status> {
     ...(kept.noCopyOf === undefined && { undoUntil: formatTime(kept.until) }),
     ...(kept.backup === undefined ? {} : { safetyBackup: kept.backup }),
   };
+}
+
+/** The new status of an ended Restore whose kept data has gone; undefined while its status is right. */
+export function statusWithoutUndo(
+  state: State,
+  uid: string,
+  status: Partial<Status>,
+): Partial<Status> | undefined {
+  const { undoUntil, safetyBackup: _, ...rest } = status;
+  const kept = keptBy(state, uid);
+  if (undoUntil === undefined || (kept !== undefined && !kept.expired)) return undefined;
+  const why = 'the previous data has expired, was deleted or is in use again';
+  return { ...rest, message: withoutUndo(status.message ?? '', why) };
 }
 
 /** For a Restore that the control plane lost with its store. */

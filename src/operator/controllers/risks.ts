@@ -1,0 +1,89 @@
+/** Finds the deletions that endanger a MongoDB, and reports them in its status, in Events and to the control plane. */
+import { equalValues } from '../../base/equal.ts';
+import { listAt, textAt } from '../../model/paths.ts';
+import { isRiskWarning, MAX_RISKS, type Risk, riskWarning } from '../../model/risk.ts';
+import { ignoreNotFound, messageOf } from '../http.ts';
+import type { KubeClient } from '../kubernetes/client.ts';
+import type { Project } from '../opsmanager/project.ts';
+import { claimNames, claimRisk, type TerminatingClaim, terminatingClaims } from '../plan/claims.ts';
+import { idOf, type KubeObject } from '../plan/objects.ts';
+import { operatorAt } from '../plan/ownership.ts';
+import { riskText, withRiskRemedies } from '../plan/risks.ts';
+import { type Outcome, unlessEmpty } from '../plan/status.ts';
+import { serverOf } from '../plan/validate.ts';
+import type { Reader } from './reader.ts';
+import type { Scope } from './scope.ts';
+
+/** By name, because a claim that was created by hand has no labels. */
+export function cachedTerminating(reader: Reader, database: KubeObject): readonly TerminatingClaim[] {
+  const pods = reader.related('Pod', idOf(database));
+  const claims = [...new Set(pods.flatMap(claimNames))].flatMap(
+    (name) => reader.get('PersistentVolumeClaim', `${database.metadata.namespace}/${name}`) ?? [],
+  );
+  return terminatingClaims(pods, claims);
+}
+
+/** For the moment before a pod is deleted, when the cache may not have a claim's deletion yet. */
+export async function currentTerminating(
+  client: KubeClient,
+  pod: KubeObject,
+): Promise<readonly TerminatingClaim[]> {
+  const claims = await Promise.all(
+    claimNames(pod).map((name) => client.get('PersistentVolumeClaim', pod.metadata.namespace, name)),
+  );
+  return terminatingClaims(
+    [pod],
+    claims.filter((claim) => claim !== undefined),
+  );
+}
+
+/** Also reports when the reconcile ends early, as it does for an invalid spec or an unreachable control plane. */
+export const withRisks =
+  (reconcile: (scope: Scope) => Promise<Outcome>) =>
+  async (scope: Scope): Promise<Outcome> => {
+    const outcome = await reconcile(scope).catch(async (error) => {
+      await report(scope);
+      throw error;
+    });
+    const [risk] = await report(scope);
+    return { ...outcome, message: outcome.message ?? (risk && riskWarning(risk)) };
+  };
+
+async function report(scope: Scope): Promise<readonly Risk[]> {
+  const { resource, context, status } = scope;
+  const isOwnServer = operatorAt(textAt(resource.status, 'link') ?? '') === context.election.identity.name;
+  const risks = [
+    ...cachedTerminating(scope, resource)
+      .filter(({ released }) => !released)
+      .map((claim) => claimRisk(claim, serverOf(resource) !== 'opsManager')),
+    ...((isOwnServer && context.release?.risks) || []),
+  ].slice(0, MAX_RISKS);
+  const before = listAt(resource.status, 'risks');
+  // The control plane repeats the warnings, and still does for a moment after they have ended.
+  const warnings = scope.warnings.filter((warning) => !isRiskWarning(warning));
+  scope.warnings.splice(0, Infinity, ...risks.map(riskWarning), ...warnings);
+  if (risks.length + before.length > 0) {
+    const reasons = before.map((risk) => textAt(risk, 'reason'));
+    const others = listAt('remedies' in status ? status : resource.status, 'remedies').filter(
+      (remedy) => !reasons.includes(textAt(remedy, 'reason')),
+    );
+    status['remedies'] = unlessEmpty(withRiskRemedies(risks, others));
+    status['risks'] = unlessEmpty(risks.map(({ reason, object, message }) => ({ reason, object, message })));
+  }
+  for (const risk of risks)
+    if (!before.some((known) => textAt(known, 'object') === risk.object))
+      await scope.event('Warning', risk.reason, riskText(risk));
+  const project = context.sessions.get(resource.metadata.uid)?.project;
+  if (project !== undefined) await notify(scope, project, risks);
+  return risks;
+}
+
+/** An earlier control plane reports no risks, and takes none. */
+async function notify(scope: Scope, project: Project, risks: readonly Risk[]): Promise<void> {
+  if (project.knownRisks === undefined || equalValues(project.knownRisks, risks)) return;
+  await scope
+    .asLeader(project)
+    .call('PUT', 'belay/risks', { risks })
+    .catch(ignoreNotFound)
+    .catch((error) => scope.context.log.warn('cannot report risks', { error: messageOf(error) }));
+}

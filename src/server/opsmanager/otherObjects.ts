@@ -1,0 +1,54 @@
+/** The objects of a project's database that were created through Belay's own API, and so have no Kubernetes resource. */
+import { isKind, type StoredObject } from '../../engine/store.ts';
+import { textAt } from '../../model/paths.ts';
+import { REQUESTED_BY_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import { managerOf } from '../admission/managed.ts';
+import type { ApiDeps } from '../deps.ts';
+
+/** How many of the newest objects of each kind are listed. */
+const LISTED = { MongoDBUser: 50, Operation: 5, Restore: 5 } as const;
+type Listed = StoredObject<keyof typeof LISTED>;
+
+interface OtherObject {
+  readonly kind: string;
+  readonly name: string;
+  readonly summary: string;
+  readonly state: string;
+}
+
+function summaryOf(object: StoredObject): string {
+  if (isKind(object, 'MongoDBUser')) return `${object.spec.username}@${object.spec.db}`;
+  if (!isKind(object, 'Restore')) return textAt(object.spec, 'type') ?? '';
+  return object.spec.undo === undefined ? `backup ${object.spec.backup}` : `undo of ${object.spec.undo}`;
+}
+
+export function otherObjects(
+  informer: ApiDeps['informer'],
+  database: StoredObject<'MongoDB'>,
+): readonly OtherObject[] {
+  const { namespace, name, creationTimestamp } = database.metadata;
+  const isOther = (object: Listed): boolean => {
+    const { kind, metadata, spec } = object;
+    return (
+      spec.mongodbResourceRef.name === name &&
+      (spec.mongodbResourceRef.namespace ?? metadata.namespace) === namespace &&
+      (kind === 'MongoDBUser' || metadata.creationTimestamp >= creationTimestamp) &&
+      (managerOf(object) ?? metadata.annotations[REQUESTED_BY_ANNOTATION]) !== managerOf(database)
+    );
+  };
+  return (['MongoDBUser', 'Operation', 'Restore'] as const).flatMap((kind) =>
+    (informer.all(kind) as readonly Listed[])
+      .filter(isOther)
+      .sort(
+        ({ metadata: a }, { metadata: b }) =>
+          a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name),
+      )
+      .slice(-LISTED[kind])
+      .map((object) => ({
+        kind,
+        name: object.metadata.name,
+        summary: summaryOf(object),
+        state: textAt(object.status, 'state') ?? textAt(object.status, 'phase') ?? 'Pending',
+      })),
+  );
+}
