@@ -15,8 +15,8 @@ const NOT_LOCKED = 20;
 const LOCK_TIMEOUT: Millis = 2 * MINUTE;
 const UNLOCK_TIMEOUT: Millis = 10 * SECOND;
 const RETRY: Millis = SECOND;
-/** LockTimeout, MaxTimeMSExpired, ExceededTimeLimit. */
-const LOCK_TIMED_OUT = [24, 50, 262];
+/** IllegalOperation, LockTimeout, MaxTimeMSExpired, ExceededTimeLimit. */
+const TRY_LATER = [20, 24, 50, 262];
 const FIRST_WAIT: Millis = 250;
 const LONGEST_WAIT: Millis = 5 * SECOND;
 
@@ -44,10 +44,10 @@ export class FsyncLock {
   }
 
   /** The caller releases it, even if this throws. */
-  async acquire(): Promise<void> {
+  async acquire(isPrimary: boolean): Promise<void> {
     if (this.pending || this.#closed) throw new Error('the member is still being unlocked');
     atomicWrite(this.#options.path, '');
-    if (this.#options.config()?.role === 'replicaSet')
+    if (!isPrimary || this.#options.config()?.role === 'replicaSet')
       await this.#run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
     else await this.#lockBetweenTransactions();
     this.#held = true;
@@ -55,17 +55,19 @@ export class FsyncLock {
 
   /**
    * On a primary, the lock waits for prepared transactions, and meanwhile blocks the write with which their coordinator
-   * decides them. So each attempt is short.
+   * decides them. So each attempt is short. mongod honours the timeout only with `forBackup`, as mongos sends it, and then
+   * also refuses the lock during a DDL command.
    */
   async #lockBetweenTransactions(): Promise<void> {
     const deadline = performance.now() + LOCK_TIMEOUT;
     for (let wait = FIRST_WAIT; ; wait = Math.min(wait + FIRST_WAIT, LONGEST_WAIT)) {
       try {
-        await this.#run({ fsync: 1, lock: true, fsyncLockAcquisitionTimeoutMillis: wait }, LOCK_TIMEOUT);
+        const command = { fsync: 1, lock: true, forBackup: true, fsyncLockAcquisitionTimeoutMillis: wait };
+        await this.#run(command, LOCK_TIMEOUT);
         return;
       } catch (error) {
-        const timedOut = LOCK_TIMED_OUT.includes(codeOf(error) ?? 0);
-        if (!timedOut || this.#closed || performance.now() > deadline) throw error;
+        const later = TRY_LATER.includes(codeOf(error) ?? 0);
+        if (!later || this.#closed || performance.now() > deadline) throw error;
       }
       await sleep(wait);
     }

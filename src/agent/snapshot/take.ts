@@ -254,7 +254,8 @@ class Snapshot {
     const server = this.#server;
     const { interrupts } = this.#job;
     await this.#member.redirectSecondaries();
-    const need = needOf(await server.status(), await server.voters(), interrupts);
+    const status = await server.status();
+    const need = needOf(status, await server.voters(), interrupts);
     if (need !== null) throw new Error(`not locked: ${need}`);
     this.#signal.throwIfAborted();
     this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
@@ -262,7 +263,7 @@ class Snapshot {
     const signal = AbortSignal.any([this.#signal, ended.signal]);
     const began = performance.now();
     try {
-      await this.#member.lock.acquire();
+      await this.#member.lock.acquire(primaryIn(status)?.self === true);
       // restic takes a while to stop, and the member must not wait for that.
       signal.addEventListener('abort', () => void this.#member.lock.release());
       const lastWrite = await server.lastWrite();
