@@ -139,6 +139,7 @@ export const PLANNER_LAYERS: readonly (readonly [path: string, purpose: string])
   ['changes/rollout/', 'restarts, upgrades, run-time settings, FCV, oplog size and switchovers'],
   ['changes/balancer/', 'stopping the balancer for a rollout or on request'],
   ['changes/keyfile/', 'keyfile rotation'],
+  ['changes/clusterAuth/', 'the change between a keyfile and X.509'],
   ['changes/users/', 'system users, MongoDBUsers and password rotation'],
   ['protection/backup/', 'PBM backups, snapshots, schedules and retention'],
   ['protection/restore/', 'restores, clones and undo'],

@@ -9,6 +9,7 @@ export interface ServicePaths {
   readonly goalConfig: string;
   readonly config: string;
   readonly certificate: string;
+  readonly clusterCertificate: string;
   readonly ca: string;
   readonly keyFile: string;
   readonly log: string;
@@ -75,6 +76,7 @@ export function servicePaths(folder: string): ServicePaths {
     goalConfig: join(folder, 'snapshot.json'),
     config: join(folder, 'mongod.conf'),
     certificate: join(folder, 'tls', 'member.pem'),
+    clusterCertificate: join(folder, 'tls', 'cluster.pem'),
     ca: join(folder, 'tls', 'ca.pem'),
     keyFile: join(folder, 'keyfile'),
     log: join(folder, 'mongod.log'),

@@ -19,7 +19,8 @@ const rule = (prefix: string, instead: string): ManagedKey => ({ prefix: prefix.
 
 const TLS_MODE = 'set spec.security.tls.mode';
 const TLS_FILES = 'remove it; to supply certificates, set spec.security.tls.certsSecretPrefix';
-const AUTH = 'remove it: access control is always on, and members authenticate with a key file';
+const AUTH = 'remove it: access control is always on';
+const CLUSTER_AUTH = 'set spec.security.authentication.internalCluster';
 const BIND = 'remove it, and set the IPv4 and IPv6 addresses of a host with belay agent --bind-ip';
 
 /**
@@ -45,7 +46,7 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
     'net.tls.allowConnectionsWithoutCertificates',
     'set spec.security.authentication.requireClientTLSAuthentication',
   ),
-  rule('net.tls.clusterAuthX509', AUTH),
+  rule('net.tls.clusterAuthX509', 'remove it: members recognize each other by O, OU and DC'),
   rule('net.ssl', 'use the net.tls names, and remove certificate options'),
   rule('net.port', 'set spec.port'),
   rule('net.bindIp', BIND),
@@ -59,7 +60,7 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('replication.replSet', 'the replica set name is derived from metadata.name'),
   rule('replication.enableMajorityReadConcern', 'it is always enabled'),
   rule('security.keyFile', 'the control plane generates and stores the keyfile'),
-  rule('security.clusterAuthMode', AUTH),
+  rule('security.clusterAuthMode', CLUSTER_AUTH),
   rule('security.authorization', AUTH),
   rule('security.transitionToAuth', AUTH),
   rule('security.enableLocalhostAuthBypass', AUTH),
@@ -68,7 +69,7 @@ export const MANAGED_KEYS: readonly ManagedKey[] = [
   rule('setParameter.enableTestCommands', 'test commands are unsafe in production'),
   rule('setParameter.tlsMode', TLS_MODE),
   rule('setParameter.sslMode', TLS_MODE),
-  rule('setParameter.clusterAuthMode', AUTH),
+  rule('setParameter.clusterAuthMode', CLUSTER_AUTH),
   rule('sharding.clusterRole', 'remove it: Belay sets it for the members of a ShardedCluster'),
   rule('sharding.configDB', 'remove it: Belay sets it for the members of a ShardedCluster'),
   rule('systemLog.destination', 'the agent sets the log destination'),

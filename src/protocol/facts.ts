@@ -195,6 +195,8 @@ export const databaseFacts = union('kind', {
     authenticated: flag.nullable(),
     /** Whether users exist on this member (the localhost exception is closed); null when unknown. */
     usersExist: flag.nullable(),
+    /** As the process reports it. Absent for older agents and before authentication. */
+    clusterAuthMode: text.exactOptional(),
     /** Absent if there are none, and for older agents. */
     indexBuilds: list(indexBuild).exactOptional(),
     /** Time of the last applied write. Reported only while there is no primary, because every write changes it. */

@@ -40,6 +40,8 @@ export const FEATURES = [
   'saveOplog',
   /** Takes, lists and restores the snapshots of a sharded cluster. */
   'shardedSnapshots',
+  /** Runs members that authenticate to each other with certificates, and reports their `clusterAuthMode`. */
+  'x509Members',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { CLUSTER_AUTH_MODES } from '../model/clusterAuth.ts';
 import { TLS_MODES } from '../model/kinds/security.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
@@ -54,6 +55,8 @@ const inputFields = {
   /** Addresses to listen on besides loopback; `*` for all. */
   bindIp: list(text),
   tlsMode: z.enum(TLS_MODES),
+  /** Absent for keyFile. */
+  clusterAuthMode: z.enum(CLUSTER_AUTH_MODES).exactOptional(),
   cacheGb: number,
   /** The user's mongod options, nested. Options that Belay manages take precedence. */
   userConfig: opaque(),
@@ -74,6 +77,8 @@ const certificateFields = {
   caPem: text,
   /** Key and certificate in one PEM; written atomically. */
   certificatePem: secretText,
+  /** A separate key and certificate for outgoing connections. */
+  clusterPem: secretText.exactOptional(),
   /** A name in a supplied certificate, which need not cover loopback addresses. */
   certificateName: text.exactOptional(),
 };
@@ -95,7 +100,7 @@ export type MemberGoalConfig = z.output<typeof memberGoalConfig>;
 
 export type ConfigInputs = Omit<
   MemberGoalConfig,
-  'caPem' | 'certificatePem' | 'keyFile' | 'monitor' | 'nextMonitor'
+  'caPem' | 'certificatePem' | 'clusterPem' | 'keyFile' | 'monitor' | 'nextMonitor'
 >;
 export const configInputs: z.ZodType<ConfigInputs> = object(inputFields);
 
@@ -153,7 +158,7 @@ const databaseCommands = {
   setWriteBlock: { as: login, blocked: flag },
   /** Drops each `db.collection` or `db.*`. An empty list drops all application databases. */
   dropData: { as: login, namespaces: list(text) },
-  /** Like `reconcileUsers`, but logs in with the keyfile. */
+  /** Like `reconcileUsers`, but logs in as a member. */
   resetUsers: { roles: list(managedRole), users: list(managedUser), drop: userRefs },
   setDefaultConcerns: { as: login, concerns: record(z.unknown()) },
   clearPbmConfig: {},

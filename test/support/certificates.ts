@@ -19,6 +19,8 @@ export interface CertificateOptions {
   readonly issuer?: TestCertificate;
   /** A certificate without names is a CA. */
   readonly names?: readonly string[];
+  /** Precedes the CN in the subject, such as `O=Example, OU=orders`. */
+  readonly attributes?: string;
   readonly startsInMillis?: number;
   readonly endsInMillis?: number;
   readonly usages?: readonly ('serverAuth' | 'clientAuth')[];
@@ -31,7 +33,7 @@ export async function makeCertificate(
 ): Promise<TestCertificate> {
   const { issuer, names, usages, keyUsage, startsInMillis = -2 * DAY, endsInMillis = 300 * DAY } = options;
   const { publicKey, privateKey } = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
-  const subject = `CN=${name}`;
+  const subject = [options.attributes ?? [], `CN=${name}`].flat().join(', ');
   const certificate = await x509.X509CertificateGenerator.create({
     subject,
     issuer: issuer?.subject ?? subject,

@@ -32,7 +32,8 @@ export async function runRepair(target: RepairTarget, command: RepairCommand): P
     return { kind: 'refused', code: null, codeName: 'MemberNotRunning', message, class: 'transient' };
   }
   const { kind: _, as, restart, ...certificate } = command;
-  target.publish({ ...config, ...certificate, certificatesOnline: !restart });
+  const { clusterPem: __, ...kept } = config;
+  target.publish({ ...kept, ...certificate, certificatesOnline: !restart });
   if (restart || pid === null) return done();
   return target.run({ kind: 'rotateCertificates', as, configVersion: config.configVersion });
 }

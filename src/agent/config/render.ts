@@ -55,7 +55,7 @@ function defaults(inputs: ConfigInputs, user: Tree): Tree {
 function managed(inputs: ConfigInputs, paths: ServicePaths, dataPath: string): Tree {
   return {
     ...common(inputs, paths),
-    security: { authorization: 'enabled', keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
+    security: { authorization: 'enabled', ...memberAuthentication(inputs, paths) },
     ...(inputs.replicaSet === '' ? {} : { replication: { replSetName: inputs.replicaSet } }),
     ...clusterRole(inputs.role),
     storage: { dbPath: dataPath },
@@ -66,10 +66,16 @@ function managed(inputs: ConfigInputs, paths: ServicePaths, dataPath: string): T
 function managedRouter(inputs: ConfigInputs, paths: ServicePaths): Tree {
   return {
     ...common(inputs, paths),
-    security: { keyFile: paths.keyFile, clusterAuthMode: 'keyFile' },
+    security: memberAuthentication(inputs, paths),
     sharding: { configDB: inputs.configServers ?? '' },
   };
 }
+
+/** In mode x509 the server reads the keyfile, and neither sends nor accepts its keys. */
+const memberAuthentication = ({ clusterAuthMode = 'keyFile' }: ConfigInputs, paths: ServicePaths): Tree => ({
+  keyFile: paths.keyFile,
+  clusterAuthMode,
+});
 
 function common(inputs: ConfigInputs, paths: ServicePaths): Tree {
   const authenticationMechanisms = enforcedMechanisms(inputs.userConfig);
@@ -102,6 +108,10 @@ function tls(inputs: ConfigInputs, paths: ServicePaths): Tree {
   return {
     mode: inputs.tlsMode,
     certificateKeyFile: paths.certificate,
+    // With X.509 the file is always named, so that a separate certificate can come and go without a restart.
+    ...((inputs.clusterAuthMode !== undefined || 'clusterPem' in inputs) && {
+      clusterFile: paths.clusterCertificate,
+    }),
     CAFile: paths.ca,
     allowConnectionsWithoutCertificates: !requiresClientCertificates(inputs.userConfig),
   };

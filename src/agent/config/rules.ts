@@ -55,9 +55,11 @@ export const runOf = (
 });
 
 /** What a process can be given while it runs. */
-function certificatesOf({ tlsMode, caPem, certificatePem }: MemberGoalConfig): string {
+function certificatesOf({ tlsMode, caPem, certificatePem, clusterPem }: MemberGoalConfig): string {
   if (tlsMode === 'disabled') return '';
-  return createHash('sha256').update(`${caPem}\n${certificatePem.reveal()}`).digest('hex');
+  return createHash('sha256')
+    .update(`${caPem}\n${certificatePem.reveal()}${clusterPem?.reveal() ?? ''}`)
+    .digest('hex');
 }
 
 /** What decides whether a process must be restarted: everything else that goes into its files, and nothing else. */
@@ -79,6 +81,7 @@ function inputsOf(config: MemberGoalConfig, version: string): string {
     ...(restartToken === null ? [] : [restartToken]),
     ...(configServers === undefined ? [] : [configServers]),
     ...(config.data === undefined ? [] : [config.data.epoch]),
+    ...(config.clusterAuthMode === undefined ? [] : [config.clusterAuthMode]),
   ];
   return createHash('sha256').update(JSON.stringify(inputs)).digest('hex');
 }

@@ -1,10 +1,12 @@
 /** Connections to this host's own members over loopback, and to their peers, with the official driver. */
+
 import { connect } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { type Document, MongoClient, type MongoClientOptions, MongoServerError } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import { Secret } from '../../base/secret.ts';
 import { HOUR, type Millis } from '../../base/units.ts';
+import { sendsCertificate } from '../../model/clusterAuth.ts';
 import { parseKeyfile } from '../../model/keyfile.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Refusal, refused } from '../commands/refusals.ts';
@@ -23,8 +25,12 @@ interface Tls {
   readonly unverified?: true;
 }
 
-export const clientCertificate = ({ mutualTls, certificatePem }: MemberGoalConfig): Pick<Tls, 'clientPem'> =>
-  mutualTls ? { clientPem: certificatePem.reveal() } : {};
+/** The key and certificate with which the member connects to others. */
+export const outgoingCertificate = (config: MemberGoalConfig): Secret<string> =>
+  config.clusterPem ?? config.certificatePem;
+
+export const clientCertificate = (config: MemberGoalConfig): Pick<Tls, 'clientPem'> =>
+  config.mutualTls ? { clientPem: outgoingCertificate(config).reveal() } : {};
 
 export const endpointOf = (config: MemberGoalConfig): Endpoint => ({
   port: config.port,
@@ -42,11 +48,19 @@ export function keysOf({ keyFile }: MemberGoalConfig): readonly string[] {
   return keys.ok ? keys.value : [keyFile.reveal().trim()];
 }
 
+/** A login with these names has a key and certificate in place of its password. */
+const MEMBER_CERTIFICATE = { user: '__system', db: '$external' } as const;
+
+const isCertificate = ({ user, db }: Login): boolean =>
+  user === MEMBER_CERTIFICATE.user && db === MEMBER_CERTIFICATE.db;
+
 /**
- * The keyfile credentials with which members authenticate to each other. The member's own process accepts every key
- * of its config. Late in a rotation, a peer accepts only the second, which the next `attempt` uses.
+ * The credentials that the member sends to its peers: its certificate or its key. Its own process accepts every key of
+ * its config. Late in a rotation, a peer accepts only the second, which the next `attempt` uses.
  */
 export function internalLogin(config: MemberGoalConfig, attempt = 0): Login {
+  if (sendsCertificate(config.clusterAuthMode))
+    return { ...MEMBER_CERTIFICATE, password: outgoingCertificate(config) };
   const keys = keysOf(config);
   return { user: '__system', db: 'local', password: new Secret(keys[attempt % keys.length] ?? '') };
 }
@@ -93,19 +107,23 @@ export function openClient(
           ...(endpoint.unverified ? { tlsAllowInvalidCertificates: true } : {}),
           ...('peer' in endpoint ? {} : { checkServerIdentity: () => undefined }),
         }),
-    ...(login === null
-      ? {}
-      : { auth: { username: login.user, password: login.password.reveal() }, authSource: login.db }),
+    ...(login && authOptions(login)),
   };
   const address = 'peer' in endpoint ? endpoint.peer : `127.0.0.1:${endpoint.port}`;
   const client = new MongoClient(`mongodb://${address}/`, options);
-  if (endpoint.caPem !== null) shareTls(client, endpoint.caPem, endpoint.clientPem);
+  const clientPem = login && isCertificate(login) ? login.password.reveal() : endpoint.clientPem;
+  if (endpoint.caPem !== null) shareTls(client, endpoint.caPem, clientPem);
   if (stream !== null) {
     client.on('serverHeartbeatSucceeded', (event) => stream.hello(event.reply));
     client.on('serverHeartbeatFailed', (event) => stream.broken(event.failure));
   }
   return client;
 }
+
+const authOptions = (login: Login): MongoClientOptions =>
+  isCertificate(login)
+    ? { authMechanism: 'MONGODB-X509' }
+    : { auth: { username: login.user, password: login.password.reveal() }, authSource: login.db };
 
 const contexts = new Map<string, SecureContext>();
 

@@ -25,6 +25,7 @@ export interface Observation {
   usersExist: boolean | null;
   router: RouterFacts | null;
   indexBuilds?: readonly IndexBuild[];
+  clusterAuthMode?: string;
 }
 
 export const firstObservation = (
@@ -74,6 +75,7 @@ export function factsOf(seen: Observation): Reachable {
     ...(status?.lastAppliedAt == null ? {} : { lastAppliedAt: status.lastAppliedAt }),
     authenticated: seen.authenticated,
     usersExist: seen.usersExist,
+    ...(seen.clusterAuthMode ? { clusterAuthMode: seen.clusterAuthMode } : {}),
     ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
     ...(seen.router === null ? {} : { router: seen.router }),
   };

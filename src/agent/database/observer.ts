@@ -344,7 +344,7 @@ export class Observer {
     const login = await (isRouter
       ? this.#reader.readRouter(seen, client)
       : this.#reader.readMember(seen, client, config.role));
-    if (login === 'valid') return;
+    if (login === 'valid') return this.#reader.readClusterAuthMode(seen, client);
     seen.authenticated = false;
     this.#logOut();
   }

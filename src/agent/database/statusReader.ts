@@ -126,6 +126,17 @@ export class StatusReader {
     }
   }
 
+  /** Once for each connection, because Belay changes the mode only with a restart. */
+  async readClusterAuthMode(seen: Observation, client: MongoClient): Promise<void> {
+    if (seen.clusterAuthMode !== undefined) return;
+    try {
+      const reply = await this.#ask(client)('admin', { getParameter: 1, clusterAuthMode: 1 });
+      seen.clusterAuthMode = String(reply['clusterAuthMode'] ?? '');
+    } catch (failure) {
+      if (codeOf(failure) === null) throw failure;
+    }
+  }
+
   /** Polls rarely once the FCV equals the binary's release series. */
   async #pollFcv(seen: Observation, ask: Ask): Promise<void> {
     const now = this.#options.clock.now();

@@ -11,9 +11,10 @@ import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';
 import { clientCertificate, dropClient, endpointOf, internalLogin, openClient } from './mongo.ts';
 
-const AUTHENTICATION_FAILED = 18;
+/** AuthenticationFailed. Some releases refuse a certificate with BadValue or UserNotFound instead. */
+const LOGIN_REFUSED: readonly (number | null)[] = [18, 2, 11];
 
-/** A peer that has another keyfile, and a term that only a later switch of data directories explains. */
+/** A peer that refuses this member's credentials, and a term that only a later switch of data directories explains. */
 export async function findNewerGeneration(
   config: MemberGoalConfig,
   facts: DatabaseFacts | null,
@@ -31,9 +32,8 @@ export async function findNewerGeneration(
   const check = async (peer: string): Promise<string | undefined> => {
     const { setName, lastWrite } = await ask(peer, null).catch((): Document => ({}));
     if (setName !== config.replicaSet || Number(lastWrite?.opTime?.t ?? 0) < threshold) return undefined;
-    return (await ask(peer, internalLogin(config)).then(() => null, codeOf)) === AUTHENTICATION_FAILED
-      ? peer
-      : undefined;
+    const code = await ask(peer, internalLogin(config)).then(() => null, codeOf);
+    return LOGIN_REFUSED.includes(code) ? peer : undefined;
   };
   const found = await Promise.all(
     facts.peers.filter(({ healthy }) => !healthy).map(({ host }) => check(host)),

@@ -42,6 +42,11 @@ export class Tunnels {
     const address = { host: '127.0.0.1', port: config.port };
     const tls = config.tlsMode === 'preferTLS' || config.tlsMode === 'requireTLS';
     const { clientPem } = clientCertificate(config);
+    if (clientPem !== undefined && config.clusterAuthMode !== undefined)
+      throw new BelayError(
+        'NotReady',
+        `${config.member} requires a client certificate, and would take the agent's for that of a member`,
+      );
     // The chain is verified. A supplied certificate need not name the loopback address.
     const socket = tls
       ? connectTls({

@@ -7,7 +7,7 @@ import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from '../../system/files.ts';
 import { containerMemory, withContainerCache } from '../config/containerMemory.ts';
 import { renderConfig } from '../config/render.ts';
-import { keysOf } from '../database/mongo.ts';
+import { keysOf, outgoingCertificate } from '../database/mongo.ts';
 import { printOf } from '../database/served.ts';
 import type { Inventory, ServiceRecord } from '../host/inventory.ts';
 import type { ServicePaths } from '../layout.ts';
@@ -46,9 +46,11 @@ export function writeFiles(
   derivedWriteIfChanged(paths.config, renderConfig(inputs, paths, dataPath, quiesceMillis()));
 }
 
-export function writeCertificates(paths: ServicePaths, { caPem, certificatePem }: MemberGoalConfig): void {
+export function writeCertificates(paths: ServicePaths, config: MemberGoalConfig): void {
+  const { caPem, certificatePem } = config;
   derivedWriteIfChanged(paths.ca, caPem);
   derivedWriteIfChanged(paths.certificate, certificatePem.reveal(), PRIVATE);
+  derivedWriteIfChanged(paths.clusterCertificate, outgoingCertificate(config).reveal(), PRIVATE);
 }
 
 export function certificateOf(config: MemberGoalConfig): MemberFacts['certificate'] {

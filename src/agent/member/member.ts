@@ -82,7 +82,7 @@ export class Member {
   readonly #resources: ProcessResources;
   readonly #commands: MemberCommands;
   #config: MemberGoalConfig | null = null;
-  /** The last config before a switch of data directories, whose keyfile the process accepts. */
+  /** The last config before a switch of data directories, whose credentials the process accepts. */
   #outgoing: MemberGoalConfig | null = null;
   #observedPid: number | null = null;
   #observedVersion = 0;
@@ -123,10 +123,8 @@ export class Member {
         this.#config?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
           ? (this.shutdownTimeoutMillis ?? DEFAULT_TIMING.shutdownTimeout)
           : null,
-      beforeRestart: () =>
-        this.#outgoing !== null && this.#ownsPort(this.#outgoing)
-          ? this.#data.shutDown(this.#outgoing)
-          : this.redirectSecondaries(),
+      beforeRestart: () => this.#shutDownOutgoing() ?? this.redirectSecondaries(),
+      beforeStop: async () => this.#shutDownOutgoing(),
     });
     this.#settings = new MemberSettings({
       paths,
@@ -393,6 +391,10 @@ export class Member {
         return executable;
       },
     };
+  }
+
+  #shutDownOutgoing(): Promise<void> | undefined {
+    return this.#outgoing && this.#ownsPort(this.#outgoing) ? this.#data.shutDown(this.#outgoing) : undefined;
   }
 
   async #prepareData(config: MemberGoalConfig): Promise<void> {

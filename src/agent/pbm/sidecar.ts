@@ -260,7 +260,7 @@ export class Sidecar {
       this.#primary === null
         ? local
         : { peer: this.#primary, caPem: local.caPem, ...clientCertificate(config) };
-    const key = JSON.stringify([endpoint, config.keyFile.reveal()]);
+    const key = JSON.stringify([endpoint, config.keyFile.reveal(), internalLogin(config).password.reveal()]);
     if (this.#connection?.key === key) return this.#connection.client;
     dropClient(this.#connection?.client ?? null);
     const client = openClient(endpoint, internalLogin(config, this.#failedConnections));

@@ -103,6 +103,8 @@ export interface SupervisorOptions {
   readonly portHolder?: () => string | null;
   /** Awaited before a process is stopped for a restart; must be bounded. */
   readonly beforeRestart?: () => Promise<void>;
+  /** The same for a process whose config says that it is stopped. */
+  readonly beforeStop?: () => Promise<void>;
   /** The time to allow for a shutdown that begins now; null unless the process is a working mongod. */
   readonly shutdownTimeout?: () => Millis | null;
 }
@@ -500,8 +502,9 @@ export class Supervisor {
     this.#stopping = true;
     this.#options.changed();
     const gone = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));
-    const { beforeRestart } = this.#options;
+    const { beforeRestart, beforeStop } = this.#options;
     if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
+    else if (beforeStop && this.#goal.kind === 'stopped') await beforeStop().catch(() => {});
     if (this.#closed) return;
     const timers: (() => void)[] = [];
     const { clock, control, log, serviceId } = this.#options;

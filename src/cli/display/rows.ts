@@ -31,6 +31,7 @@ export interface MemberRow {
   readonly hidden?: boolean;
   readonly secondaryDelaySecs?: number;
   readonly tags?: Readonly<Record<string, string>>;
+  readonly clusterAuthMode?: string;
   readonly stage?: string;
   readonly message?: string;
   readonly lastSeen?: string;

@@ -166,7 +166,11 @@ const SECURITY: Table<NonNullable<MongodbComSpec['security']>> = {
         undefined,
         applied('unless it is `true`, Ops Manager deletes users that it does not manage'),
       ),
-      internalCluster: notSent('members authenticate to each other with a keyfile managed by Belay'),
+      internalCluster: row(
+        applied('`X509` makes members [authenticate with certificates](../tasks/member-authentication.md)'),
+        applied('the same, with the optional Secrets `PREFIX-STATEFULSET-clusterfile`'),
+        NOT_SENT,
+      ),
       agents: notSent('Belay manages the credentials of its agents'),
       ldap: notSent('LDAP is not supported'),
       oidcProviderConfigs: notSent('OIDC is not supported'),

@@ -25,6 +25,7 @@ function certificateFields(document: Loose): {
   readonly prefix: string | undefined;
   readonly ca: string | undefined;
   readonly requireClient: true | undefined;
+  readonly x509: 'X509' | undefined;
 } {
   const security = mapAt(document, 'spec', 'security');
   const prefix = textAt(security, 'tls', 'certsSecretPrefix') || undefined;
@@ -33,6 +34,7 @@ function certificateFields(document: Loose): {
     ca: prefix && textAt(security, 'tls', 'ca'),
     requireClient:
       valueAt(security, ['authentication', 'requireClientTLSAuthentication']) === true || undefined,
+    x509: textAt(security, 'authentication', 'internalCluster') === 'X509' ? 'X509' : undefined,
   };
 }
 
@@ -46,8 +48,8 @@ const withAnnotations = (document: Loose, changes: Loose): Loose => ({
 
 /** Marks a converted document that has certificate fields. */
 export function withOptionalCertificates(converted: Loose): Loose {
-  const { prefix, requireClient } = certificateFields(converted);
-  return prefix || requireClient ? withAnnotations(converted, { [ANNOTATION]: OPTIONAL }) : converted;
+  const { prefix, requireClient, x509 } = certificateFields(converted);
+  return prefix || requireClient || x509 ? withAnnotations(converted, { [ANNOTATION]: OPTIONAL }) : converted;
 }
 
 /** Removes the mark, and the certificate fields that do not take effect. */
@@ -56,7 +58,7 @@ export function resolveCertificates(
   stored: unknown,
   lacksCertificates = false,
 ): ConversionResult {
-  const { prefix, ca, requireClient } = certificateFields(document);
+  const { prefix, ca, requireClient, x509 } = certificateFields(document);
   const security = mapAt(document, 'spec', 'security');
   const without = (section: string, fields: Loose): Loose => ({
     [section]: withoutUndefined({ ...mapAt(security, section), ...fields }),
@@ -66,7 +68,11 @@ export function resolveCertificates(
     security: {
       ...security,
       ...(prefix && without('tls', { certsSecretPrefix: undefined, ...(ca && { ca: undefined }) })),
-      ...(requireClient && without('authentication', { requireClientTLSAuthentication: undefined })),
+      ...((requireClient || x509) &&
+        without('authentication', {
+          ...(requireClient && { requireClientTLSAuthentication: undefined }),
+          ...(x509 && { internalCluster: undefined }),
+        })),
     },
   });
   // The default of belay.dev/v1.
@@ -74,7 +80,7 @@ export function resolveCertificates(
   const source = {
     certsSecretPrefix: prefix,
     tls: { ca },
-    authentication: { requireClientTLSAuthentication: requireClient },
+    authentication: { requireClientTLSAuthentication: requireClient, internalCluster: x509 },
   };
   convertCertificates({ security: source }, conversion, stored);
   const kept = { ...keptFields(mapAt(document, 'metadata', 'annotations')), ...conversion.kept };

@@ -1,5 +1,5 @@
 import { equalValues } from '../../base/equal.ts';
-import { type AuthMode, securitySchema } from '../kinds/security.ts';
+import { type AuthMode, memberX509Obstacle, securitySchema } from '../kinds/security.ts';
 import { mapAt, textAt } from '../paths.ts';
 import { Conversion, keptFields } from './conversion.ts';
 import type { TlsSetting } from './mongodbConfig.ts';
@@ -15,7 +15,10 @@ const MODES: Readonly<Record<string, AuthMode>> = {
 };
 
 const REQUIRE_CLIENT = 'security.authentication.requireClientTLSAuthentication';
+export const INTERNAL_CLUSTER = 'security.authentication.internalCluster';
 const NO_TLS = 'has no effect while TLS is disabled';
+
+export const asksForX509 = (value: unknown): boolean => textAt(value)?.toUpperCase() === 'X509';
 
 /** Converts `spec.security`. `settings` has one entry per component of the database. */
 export function convertSecurity(
@@ -28,11 +31,29 @@ export function convertSecurity(
   convertAuthentication(spec, conversion);
   conversion.set('security.roles', spec.security?.roles);
   if (conversion.target === 'hosts') convertCertificates(spec, conversion, stored);
-  else if (conversion.target === 'kubernetes')
+  else if (conversion.target === 'kubernetes') {
     conversion.set(
       REQUIRE_CLIENT,
       spec.security?.authentication?.requireClientTLSAuthentication || undefined,
     );
+    if (usesX509Members(spec, conversion)) conversion.set(INTERNAL_CLUSTER, 'X509');
+  }
+}
+
+/** Earlier releases accepted every value, so one that cannot take effect only warns. */
+function usesX509Members({ security }: Pick<Spec, 'security'>, conversion: Conversion): boolean {
+  const { internalCluster: value, requireClientTLSAuthentication } = security?.authentication ?? {};
+  if (!value) return false;
+  const converted = {
+    ...mapAt(conversion.spec, 'security'),
+    authentication: { requireClientTLSAuthentication },
+  };
+  const obstacle = asksForX509(value)
+    ? memberX509Obstacle({ ...conversion.spec, security: converted })
+    : 'the only value is X509';
+  if (obstacle !== null)
+    conversion.ignored(INTERNAL_CLUSTER, value, `has no effect, and members use a keyfile: ${obstacle}`);
+  return obstacle === null;
 }
 
 function convertTls(spec: Spec, settings: readonly TlsSetting[], conversion: Conversion): void {
@@ -101,7 +122,7 @@ interface Move {
   readonly value: unknown;
 }
 
-/** Supplied and client certificates on hosts. In pods, the operator mounts the Secrets. */
+/** Supplied, client and member certificates on hosts. In pods, the operator mounts the Secrets. */
 export function convertCertificates(
   spec: Pick<Spec, 'security'>,
   conversion: Conversion,
@@ -127,11 +148,13 @@ export function convertCertificates(
       moves.push({ from: REQUIRE_CLIENT, to: REQUIRE_CLIENT, value: true });
     else conversion.ignored(REQUIRE_CLIENT, true, 'has no effect unless the TLS mode is requireTLS');
   }
+  if (usesX509Members(spec, conversion))
+    moves.push({ from: INTERNAL_CLUSTER, to: INTERNAL_CLUSTER, value: 'X509' });
   const deferred = deferredMoves(moves, conversion, stored);
   for (const move of moves) {
     const { from, to, value } = move;
     if (deferred.includes(move)) {
-      conversion.ignored(from, value, DEFERRED);
+      conversion.ignored(from, value, deferral(from));
       continue;
     }
     conversion.set(to, value, from);
@@ -144,13 +167,15 @@ export function convertCertificates(
   }
 }
 
-const DEFERRED =
-  'is not in effect yet: the database has run without it, and it can lock clients out. It applies with the next change of spec.security; to apply it now, apply the document once without it and then with it';
+const deferral = (field: string): string =>
+  `is not in effect yet: the database has run without it, and it ${field === INTERNAL_CLUSTER ? 'restarts each member three times' : 'can lock clients out'}. It applies with the next change of spec.security; to apply it now, apply the document once without it and then with it`;
 
 /** The fields that a database has run without, as long as its security settings stay the same. */
 function deferredMoves(moves: readonly Move[], conversion: Conversion, stored: unknown): readonly Move[] {
   const kept = keptFields(mapAt(stored, 'metadata', 'annotations'));
-  const ignored = moves.filter(({ from, value }) => kept[from] === value);
+  const ignored = moves.filter(({ from, value }) =>
+    from === INTERNAL_CLUSTER ? asksForX509(kept[from]) : kept[from] === value,
+  );
   if (ignored.length === 0) return [];
   const without = new Conversion(conversion.target);
   without.set('security', conversion.spec['security']);

@@ -20,6 +20,9 @@ const processSchema = z.strictObject({
   hostname: podHostnameText().describe('Name under which the agent registers and the process is reached.'),
   port: wholeNumber(1, 65_535).describe('Port of the process.'),
   certificateKeyFile: fileText().optional().describe('PEM file in the pod with the key and certificate.'),
+  clusterFile: fileText()
+    .optional()
+    .describe('PEM file in the pod with a separate key and certificate for X.509 between members.'),
 });
 
 const groupSchema = z.strictObject({

@@ -34,6 +34,7 @@ import {
 import { fcvFormProblems } from './mongodbFcv.ts';
 import { checkOptions, configFields } from './mongodbOptions.ts';
 import { checkRoles } from './roleRules.ts';
+import { memberX509Obstacle } from './security.ts';
 import { overrideSections } from './shards.ts';
 import { isWatched, watchProblems } from './watch.ts';
 
@@ -186,6 +187,9 @@ function checkAuthentication(spec: Loose, problems: Problem[]): void {
       path: 'spec.security.authentication.requireClientTLSAuthentication',
       message: `needs spec.security.tls.mode requireTLS, not ${mode}`,
     });
+  const obstacle = authentication['internalCluster'] === 'X509' ? memberX509Obstacle(spec) : null;
+  if (obstacle !== null)
+    problems.push({ path: 'spec.security.authentication.internalCluster', message: obstacle });
   if (!listAt(authentication, 'modes').includes('X509')) return;
   if (mode === 'disabled' || mode === 'allowTLS') {
     const message = `X509 needs spec.security.tls.mode preferTLS or requireTLS, not ${mode}`;

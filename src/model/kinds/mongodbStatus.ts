@@ -88,6 +88,10 @@ export const memberStatusSchema = z.strictObject({
   fsyncLocked: z.boolean().optional().describe('The member is under fsyncLock.'),
   syncBlocked: z.boolean().optional().describe('The member replicates through one that is under fsyncLock.'),
   tlsMode: z.string().optional().describe('TLS mode in effect.'),
+  clusterAuthMode: z
+    .string()
+    .optional()
+    .describe('sendKeyFile, sendX509 or x509, as the process reports it. Absent for keyFile, or if unknown.'),
   volumeBytes: z
     .number()
     .optional()

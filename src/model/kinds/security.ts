@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { checkedText, type DeepReadonly, nameText } from '../fields.ts';
 import { isDnsName, isIpLiteral } from '../network.ts';
+import { booleanAt, type Loose, textAt } from '../paths.ts';
 import { roleSchema } from './role.ts';
 
 /** Modes of TLS, from none to only. The safe way from one to another goes through every mode between. */
@@ -56,12 +57,29 @@ const authenticationSchema = z.strictObject({
     .describe(
       'Reject clients that present no certificate from the database’s CA. Needs requireTLS. Defaults to false.',
     ),
+  internalCluster: z
+    .enum(['keyFile', 'X509'])
+    .optional()
+    .describe(
+      'How members and routers authenticate to each other: keyFile (the default) or X509, which needs preferTLS or requireTLS. A change restarts each of them three times.',
+    ),
 });
 
 /** TLS, authentication and roles of a cluster. */
 export const securitySchema = z.strictObject({
   tls: tlsSchema.prefault({}).describe('TLS settings for all connections.'),
-  authentication: authenticationSchema.prefault({}).describe('Client authentication settings.'),
+  authentication: authenticationSchema.prefault({}).describe('Authentication of clients and members.'),
   roles: z.array(roleSchema).default([]).describe('User-defined roles that Belay manages in the database.'),
 });
 export type Security = DeepReadonly<z.output<typeof securitySchema>>;
+
+/** Why the members of this unvalidated spec cannot authenticate with X.509; null if they can. */
+export function memberX509Obstacle(spec: Loose): string | null {
+  const mode = textAt(spec, 'security', 'tls', 'mode');
+  if (mode === 'disabled' || mode === 'allowTLS')
+    return `X509 needs spec.security.tls.mode preferTLS or requireTLS, not ${mode}`;
+  const mutual = booleanAt(spec, 'security', 'authentication', 'requireClientTLSAuthentication');
+  return mutual && booleanAt(spec, 'dataAccess', 'enabled')
+    ? "X509 cannot be combined with both spec.dataAccess and requireClientTLSAuthentication, because the MCP server would connect with a member's certificate"
+    : null;
+}

@@ -3,6 +3,7 @@
 import type { Millis } from '../../base/units.ts';
 import { editSpec } from '../../model/remedy.ts';
 import { planBalancer } from './changes/balancer/balancer.ts';
+import { planClusterAuth } from './changes/clusterAuth/report.ts';
 import { planHorizons } from './changes/exposure/planHorizons.ts';
 import { planExposureObstacles, planRoutes } from './changes/exposure/routes.ts';
 import { planFcv } from './changes/rollout/fcv.ts';
@@ -144,7 +145,7 @@ const MEMBERSHIP: readonly Planner[] = [
 const CHANGES: readonly Planner[] = [planFcv, planClone, planSettings, planBalancer, planRollout];
 
 /** These only wait or block. They come last, so that the status names the work in progress before its symptoms. */
-const REPORTS: readonly Planner[] = [planHealth, planDamageReports, planExposureObstacles];
+const REPORTS: readonly Planner[] = [planHealth, planDamageReports, planExposureObstacles, planClusterAuth];
 
 /** The first action wins. Waits and blocks accumulate until a planner returns a barrier. */
 const PLANNERS: readonly Planner[] = [

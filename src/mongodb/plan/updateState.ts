@@ -3,6 +3,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
 import type { OperationFacts } from '../../protocol/facts.ts';
+import { updateClusterAuth } from './changes/clusterAuth/mode.ts';
 import { recordSuppliedNames, updateExposure } from './changes/exposure/policy.ts';
 import { updateKeyfile } from './changes/keyfile/keyfile.ts';
 import { updateGoal } from './changes/rollout/goal.ts';
@@ -27,6 +28,7 @@ import { updateOperations } from './operations.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
 import { trackRestores } from './protection/restore/progress.ts';
+import { trackStops } from './protection/restore/separation.ts';
 import { adoptRunningConfigs } from './repair/restoredState.ts';
 import { updateRepairs } from './repair/update.ts';
 import { STEPS } from './steps.ts';
@@ -62,6 +64,8 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateAdoption(next, desired, observed, now);
   if (!isSwitchingData(next)) next = updateReplacements(next, observed);
   next = updateKeyfile(next, observed);
+  next = trackStops(next, desired, observed, now);
+  next = updateClusterAuth(next, desired, observed, now);
   next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
   next = updateScramSha1(next, desired);

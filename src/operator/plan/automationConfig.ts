@@ -1,4 +1,5 @@
 /** The automation config of a database. Sections and fields that the operator does not own are kept. */
+import { usesX509Members } from './internalCluster.ts';
 import { z } from 'zod';
 import { memberSettings, seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
@@ -171,6 +172,10 @@ function processOf(
     args2_6: merge(
       inputs.isBelay ? group.options : optionsInOpsManager(database, group, mapAt(sibling, 'args2_6')),
       { net: { port: database.port, tls } },
+      usesX509Members(database) && {
+        security: { clusterAuthMode: 'x509' },
+        net: { tls: { clusterFile: fileOf(inputs.certificates?.clusterByGroup?.[group.name]) ?? null } },
+      },
       !inputs.isBelay && {
         systemLog: { destination: 'file', path: '/var/log/mongodb-mms-automation/mongodb.log' },
       },

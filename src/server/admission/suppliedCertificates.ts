@@ -8,14 +8,23 @@ import { isKind } from '../../engine/store.ts';
 import { keptFields } from '../../model/convert/conversion.ts';
 import { DEFAULT_NAMESPACE, type SecretDocument } from '../../model/index.ts';
 import { mapAt, textAt } from '../../model/paths.ts';
+import { checkMemberIdentity, issuedProblem } from '../../mongodb/effects/changes/tls/memberIdentity.ts';
 import { type ReadSecret, readChains } from '../../mongodb/effects/changes/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/changes/tls/supplied.ts';
 import { NAMED_SECRETS, namedSecret } from '../../mongodb/effects/core/names.ts';
-import { type Desired, desiredFrom, initialState, migrateState } from '../../mongodb/plan/index.ts';
+import {
+  type Desired,
+  desiredFrom,
+  initialState,
+  migrateState,
+  type State,
+} from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import { type Admitted, keyOf } from './admission.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
+
+const PREFIX = 'spec.security.tls.certsSecretPrefix';
 
 const desiredOf = ({ metadata, spec }: StoredObject<'MongoDB'>): Desired => desiredFrom({ metadata, spec });
 
@@ -47,7 +56,7 @@ export function missingCertificateWarnings({
   const prefix = object.spec.security.tls.certsSecretPrefix;
   if (prefix === undefined || object.spec.platform === 'kubernetes') return [];
   const message = `Secret ${prefix}-${key.name}-cert does not exist yet, and the database waits for it; apply the Secret, or remove this field so that Belay issues the certificates`;
-  return [{ path: 'spec.security.tls.certsSecretPrefix', message }];
+  return [{ path: PREFIX, message }];
 }
 
 /** For a Secret that arrives after its database has begun to use Belay's certificates. */
@@ -77,7 +86,11 @@ export async function certificateProblems(
   if (admitted.kind !== 'object' || admitted.object.kind !== 'MongoDB') return [];
   const { spec } = admitted.object;
   // On Kubernetes the certificates arrive from the pods, after the spec.
-  if (spec.security.tls.certsSecretPrefix === undefined || spec.platform === 'kubernetes') return [];
+  if (spec.platform === 'kubernetes') return [];
+  if (spec.security.tls.certsSecretPrefix === undefined)
+    return isKind(current, 'MongoDB') && spec.security.tls.mode !== 'disabled'
+      ? returnProblems(deps, current)
+      : [];
   const metadata = current?.metadata ?? {
     ...admitted.key,
     uid: 'new',
@@ -85,15 +98,27 @@ export async function certificateProblems(
     deletionTimestamp: null,
   };
   const desired = desiredFrom({ metadata, spec });
-  if (
-    isKind(current, 'MongoDB') &&
-    isDeepStrictEqual(desiredOf(current).suppliedCertificates, desired.suppliedCertificates)
-  )
-    return [];
-  return (await causes(deps, desired)).map((message) => ({
-    path: 'spec.security.tls.certsSecretPrefix',
-    message,
-  }));
+  const before = isKind(current, 'MongoDB') ? desiredOf(current) : undefined;
+  const sameSecrets = before && isDeepStrictEqual(before.suppliedCertificates, desired.suppliedCertificates);
+  if (sameSecrets && (before.internalCluster === 'X509') === (desired.internalCluster === 'X509')) return [];
+  const path = sameSecrets ? 'spec.security.authentication.internalCluster' : PREFIX;
+  return (await causes(deps, desired)).map((message) => ({ path, message }));
+}
+
+/** For a database that stops using supplied certificates. */
+async function returnProblems(deps: Deps, current: StoredObject<'MongoDB'>): Promise<readonly Problem[]> {
+  if (current.spec.security.tls.certsSecretPrefix === undefined) return [];
+  const message = await issuedProblem(
+    deps.secrets,
+    await stateOf(deps, desiredOf(current)),
+    deps.clock.now(),
+  );
+  return message === null ? [] : [{ path: PREFIX, message }];
+}
+
+async function stateOf({ store }: Deps, desired: Desired): Promise<State> {
+  const stored = await store.loadState(desired.uid);
+  return stored === null ? initialState(desired) : migrateState(stored.value);
 }
 
 async function secretProblems(deps: Deps, secret: SecretDocument): Promise<readonly Problem[]> {
@@ -117,23 +142,22 @@ function possibleDatabases({ namespace, name }: SecretDocument): readonly Object
     .map((database) => ({ kind: 'MongoDB', namespace, name: database }));
 }
 
-/** A missing Secret is no error, because it may be applied next. */
-async function causes(
-  { store, secrets, clock }: Deps,
-  desired: Desired,
-  applied?: SecretDocument,
-): Promise<readonly string[]> {
-  const stored = await store.loadState(desired.uid);
-  const state = stored === null ? initialState(desired) : migrateState(stored.value);
+/** A Secret that is missing, or does not match the applied one, is no error, because it may be applied next. */
+async function causes(deps: Deps, desired: Desired, applied?: SecretDocument): Promise<readonly string[]> {
+  const { secrets, clock } = deps;
+  const state = await stateOf(deps, desired);
   const read: ReadSecret = async (name, key) =>
     name === applied?.name
       ? (applied.values[key] ?? null)
       : secrets.get(namedSecret(desired.namespace, name, key));
   const members = state.members.filter((member) => !isLeaving(state, member));
-  const messages = (await readChains(read, desired, members, clock.now()))
+  const chains = await readChains(read, desired, members, clock.now());
+  const messages = (await checkMemberIdentity(secrets, { desired, state }, chains, clock.now()))
     .filter(({ secret }) => applied === undefined || secret === applied.name)
     .flatMap(({ chain }) =>
-      chain.ok || chain.error.reason === 'SecretMissing' ? [] : [chain.error.message],
+      chain.ok || chain.error.reason === 'SecretMissing' || (applied && chain.error.mismatch)
+        ? []
+        : [chain.error.message],
     );
   return [...new Set(messages)];
 }

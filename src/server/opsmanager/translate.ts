@@ -1,7 +1,9 @@
 /** Translates an automation config into a MongoDB document. Pure; admission validates the result. */
+
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
+import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
 import { type Config, configSchema } from './config.ts';
 import {
@@ -91,6 +93,7 @@ const ORIGINS: Origins = {
   'spec.security.tls': 'processes[0].args2_6.net.tls',
   'spec.security.authentication.modes': 'auth.deploymentAuthMechanisms',
   'spec.security.authentication.requireClientTLSAuthentication': 'tls.clientCertificateMode',
+  'spec.security.authentication.internalCluster': 'processes[0].args2_6.security.clusterAuthMode',
 };
 
 export function atOrigin(origins: Origins, { path, message }: Problem): Problem {
@@ -122,6 +125,11 @@ function specOf(context: Context, { type, groups }: Deployment, owner: Owner): L
   const caFile = common(context, processes, 'args2_6.net.tls.CAFile', (p) => p.args['net.tls.CAFile']);
   const usesTls = mode !== 'disabled';
   const required = [tls, ssl].some((section) => section.clientCertificateMode === 'REQUIRE');
+  const mutual = required && { requireClientTLSAuthentication: true };
+  const x509 = usesX509(context, processes, {
+    ...belay.spec,
+    security: { tls: { mode }, authentication: mutual },
+  });
   return {
     ...belay.spec,
     type,
@@ -138,16 +146,32 @@ function specOf(context: Context, { type, groups }: Deployment, owner: Owner): L
       tls: { mode },
       authentication: {
         modes: authModes(context),
-        ...(required && { requireClientTLSAuthentication: true }),
+        ...mutual,
+        ...(x509 && { internalCluster: 'X509' }),
       },
       roles,
     },
     kubernetes: {
       project: owner.id,
       ...(usesTls && { caFile: caFile || tls.CAFilePath || ssl.CAFilePath || undefined }),
-      groups: groups.map((group, i) => groupOf(context, group, `spec.kubernetes.groups[${i}]`, usesTls)),
+      groups: groups.map((group, i) =>
+        groupOf(context, group, `spec.kubernetes.groups[${i}]`, { usesTls, x509 }),
+      ),
     },
   };
+}
+
+/** One process decides for all, so that adding one without the option does not return the others to a keyfile. */
+function usesX509({ warnings }: Context, processes: readonly Process[], spec: Loose): boolean {
+  const asks = ({ args }: Process): boolean => args['security.clusterAuthMode'] === 'x509';
+  const warn = ({ path }: Process, message: string): void =>
+    void warnings.push({ path: `${path}.args2_6.security.clusterAuthMode`, message });
+  const [first, other] = [processes.find(asks), processes.find((process) => !asks(process))];
+  if (first === undefined) return false;
+  const obstacle = memberX509Obstacle(spec);
+  if (obstacle !== null) warn(first, `has no effect: ${obstacle}`);
+  else if (other !== undefined) warn(other, `is x509, as in ${first.path}: all processes use the same mode`);
+  return obstacle === null;
 }
 
 function tlsMode({ args }: Process): unknown {
@@ -160,14 +184,25 @@ function lacksRedundancy({ members, processes }: ProcessGroup): boolean {
   return members.filter((m) => m.votes === 1).length < 3 || members.filter((m) => m.priority > 0).length < 2;
 }
 
-function groupOf({ origins }: Context, group: ProcessGroup, at: string, usesTls: boolean): Loose {
+function groupOf(
+  { origins }: Context,
+  group: ProcessGroup,
+  at: string,
+  { usesTls, x509 }: { readonly usesTls: boolean; readonly x509: boolean },
+): Loose {
   origins[at] = group.path;
   origins[`${at}.replicaSet`] = `${group.path}._id`;
   const processes = group.processes.map(({ path, hostname, port, args }, i) => {
     origins[`${at}.processes[${i}]`] = path;
     origins[`${at}.processes[${i}].port`] = `${path}.args2_6.net.port`;
     origins[`${at}.processes[${i}].certificateKeyFile`] = `${path}.args2_6.net.tls.certificateKeyFile`;
-    return { hostname, port, ...(usesTls && { certificateKeyFile: args['net.tls.certificateKeyFile'] }) };
+    origins[`${at}.processes[${i}].clusterFile`] = `${path}.args2_6.net.tls.clusterFile`;
+    return {
+      hostname,
+      port,
+      ...(usesTls && { certificateKeyFile: args['net.tls.certificateKeyFile'] }),
+      ...(x509 && { clusterFile: args['net.tls.clusterFile'] || undefined }),
+    };
   });
   return { replicaSet: group.replicaSet, processes };
 }

@@ -67,8 +67,8 @@ const IGNORED: Readonly<Record<string, Setting>> = {
   'auth.disabled': { advice: 'Belay always enables authentication, so clients need a user' },
   'auth.authoritativeSet': { advice: 'Belay drops only the users that it created' },
   'processes.*.args2_6.security.clusterAuthMode': {
-    advice: 'members authenticate to each other with a keyfile',
-    inEffect: (value) => !value || value === 'keyFile',
+    advice: 'set keyFile or x509; Belay goes through the transitional modes itself',
+    inEffect: (value) => !value || value === 'keyFile' || value === 'x509',
   },
   'processes.*.logRotate': { advice: LOG_ROTATION },
   'processes.*.auditLogRotate': { advice: LOG_ROTATION },

@@ -49,6 +49,8 @@ export const newPassword = (): string => randomBytes(PASSWORD_BYTES).toString('b
 
 export interface MemberCertificate {
   readonly pem: Secret<string>;
+  /** A separate certificate for outgoing connections. */
+  readonly clusterPem?: Secret<string>;
   /** The CA bundle to send with it. */
   readonly caPem: string;
   readonly given: AssignedCertificate;

@@ -4,6 +4,7 @@ import type { Precondition } from '../../../channel/agents.ts';
 import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { certifiedNames } from '../../plan/core/certificates/publicNames.ts';
+import { assignedAuthMode, authModeField, clusterAuthModeOf } from '../../plan/core/clusterAuth.ts';
 import { parseConfigHash } from '../../plan/core/configHash.ts';
 import { keysIn, keysOf } from '../../plan/core/keyIds.ts';
 import {
@@ -45,14 +46,21 @@ export async function publish(
     const message = `the agent of ${name} does not support two keys; upgrade Belay on host ${target.host}`;
     return { outcome: { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' } };
   }
+  const mode = own ? assignedAuthMode({ activated: { configHash: own.hash } }) : clusterAuthModeOf(state);
+  if (mode !== 'keyFile' && run === 'running' && lacks(facts, 'x509Members')) {
+    const message = `the agent of ${name} does not support X.509 between members; upgrade Belay on host ${target.host}`;
+    return { outcome: { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' } };
+  }
   const [{ certificate, settings, assigned }, keyFile, logins] = await Promise.all([
     nextCertificate(work, target),
     credentials.keyFile(state.uid, state.restore?.generation, keys),
     agentLogins(work),
   ]);
+  const { clusterAuthMode: _, ...inputs } = configInputs(state, desired, target, configVersion);
   const config: MemberGoalConfig = {
-    ...configInputs(state, desired, target, configVersion),
+    ...inputs,
     ...own,
+    ...authModeField(mode),
     certificatesOnline,
     run,
     ...settings,
@@ -93,8 +101,8 @@ export async function nextCertificate(
 function tlsSettings(
   { desired, state }: Work,
   { address }: MemberState,
-  { caPem, pem, given }: MemberCertificate,
-): Pick<MemberGoalConfig, 'caPem' | 'certificatePem' | 'certificateName' | 'mutualTls'> {
+  { caPem, pem, clusterPem, given }: MemberCertificate,
+): Pick<MemberGoalConfig, 'caPem' | 'certificatePem' | 'clusterPem' | 'certificateName' | 'mutualTls'> {
   const configs = [
     desired.mongodConfig,
     ...state.members.map((m) => parseConfigHash(m.activated?.configHash)?.config),
@@ -102,6 +110,7 @@ function tlsSettings(
   return {
     caPem,
     certificatePem: pem,
+    ...(clusterPem && { clusterPem }),
     ...(given.suppliedChain === undefined || address === null ? {} : { certificateName: address }),
     ...(configs.some(requiresClientCertificates) ? { mutualTls: true } : {}),
   };

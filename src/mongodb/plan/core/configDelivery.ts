@@ -4,7 +4,7 @@ import { modelCertificate } from './certificates/need.ts';
 import type { Cluster } from './cluster.ts';
 import { assignedConfig } from './configInputs.ts';
 import type { StepResult } from './decisions.ts';
-import { type Model, updateFacts, withRecovered } from './prediction/model.ts';
+import { type Model, updateFacts, withAuthMode, withRecovered } from './prediction/model.ts';
 import { memberOf, withMember } from './state.ts';
 import type { Attempt } from './stepDefinition.ts';
 import { isReplacement } from './topology.ts';
@@ -60,7 +60,8 @@ export function predictConfigApplied(model: Model, { member, configVersion }: De
   const started = updateFacts(model, member, (facts) =>
     facts.process.kind === 'starting' ? (model.awaitingConfig?.[member] ?? facts) : facts,
   );
-  return updateFacts(withRecovered(started, member), member, () => ({ configVersion, certificate: null }));
+  const running = withAuthMode(withRecovered(started, member), member);
+  return updateFacts(running, member, () => ({ configVersion, certificate: null }));
 }
 
 /** A config version that the member does not have yet. */

@@ -2,13 +2,17 @@
  * Despite its name, a member's `configHash` is its settings as JSON, followed for a router by a space and its config
  * servers. A member restarts when the string changes, so the format is fixed.
  */
+
 import type { Bytes } from '../../../base/units.ts';
+import type { ClusterAuthMode } from '../../../model/clusterAuth.ts';
 import type { TlsMode } from '../../../model/index.ts';
 import type { Loose } from '../../../model/paths.ts';
 
 export interface HashedConfig {
   /** The ids of the keyfile's keys. Absent for the original key alone. */
   readonly keys?: readonly string[] | undefined;
+  /** Absent for keyFile. */
+  readonly clusterAuthMode?: ClusterAuthMode | undefined;
   readonly tlsMode: TlsMode;
   /** The mongod options. */
   readonly config: Loose;

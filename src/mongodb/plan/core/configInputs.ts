@@ -1,10 +1,12 @@
 /** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
 
 import { cacheGb } from '../../../model/cacheSize.ts';
+import type { ClusterAuthMode } from '../../../model/clusterAuth.ts';
 import { TLS_MODES, type TlsMode } from '../../../model/index.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
 import { agentCredentialPhase } from './activity/passwordRotation.ts';
 import { expiryGoal } from './activity/restore.ts';
+import { authModeField, clusterAuthModeOf } from './clusterAuth.ts';
 import { formatConfigHash, stable } from './configHash.ts';
 import { fingerprintKeys, keysOf } from './keyIds.ts';
 import {
@@ -24,8 +26,10 @@ export function configFingerprint(
   desired: Pick<Desired, 'tlsMode' | 'mongodConfig' | 'certificateDomains' | 'memoryBytes' | 'cpus'>,
   keys: readonly string[] = keysOf({}),
   configServers?: string,
+  clusterAuthMode: ClusterAuthMode = 'keyFile',
 ): string {
   return formatConfigHash({
+    ...authModeField(clusterAuthMode),
     keys: fingerprintKeys(keys),
     tlsMode: desired.tlsMode,
     config: desired.mongodConfig,
@@ -54,7 +58,7 @@ export function nextTlsMode(current: readonly TlsMode[], wanted: TlsMode): TlsMo
  * may need reverting (`stuck`).
  */
 export function goalOf(
-  state: Pick<State, 'members' | 'replicaSets' | 'keyfile'>,
+  state: Pick<State, 'members' | 'replicaSets' | 'keyfile' | 'clusterAuth'>,
   desired: Desired,
   stuck = false,
   settling = false,
@@ -65,11 +69,11 @@ export function goalOf(
     : [];
   const underWay = settling || state.members.some((m) => m.stage === 'reloading' || m.stage === 'upgrading');
   const together = current.every((mode) => mode === current[0]);
+  // A member that accepts certificates from its peers does not start in a lower TLS mode.
+  const wanted = state.clusterAuth && desired.tlsMode !== 'requireTLS' ? 'preferTLS' : desired.tlsMode;
   const tlsMode =
-    underWay && together && !stuck && current[0] !== undefined
-      ? current[0]
-      : nextTlsMode(current, desired.tlsMode);
-  const phase = { tlsMode, keys: keysOf(state) };
+    underWay && together && !stuck && current[0] !== undefined ? current[0] : nextTlsMode(current, wanted);
+  const phase = { tlsMode, keys: keysOf(state), clusterAuthMode: clusterAuthModeOf(state) };
   return {
     tlsMode,
     hash: hashOf(desired, { role: 'replicaSet' }, phase),
@@ -83,6 +87,7 @@ export function goalOf(
 interface Phase {
   readonly tlsMode: TlsMode;
   readonly keys: readonly string[];
+  readonly clusterAuthMode: ClusterAuthMode;
 }
 
 /** The routers' fingerprint includes the list of config servers. */
@@ -111,12 +116,12 @@ function shardHashes(desired: Desired, phase: Phase): Pick<Goal, 'shards'> {
 function hashOf(
   desired: Desired,
   of: ComponentKey,
-  { tlsMode, keys }: Phase,
+  { tlsMode, keys, clusterAuthMode }: Phase,
   configServers?: string,
 ): string {
   const known = hashes.get(desired) ?? new Map<string, string>();
   hashes.set(desired, known);
-  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${configServers}`;
+  const key = `${of.role} ${of.shardIndex ?? ''} ${tlsMode} ${keys} ${clusterAuthMode} ${configServers}`;
   const there = known.get(key);
   if (there !== undefined) return there;
   const { mongodConfig, memoryBytes, cpus } = componentOf(desired, of) ?? desired;
@@ -124,6 +129,7 @@ function hashOf(
     { ...desired, tlsMode, mongodConfig, memoryBytes, cpus },
     keys,
     configServers,
+    clusterAuthMode,
   );
   known.set(key, hash);
   return hash;
@@ -208,6 +214,7 @@ export function configInputs(
     port: member.port ?? 0,
     bindIp: member.address === null || member.address === 'localhost' ? [] : ['*'],
     tlsMode: goal.tlsMode,
+    ...authModeField(clusterAuthModeOf(state)),
     cacheGb: cacheGb(component),
     userConfig: component.mongodConfig,
     limits: { memoryBytes: component.memoryBytes, cpus: component.cpus },

@@ -22,6 +22,7 @@ import type { CollectionRequest, CollectionRestoreState } from '../protection/co
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
 import type { MemberDamage } from '../repair/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './certificates/types.ts';
+import type { ClusterAuthState } from './clusterAuth.ts';
 import type { KeyfileState } from './keyIds.ts';
 import type { ReplicaSetState } from './replicaSetState.ts';
 
@@ -75,6 +76,8 @@ export interface Desired extends DesiredExposure {
   /** The user's mongod options, nested. Admission rejects the options that Belay manages. */
   readonly mongodConfig: Readonly<Record<string, unknown>>;
   readonly tlsMode: TlsMode;
+  /** `deferred`: the mongodb.com/v1 document asks for X.509, but the database has run without it. */
+  readonly internalCluster?: 'X509' | 'deferred';
   /** Extra names for member certificates. */
   readonly certificateDomains: readonly string[];
   /** Absent if Belay issues the certificates or TLS is disabled. */
@@ -328,6 +331,8 @@ export interface State extends ExposureState {
   readonly credentialsReady: boolean;
   /** Absent while the members have the original key. */
   readonly keyfile?: KeyfileState;
+  /** Absent while every member is known to use only the keyfile. */
+  readonly clusterAuth?: ClusterAuthState | undefined;
   readonly members: readonly MemberState[];
   readonly replicaSets: readonly ReplicaSetState[];
   readonly pending: readonly PendingOperation[];

@@ -1,5 +1,7 @@
 /** A state restored from a backup of the control plane catches up with the changes made to members after that backup. */
+
 import { type Millis, SECOND } from '../../../base/units.ts';
+import { assignedAuthMode } from '../core/clusterAuth.ts';
 import { isOutsideSet, type MemberView, views } from '../core/interpret.ts';
 import { keysIn, keysOf } from '../core/keyIds.ts';
 import { pendingOf, withMember } from '../core/state.ts';
@@ -24,16 +26,23 @@ export function adoptRunningConfigs(state: State, observed: Observed): State {
     const change = removed
       ? ({ stage: 'removing', volumeId: null } as const)
       : adopt(view, observed, restoredAtVersion);
-    return change === null ? next : withMember(withLatestKeys(next, change), view.member.name, change);
+    return change === null ? next : withMember(withLatestCredentials(next, change), view.member.name, change);
   }, state);
 }
 
-/** The newest config has the keys of the lost goal. Sending an older key would cut a member off from its peers. */
-function withLatestKeys(state: State, { activated }: Partial<MemberState>): State {
+/** The newest config has the keys and the mode of the lost goal. Older ones would cut a member off from its peers. */
+function withLatestCredentials(state: State, { activated }: Partial<MemberState>): State {
   if (activated == null) return state;
   const keys = keysIn(activated.configHash);
   const newest = state.members.every((m) => (m.activated?.configVersion ?? 0) < activated.configVersion);
-  return newest && keys.join() !== keysOf(state).join() ? { ...state, keyfile: { keys } } : state;
+  if (!newest) return state;
+  const mode = assignedAuthMode({ activated });
+  const onlyKeyfile = mode === 'keyFile' && state.clusterAuth === undefined;
+  return {
+    ...state,
+    ...(keys.join() !== keysOf(state).join() && { keyfile: { keys } }),
+    ...(!onlyKeyfile && { clusterAuth: { mode, from: mode } }),
+  };
 }
 
 /** The member's host has neither its runtime nor its volume. */

@@ -2,6 +2,8 @@
 
 import type { Bytes } from '../../../base/units.ts';
 import { withClientCertificates } from '../../../model/clientCertificates.ts';
+import { keptFields } from '../../../model/convert/conversion.ts';
+import { asksForX509, INTERNAL_CLUSTER } from '../../../model/convert/security.ts';
 import {
   type MaintenanceWindow,
   type MongoDBSpec,
@@ -13,6 +15,7 @@ import {
   type ShardedClusterSpec,
   WEEKDAYS,
 } from '../../../model/index.ts';
+import { memberX509Obstacle } from '../../../model/kinds/security.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
 import { withMechanisms } from '../../../model/mechanisms.ts';
 import { isMap, type Loose } from '../../../model/paths.ts';
@@ -66,6 +69,7 @@ export function desiredFrom(source: DesiredSource): Desired {
     sharded: shardedOf(spec, configOf),
     mongodConfig: configOf(spec.additionalMongodConfig),
     tlsMode: spec.security.tls.mode,
+    ...internalClusterOf(source),
     certificateDomains: spec.security.tls.additionalCertificateDomains,
     memoryBytes: bytes(spec.resources.memory),
     cpus: cpus(spec.resources.cpu),
@@ -100,6 +104,13 @@ function setNameOf({ metadata, spec }: DesiredSource): Pick<Desired, 'replicaSet
   const own = spec.type === 'ReplicaSet' ? spec.replicaSetName : undefined;
   const name = spec.type === 'ShardedCluster' ? undefined : (spec.kubernetes?.groups[0]?.replicaSet ?? own);
   return name === undefined || name === metadata.name ? {} : { replicaSetName: name };
+}
+
+function internalClusterOf({ metadata, spec }: DesiredSource): Pick<Desired, 'internalCluster'> {
+  const given = spec.security.authentication.internalCluster;
+  if (given !== undefined) return given === 'X509' ? { internalCluster: given } : {};
+  const ignored = asksForX509(keptFields(metadata.annotations ?? {})[INTERNAL_CLUSTER]);
+  return ignored && memberX509Obstacle(spec) === null ? { internalCluster: 'deferred' } : {};
 }
 
 function desiredPods({ metadata, spec }: DesiredSource): Pick<Desired, 'kubernetes'> {

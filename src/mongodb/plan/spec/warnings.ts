@@ -69,6 +69,11 @@ export function fieldWarnings(spec: MongoDBSpec): readonly Warning[] {
       'spec.security.tls.additionalCertificateDomains',
       'has no effect on supplied certificates',
     ),
+    ...when(
+      tls.certsSecretPrefix !== undefined && authentication.internalCluster === 'X509',
+      'spec.security.authentication.internalCluster',
+      "every certificate from the supplied CA with the members' O, OU and DC has full access; let the CA issue those attributes to no client and no other database",
+    ),
     ...componentWarnings(spec),
   ];
 }

@@ -51,6 +51,7 @@ export function memberStatus(
   const shown = shownState(view, all);
   // The state is pushed and the progress is polled, so the progress can outlast the sync.
   const syncPercent = shown === 'STARTUP2' ? database?.initialSyncPercent : null;
+  const authMode = database?.clusterAuthMode ?? 'keyFile';
   const message =
     holder !== null && health !== 'healthy' ? maintenanceText(holder) : memberMessage(view, plan);
   return {
@@ -73,6 +74,7 @@ export function memberStatus(
     ...restrictionStatus(view, all),
     ...(row?.votes !== 1 && getsVote(member, plan) ? { voteSent: true } : {}),
     ...(member.activated === null ? {} : { tlsMode: member.activated.tlsMode }),
+    ...(authMode === 'keyFile' ? {} : { clusterAuthMode: authMode }),
     ...volumeSize(state, member),
     ...(newestRunOf(view) === null ? {} : { newestRun: newestRunOf(view) as string }),
     ...(lag === null ? {} : { lagMillis: lag }),

@@ -1,6 +1,7 @@
 /** The warnings of a database's status. */
 
 import { capabilitiesOf } from '../../../model/platforms.ts';
+import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';
 import { domainWarnings, labelWarnings } from '../core/failureDomains.ts';
@@ -28,6 +29,7 @@ export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
   const { desired, state, observed, all } = input;
   return [
     ...unappliedFields(desired, state, all),
+    ...clusterAuthWarnings(input),
     ...adoptionWarnings(input),
     ...placementWarnings(input),
     ...driftWarnings(state, all),

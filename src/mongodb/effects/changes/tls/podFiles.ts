@@ -8,7 +8,7 @@ import { requiredNames } from '../../../plan/changes/tls/names.ts';
 import { holdsSupplied } from '../../../plan/core/certificates/supplied.ts';
 import { groupsOf, processOf } from '../../../plan/core/topology.ts';
 import type { Desired, MemberState } from '../../../plan/index.ts';
-import { covers, verifyChain } from './chain.ts';
+import { type ClusterFiles, covers, verifyMemberChain } from './chain.ts';
 import type { MemberChain } from './sources.ts';
 
 export type PodFiles = Pick<Agents, 'host' | 'certificateFile'>;
@@ -24,15 +24,17 @@ export async function readPodChains(
   members: readonly MemberState[],
   now: Millis,
 ): Promise<readonly MemberChain[]> {
-  const verified = new Map<string, ReturnType<typeof verifyChain>>();
+  const verified = new Map<string, ReturnType<typeof verifyMemberChain>>();
   const verify = async (
     member: MemberState,
     path: string,
     pem: Secret<string>,
     ca: Secret<string>,
+    cluster: ClusterFiles | undefined,
   ): Promise<Verified> => {
-    const content = pem.reveal() + ca.reveal();
-    const pending = verified.get(content) ?? verifyChain({ certificate: pem, key: pem, ca }, now);
+    const content = pem.reveal() + ca.reveal() + (cluster?.certificate.reveal() ?? '');
+    const pending =
+      verified.get(content) ?? verifyMemberChain({ certificate: pem, key: pem, ca }, cluster, now);
     verified.set(content, pending);
     const chain = await pending;
     const lacking = requiredNames(desired, member).filter(
@@ -41,19 +43,20 @@ export async function readPodChains(
     if (chain.ok && lacking.length === 0) return chain;
     const cause = chain.ok
       ? `the certificate lacks the subject alternative name ${lacking.join(', ')}`
-      : chain.error;
+      : chain.error.message;
     return err({ reason: 'InvalidCertificate', message: `${path} in pod ${member.name}: ${cause}` });
   };
   const read = async (member: MemberState): Promise<readonly MemberChain[]> => {
     const group = groupsOf(desired).find(({ name }) => name === member.replicaSet);
-    const path = group && processOf(group, member)?.certificateKeyFile;
+    const { certificateKeyFile: path, clusterFile } = (group && processOf(group, member)) ?? {};
     if (path === undefined) return [];
     const host = member.host ?? '';
     let cause = 'its agent is not connected';
     try {
-      const files = [path, desired.kubernetes?.caFile ?? ''];
-      const [pem, ca] = await Promise.all(files.map((file) => agents?.certificateFile?.(host, file)));
-      if (pem && ca) return [{ member, secret: path, chain: await verify(member, path, pem, ca) }];
+      const files = [path, desired.kubernetes?.caFile ?? '', ...(clusterFile ? [clusterFile] : [])];
+      const [pem, ca, own] = await Promise.all(files.map((file) => agents?.certificateFile?.(host, file)));
+      const cluster = own && { name: clusterFile ?? '', certificate: own, key: own };
+      if (pem && ca) return [{ member, secret: path, chain: await verify(member, path, pem, ca, cluster) }];
     } catch (error) {
       if (agents?.host(host)?.connected) cause = asBelayError(error).message;
       else if (holdsSupplied(member)) return [];

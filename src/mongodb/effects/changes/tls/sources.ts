@@ -1,12 +1,12 @@
 /** Finds and validates the Secret that holds each member's supplied certificate. */
 import { err, type Result } from '../../../../base/result.ts';
-import type { Secret } from '../../../../base/secret.ts';
+import { Secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
 import { requiredNames } from '../../../plan/changes/tls/names.ts';
-import { certificateSecret } from '../../../plan/core/certificates/supplied.ts';
+import { certificateSecret, clusterCertificateSecret } from '../../../plan/core/certificates/supplied.ts';
 import type { CertificateProblem, CertificateSource } from '../../../plan/core/certificates/types.ts';
 import type { Desired, MemberState } from '../../../plan/index.ts';
-import { type Chain, covers, verifyChain } from './chain.ts';
+import { type Chain, type ClusterFiles, covers, verifyMemberChain } from './chain.ts';
 
 /** Reads one key of a Secret in the database's namespace. */
 export type ReadSecret = (name: string, key: string) => Promise<Secret<string> | null>;
@@ -36,13 +36,17 @@ export async function readChains(
   const verified = new Map<string, Verified>();
   const chains: MemberChain[] = [];
   for (const member of members) {
-    let secret = '';
-    for (const scope of [member.name, member.replicaSet, desired.name]) {
-      secret = certificateSecret(source.prefix, scope);
-      if ((await read(secret, 'tls.crt')) !== null) break;
-    }
-    const chain = verified.get(secret) ?? (await readChain(read, secret, source, now));
-    verified.set(secret, chain);
+    const find = async (nameOf: typeof certificateSecret): Promise<string | undefined> => {
+      for (const scope of [member.name, member.replicaSet, desired.name])
+        if ((await read(nameOf(source.prefix, scope), 'tls.crt')) !== null)
+          return nameOf(source.prefix, scope);
+      return undefined;
+    };
+    const secret = (await find(certificateSecret)) ?? certificateSecret(source.prefix, desired.name);
+    const cluster = desired.internalCluster === 'X509' ? await find(clusterCertificateSecret) : undefined;
+    const id = `${secret} ${cluster}`;
+    const chain = verified.get(id) ?? (await readChain(read, secret, cluster, source, now));
+    verified.set(id, chain);
     const lacking = requiredNames(desired, member).filter(
       (name) => chain.ok && !covers(chain.value.leaf, name),
     );
@@ -55,6 +59,7 @@ export async function readChains(
 async function readChain(
   read: ReadSecret,
   secret: string,
+  clusterSecret: string | undefined,
   source: CertificateSource,
   now: Millis,
 ): Promise<Verified> {
@@ -65,6 +70,18 @@ async function readChain(
   if (key === null) return invalidSecret(secret, 'tls.key is missing');
   if (ca === null)
     return caSecret === secret ? invalidSecret(secret, 'ca.crt is missing') : missing(caSecret, 'ca-pem');
-  const chain = await verifyChain({ certificate, key, ca }, now);
-  return chain.ok ? chain : invalidSecret(secret, chain.error);
+  const cluster = clusterSecret === undefined ? undefined : await readClusterFiles(read, clusterSecret);
+  const chain = await verifyMemberChain({ certificate, key, ca }, cluster, now);
+  if (chain.ok) return chain;
+  return err({
+    ...chain.error,
+    reason: 'InvalidCertificate',
+    message: `Secret ${secret}: ${chain.error.message}`,
+  });
 }
+
+const readClusterFiles = async (read: ReadSecret, name: string): Promise<ClusterFiles> => ({
+  name,
+  certificate: (await read(name, 'tls.crt')) ?? new Secret(''),
+  key: (await read(name, 'tls.key')) ?? new Secret(''),
+});

@@ -8,6 +8,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import { BelayError } from '../../../../base/error.ts';
 import type { Secret } from '../../../../base/secret.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { subjectAttributes } from '../../../../model/clusterAuth.ts';
 import { trustOf } from '../../../../protocol/trust.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import { requiredNames } from '../../../plan/changes/tls/names.ts';
@@ -17,10 +18,11 @@ import type {
   CertificateProblem,
   ObservedCertificates,
 } from '../../../plan/core/certificates/types.ts';
+import { assignedAuthMode } from '../../../plan/core/clusterAuth.ts';
 import { isBeingReplaced } from '../../../plan/core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../../plan/index.ts';
 import type { Credentials, MemberCertificate } from '../../core/credentials.ts';
-import { clusterSecrets, memberSecrets, namedSecret, namedSecretPrefix } from '../../core/names.ts';
+import { clusterSecrets, namedSecret, namedSecretPrefix } from '../../core/names.ts';
 import {
   type Chain,
   certificateBlocks,
@@ -28,12 +30,13 @@ import {
   fingerprintOf,
   handshakeFailure,
 } from './chain.ts';
+import { checkMemberIdentity, involvesX509, issuedProblem } from './memberIdentity.ts';
 import { type PodFiles, readPodChains, usesPodFiles } from './podFiles.ts';
 import { invalidSecret, type MemberChain, type ReadSecret, readChains } from './sources.ts';
+import { chainSecrets, heldChain, joinChain, type StoredChain, splitChain } from './storedChains.ts';
 
 const trustedCaSecret = (uid: string, fingerprint: string): string =>
   `${clusterSecrets(uid)}trusted-cas/${fingerprint}`;
-const chainSecrets = (uid: string, member: string): string => `${memberSecrets(uid, member)}supplied/`;
 
 interface Database {
   readonly desired: Desired;
@@ -106,10 +109,10 @@ export class SuppliedCertificates {
     pending?: Secrets,
   ): Promise<Pick<Observed, 'certificates'>> {
     if (!applies(database)) return {};
-    const { offers, problems } = await (preview
+    const { chains: _, ...certificates } = await (preview
       ? this.#read(database, () => {}, pending)
       : this.#material(database));
-    return { certificates: { offers, problems } };
+    return { certificates };
   }
 
   /** The certificate for the member's next config; null if no supplied certificate is involved. */
@@ -132,7 +135,7 @@ export class SuppliedCertificates {
     if (given.suppliedChain !== undefined) {
       const chain = replaces ? material.chains.get(member.name) : undefined;
       return {
-        pem: await this.#keepChain(state.uid, member, given.suppliedChain, chain),
+        ...(await this.#keepChain(state.uid, member, given.suppliedChain, chain)),
         caPem,
         given,
         staged: false,
@@ -147,12 +150,14 @@ export class SuppliedCertificates {
   #key({ desired, state }: Database): string {
     return JSON.stringify([
       desired.generation,
+      state.clusterAuth !== undefined,
       this.#credentials.cachedAuthority(state.uid),
       state.members.map((m) => [
         m.name,
         requiredNames(desired, m),
         isLeaving(state, m),
         m.activated === null,
+        assignedAuthMode(m),
         usesPodFiles(desired) && this.#pods?.host(m.host ?? '')?.connected,
       ]),
     ]);
@@ -196,11 +201,9 @@ export class SuppliedCertificates {
     const all = usesPodFiles(desired)
       ? await readPodChains(this.#pods, desired, state.members, this.#clock.now())
       : await readChains(read, desired, state.members, this.#clock.now());
-    const found = await Promise.all(
-      all
-        .filter(({ member, chain }) => chain.ok || !isLeaving(state, member))
-        .map((one) => this.#checkOverlap(state.uid, one)),
-    );
+    const needed = all.filter(({ member, chain }) => chain.ok || !isLeaving(state, member));
+    const checked = await checkMemberIdentity(this.#secrets, { desired, state }, needed, this.#clock.now());
+    const found = await Promise.all(checked.map((one) => this.#checkOverlap(state.uid, one)));
     // The running members change together or not at all.
     const rejected = found.find(({ member, chain }) => !chain.ok && member.activated !== null)?.chain;
     const chains = new Map<string, Chain>();
@@ -210,7 +213,9 @@ export class SuppliedCertificates {
       if (chain.ok) chains.set(member.name, chain.value);
       else problems[member.name] = chain.error;
     }
+    const [first] = involvesX509({ desired, state }) ? chains.values() : [];
     return {
+      ...(first && { memberAttributes: subjectAttributes(first.leaf.subject) }),
       chains,
       problems,
       offers: Object.fromEntries([...chains].map(([name, chain]) => [name, offerOf(chain)])),
@@ -223,19 +228,29 @@ export class SuppliedCertificates {
     const held = member.activated?.certificate;
     if (!chain.ok || held?.suppliedChain === undefined) return found;
     const old = await this.#secrets.get(trustedCaSecret(uid, held.issuer));
-    const oldChain = await this.#secrets.get(chainSecrets(uid, member.name) + held.suppliedChain);
+    const oldChain = await heldChain(this.#secrets, uid, member);
     if (old === null || oldChain === null || held.notAfter <= this.#clock.now()) return found;
-    const { trusted, pem } = chain.value;
+    const { trusted, pem, cluster } = chain.value;
     if (trusted.every((ca) => held.trust.includes(fingerprintOf(ca)))) return found;
     const failure =
-      (await handshakeFailure(pem, old.reveal() + trusted.join(''))) ??
-      (await handshakeFailure(oldChain, trusted.join('') + old.reveal()));
+      (await handshakeFailure(pem, old.reveal() + trusted.join(''), cluster?.pem)) ??
+      (await handshakeFailure(oldChain.pem, trusted.join('') + old.reveal(), oldChain.clusterPem));
     const cause = `the new CA cannot be trusted together with the current one (${failure}); give it another subject`;
     return failure === null ? found : { ...found, chain: invalidSecret(secret, cause) };
   }
 
   /** The return to Belay's own CA. While TLS is being disabled, members keep their certificates. */
   async #issued({ desired, state }: Database): Promise<Material> {
+    const message = await issuedProblem(this.#secrets, state, this.#clock.now());
+    if (message !== null) {
+      const waiting = state.members.filter((m) => desired.tlsMode !== 'disabled' || m.activated === null);
+      const problem = { reason: 'InvalidCertificate', message } as const;
+      return {
+        offers: {},
+        problems: Object.fromEntries(waiting.map((m) => [m.name, problem])),
+        chains: new Map(),
+      };
+    }
     const authority = await this.#credentials.readAuthority(state.uid);
     const offers: Record<string, CertificateOffer> = {};
     for (const { name, activated } of state.members) {
@@ -264,12 +279,12 @@ export class SuppliedCertificates {
     member: MemberState,
     digest: string,
     chain: Chain | undefined,
-  ): Promise<Secret<string>> {
+  ): Promise<StoredChain> {
     const prefix = chainSecrets(uid, member.name);
     const needed = [digest, usesTls(member) ? member.activated?.certificate?.suppliedChain : undefined];
     for (const name of await this.#secrets.list(prefix))
       if (!needed.includes(name.slice(prefix.length))) await this.#secrets.delete(name);
-    return this.#keep(prefix + digest, chain?.pem.reveal());
+    return splitChain(await this.#keep(prefix + digest, chain && joinChain(chain)));
   }
 
   #keep(name: string, pem: string | undefined): Promise<Secret<string>> {
@@ -283,7 +298,8 @@ export class SuppliedCertificates {
   }
 }
 
-function offerOf({ leaf, root, path, trusted }: Chain): CertificateOffer {
+function offerOf({ leaf, root, trusted, cluster, ...own }: Chain): CertificateOffer {
+  const path = [...own.path, ...(cluster?.path ?? [])];
   const first = path.reduce((a, b) => (a.validToDate <= b.validToDate ? a : b));
   return {
     fingerprint: fingerprintOf(leaf),
@@ -291,6 +307,6 @@ function offerOf({ leaf, root, path, trusted }: Chain): CertificateOffer {
     issuer: fingerprintOf(root),
     trust: trustOf([...new Set(trusted.map(fingerprintOf))]),
     suppliedChain: createHash('sha256').update(path.join('')).digest('hex'),
-    ...(first === leaf ? {} : { expiringCa: distinguishedName(first.subject) }),
+    ...(first === leaf || first === cluster?.leaf ? {} : { expiringCa: distinguishedName(first.subject) }),
   };
 }

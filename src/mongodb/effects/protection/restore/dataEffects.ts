@@ -31,6 +31,11 @@ export const DATA_EFFECTS: EffectTable<DataStep> = {
     const message = `the agent on ${target.host} needs an upgrade to switch data directories`;
     return { outcome: { kind: 'failed', code: 'Unsupported', message, retry: 'later' } };
   },
+  stopMember: (work, { member: name, configVersion }) =>
+    publish(work, name, configVersion, {
+      settings: currentSettings(work.state, member(work, name)),
+      run: 'stopped',
+    }),
   reopenSet: async (work, { via, primary }) => {
     const steps = [
       () => reopen(work, via),

@@ -13,6 +13,8 @@ export const ROTATE_KEYFILE: OperationRule = {
   refuse: (input) => {
     if (input.state.keyfile?.hold)
       return 'the external members need the current key; finishing the adoption rotates it';
+    if (input.desired.internalCluster === 'X509' && input.state.clusterAuth?.mode === 'x509')
+      return 'the members authenticate with X.509 and accept no key; rotate their certificates instead';
     // These agents would take the list of keys for one password.
     const old = input.all.find(({ facts }) => lacks(facts, 'twoKeys'));
     return old === undefined

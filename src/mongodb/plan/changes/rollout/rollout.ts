@@ -9,6 +9,7 @@ import {
   presentsItsCertificate,
   supportsOnlineRotation,
 } from '../../core/certificates/need.ts';
+import { assignedAuthMode, clusterAuthModeOf } from '../../core/clusterAuth.ts';
 import { nextVersion } from '../../core/configDelivery.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
@@ -420,6 +421,8 @@ function restart(input: PlannerInput, view: MemberView, lacks = needOf(input, vi
 
 function reloadPurpose(state: State, { activated }: MemberState, reason: Reason): string {
   const { goal } = state;
+  if (reason === 'ClusterAuthChanged')
+    return `clusterAuthMode ${assignedAuthMode({ activated })} → ${clusterAuthModeOf(state)} on`;
   if (reason === 'KeyfileRotation')
     return keysOf(state).length > 1 ? 'add the new key on' : 'remove the unused key on';
   if (goal !== null && activated !== null && activated.tlsMode !== goal.tlsMode)
@@ -437,6 +440,7 @@ function reasonOf(input: PlannerInput, member: MemberState): Reason {
   if (need === 'certificate') return certificateReason(input, member);
   const { goal } = input.state;
   if (goal !== null && member.activated?.configHash === goalHash(goal, member)) return 'RestartRequested';
+  if (assignedAuthMode(member) !== clusterAuthModeOf(input.state)) return 'ClusterAuthChanged';
   if (member.activated?.tlsMode !== goal?.tlsMode) return 'TlsChanged';
   const sameKeys = keysIn(member.activated?.configHash).join() === keysOf(input.state).join();
   return sameKeys ? 'ConfigurationChanged' : 'KeyfileRotation';

@@ -11,6 +11,9 @@ import type { CertificateOffer } from './types.ts';
 /** `scope` is the name of a member, replica set, router group or database. */
 export const certificateSecret = (prefix: string, scope: string): string => `${prefix}-${scope}-cert`;
 
+export const clusterCertificateSecret = (prefix: string, scope: string): string =>
+  `${prefix}-${scope}-clusterfile`;
+
 export const usesTls = ({ activated }: MemberState): boolean =>
   activated !== null && activated.tlsMode !== 'disabled';
 

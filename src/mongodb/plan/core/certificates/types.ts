@@ -27,10 +27,14 @@ export interface CertificateOffer {
 export interface CertificateProblem {
   readonly reason: 'InvalidCertificate' | 'SecretMissing';
   readonly message: string;
+  /** It depends on another Secret, which may be the next to be updated. */
+  readonly mismatch?: true;
 }
 
 /** The validated certificates that the spec asks for, by member. A member without an offer keeps its certificate. */
 export interface ObservedCertificates {
   readonly offers: Readonly<Record<string, CertificateOffer>>;
   readonly problems: Readonly<Record<string, CertificateProblem>>;
+  /** The O, OU and DC of the supplied certificates. Present only with X.509 between members. */
+  readonly memberAttributes?: string;
 }

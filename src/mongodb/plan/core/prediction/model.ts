@@ -1,4 +1,5 @@
 /** The cluster model of a preview, and the updates from which steps build their predictions. */
+
 import { seriesOf } from '../../../../model/index.ts';
 import type {
   ConfigMember,
@@ -8,6 +9,7 @@ import type {
   ServiceFacts,
 } from '../../../../protocol/facts.ts';
 import { type Cluster, viewsOfSet } from '../cluster.ts';
+import { assignedAuthMode } from '../clusterAuth.ts';
 import { configOf } from '../interpret.ts';
 import { memberOf } from '../state.ts';
 import { isRouter, memberHost, serviceHostname } from '../topology.ts';
@@ -105,8 +107,17 @@ export function withRecovered(model: Model, name: string): Model {
   return withObserved(model, { members: model.observed.members.map((m) => (m.name === name ? healthy : m)) });
 }
 
+/** The member reports the mode of its config. */
+export const withAuthMode = (model: Model, name: string): Model =>
+  updateDatabases(model, [{ name }], () => ({
+    clusterAuthMode: assignedAuthMode(memberOf(model.state, name) ?? {}),
+  }));
+
 /** The member has started with its first config. */
-export function withStarted(model: Model, name: string): Model {
+export const withStarted = (model: Model, name: string): Model =>
+  withAuthMode(withProcess(model, name), name);
+
+function withProcess(model: Model, name: string): Model {
   const member = memberOf(model.state, name) as MemberState;
   const configVersion = member.activated?.configVersion ?? 0;
   const binaryVersion = member.deployedVersion ?? model.desired.version;
@@ -125,8 +136,8 @@ export function withStarted(model: Model, name: string): Model {
     configVersion,
     configError: null,
     enforced: { authenticationModes: true, resourceLimits: true },
-    // It has started with its keyfile, which during an adoption has two keys.
-    features: ['twoKeys'],
+    // It has started with its config, which may need these.
+    features: ['twoKeys', 'x509Members'],
     process: { kind: 'running', pid: 1, since: model.observed.at, adopted: false },
     database: resumed ? initiatedDatabase(model, name, true) : { ...UNINITIATED, binaryVersion },
     certificate: null,

@@ -1,5 +1,7 @@
 /** Predicts recovery, so that a preview can continue while a member is down. */
+
 import type { DatabaseFacts, MemberFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { assignedAuthMode } from '../clusterAuth.ts';
 import { configOf, primaryOf, views } from '../interpret.ts';
 import { memberOf } from '../state.ts';
 import { isRouter, memberHost } from '../topology.ts';
@@ -99,6 +101,7 @@ function healthy(
     database: {
       ...own,
       indexBuilds: [],
+      clusterAuthMode: assignedAuthMode(member),
       binaryVersion: member.deployedVersion ?? own.binaryVersion,
       state,
       writablePrimary: isPrimary,

@@ -1,5 +1,7 @@
 /** Routers in the preview model. */
+
 import type { DatabaseFacts, MemberFacts, RouterFacts } from '../../../../protocol/facts.ts';
+import { assignedAuthMode } from '../clusterAuth.ts';
 import { isRouter } from '../topology.ts';
 import type { MemberState, Observed, State } from '../types.ts';
 
@@ -48,8 +50,10 @@ export function startedRouter(
       binaryVersion: member.deployedVersion ?? '',
       authenticated: true,
       usersExist: true,
+      clusterAuthMode: assignedAuthMode(member),
       router,
     },
+    features: ['twoKeys', 'x509Members'],
     certificate: null,
     volume: null,
   };

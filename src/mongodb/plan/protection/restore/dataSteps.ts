@@ -1,9 +1,10 @@
 /** Starts members on their data directories, reopens kept data, and deletes expired data. None needs an active restore. */
+
 import { viewsOfSet } from '../../core/cluster.ts';
 import { predictConfigResult, withConfigAccepted } from '../../core/configDelivery.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
 import { guardMemberIdle, refuse } from '../../core/guard.ts';
-import { primaryOf, stateOf } from '../../core/interpret.ts';
+import { type MemberView, primaryOf, stateOf } from '../../core/interpret.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { updateFacts, withStarted } from '../../core/prediction/model.ts';
@@ -23,11 +24,16 @@ import type { State } from '../../core/types.ts';
 import { unwantedDirectories } from './kept.ts';
 import { recreationSteps } from './keptRecovery.ts';
 import { PREPARATION_STEPS, preparationSteps } from './preparationSteps.ts';
+import { membersToStop, withStopAccepted } from './separation.ts';
 import { withKept, withRestore } from './state.ts';
 import type { DataStep } from './types.ts';
 
 export const planDataDirectories: Planner = (input) => {
   if (input.desired.suspend && !input.state.restore?.active?.exclusive) return null;
+  if (input.state.clusterAuth?.stopping !== undefined) {
+    const stops = configSteps(input, 'stopMember', membersToStop(input));
+    return stops.length === 0 ? null : verdict([act('Restoring', stops, 'stop the members')], true);
+  }
   const starts = startSteps(input);
   const detail =
     input.state.restore?.active === undefined
@@ -56,17 +62,25 @@ function startSteps(input: PlannerInput): readonly Step[] {
         facts !== null &&
         member.deployedVersion !== null &&
         !(isRouter(member) && active?.exclusive && (active.routersStopped || !placed)),
-    )
-    .filter(
-      ({ member: { name } }) =>
-        pendingOf(state, name) === null && backingOff(input, 'startMember', name) === null,
     );
+  return configSteps(input, 'startMember', due);
+}
+
+function configSteps(
+  input: PlannerInput,
+  kind: 'startMember' | 'stopMember',
+  members: readonly MemberView[],
+): readonly Step[] {
+  const { state } = input;
+  const due = members.filter(
+    ({ member: { name } }) => pendingOf(state, name) === null && backingOff(input, kind, name) === null,
+  );
   const known = due.flatMap(({ member, facts }) => [
     ...(member.unanswered ?? []),
     facts?.assigned?.configVersion ?? 0,
   ]);
   const configVersion = Math.max(state.configVersion, ...known) + 1;
-  return due.map(({ member }) => ({ kind: 'startMember', member: member.name, configVersion }));
+  return due.map(({ member }) => ({ kind, member: member.name, configVersion }));
 }
 
 const reopenTarget = ({ via, primary, replicaSet }: Extract<DataStep, { kind: 'reopenSet' }>): string =>
@@ -134,6 +148,12 @@ const COMMON = {
   describe: noImpact,
 };
 
+/** The config may differ from the goal, so no other step may use its version. */
+const withVersionReserved = (state: State, step: { readonly configVersion: number }): State => ({
+  ...state,
+  configVersion: Math.max(state.configVersion, step.configVersion + 1),
+});
+
 export const DATA_STEPS: StepTable<DataStep> = {
   ...PREPARATION_STEPS,
   // The restore holds the member's lock, or the member runs on data that is no longer the database's.
@@ -141,11 +161,7 @@ export const DATA_STEPS: StepTable<DataStep> = {
     ...COMMON,
     target: memberTarget,
     guard: guardMemberIdle,
-    // This config may differ from the goal, so no other step may use its version.
-    onIntent: (state, { configVersion }) => ({
-      ...state,
-      configVersion: Math.max(state.configVersion, configVersion + 1),
-    }),
+    onIntent: withVersionReserved,
     onSuccess: (state, step, result) =>
       withMember(withConfigAccepted(state, step, result), step.member, { awaitsStart: false }),
     predictResult: predictConfigResult,
@@ -155,6 +171,20 @@ export const DATA_STEPS: StepTable<DataStep> = {
         goal ? { data: { ...goal, setAside: [] } } : {},
       );
     },
+  },
+  stopMember: {
+    ...COMMON,
+    target: memberTarget,
+    guard: (step, input) =>
+      input.state.clusterAuth?.stopping === undefined
+        ? refuse('Stale', 'the restore no longer waits for the members to stop')
+        : guardMemberIdle(step, input),
+    onIntent: withVersionReserved,
+    onSuccess: (state, step, result) =>
+      withStopAccepted(withConfigAccepted(state, step, result), step.member),
+    predictResult: predictConfigResult,
+    predict: (model, { member, configVersion }) =>
+      updateFacts(model, member, () => ({ configVersion, process: { kind: 'absent' }, database: null })),
   },
   reopenSet: {
     ...COMMON,

@@ -1,6 +1,7 @@
 /**
  * Switches the whole database to another data generation, in one state update. Each generation has its own keyfile,
- * so a member that missed the switch cannot replicate with the others. Nothing here depends on PBM.
+ * so a member that missed the switch cannot replicate with the others; for X.509, see `separation.ts`. Nothing here
+ * depends on PBM.
  */
 
 import { DAY } from '../../../../base/units.ts';
@@ -20,6 +21,7 @@ import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberDat
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
 import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
+import { beginStops } from './separation.ts';
 import { configSettings, reportedConcerns } from './settings.ts';
 import { withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
@@ -82,6 +84,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
   );
   return {
     ...state,
+    ...beginStops(state, input.now),
     members: views(state, input.observed).map((view) => switchedMember(input, view, goalOf(view.member))),
     replicaSets: state.replicaSets.map((set) => switchedSet(set, target)),
     users: [...state.users, ...(deleted ?? [])],

@@ -338,6 +338,7 @@ export type DataStep =
   | { readonly kind: 'setExpiry'; readonly member: string; readonly expiry: ExpiryGoal }
   | { readonly kind: 'recreateRestore'; readonly uid: string; readonly name: string }
   | { readonly kind: 'startMember'; readonly member: string; readonly configVersion: number }
+  | { readonly kind: 'stopMember'; readonly member: string; readonly configVersion: number }
   | {
       readonly kind: 'reopenSet';
       readonly replicaSet: string;

@@ -1,0 +1,69 @@
+/**
+ * Moves the members between a keyfile and X.509, one `clusterAuthMode` at a time. The mode is part of each member's
+ * config fingerprint, so the rollout does the restarts.
+ */
+import { equalValues } from '../../../../base/equal.ts';
+import type { Millis } from '../../../../base/units.ts';
+import { CLUSTER_AUTH_MODES, type ClusterAuthMode } from '../../../../model/clusterAuth.ts';
+import { isAdopting } from '../../core/activity/adoption.ts';
+import { exclusiveRestore } from '../../core/activity/restore.ts';
+import { assignedAuthMode, type ClusterAuthState, clusterAuthModeOf } from '../../core/clusterAuth.ts';
+import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { isBeforeInitiate } from '../../core/topology.ts';
+import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
+import { x509Obstacle } from './obstacles.ts';
+
+/** The external members of an adoption have only the keyfile. */
+export const wantedAuthMode = ({
+  desired,
+  state,
+}: Pick<PlannerInput, 'desired' | 'state'>): ClusterAuthMode =>
+  desired.internalCluster === 'X509' && !isAdopting(state) ? 'x509' : 'keyFile';
+
+const direction = (from: ClusterAuthMode, to: ClusterAuthMode): number =>
+  Math.sign(CLUSTER_AUTH_MODES.indexOf(to) - CLUSTER_AUTH_MODES.indexOf(from));
+
+const mayRun = (member: MemberState): boolean => member.activated !== null || hasUnacknowledgedConfig(member);
+
+function reportsMode(view: MemberView, mode: ClusterAuthMode): boolean {
+  const { member, database } = view;
+  const restarting =
+    hasUnacknowledgedConfig(member) || member.stage === 'reloading' || member.stage === 'upgrading';
+  return !restarting && runsAssignedConfig(view) && database?.clusterAuthMode === mode;
+}
+
+/** The members that may run another mode than the current one. Those that have no config yet will start in it. */
+export function unconfirmedMembers({ state, all }: PlannerInput): readonly MemberView[] {
+  const mode = clusterAuthModeOf(state);
+  const confirmed = state.clusterAuth?.from === undefined;
+  return all.filter(
+    (view) =>
+      mayRun(view.member) &&
+      !(assignedAuthMode(view.member) === mode && (confirmed || reportsMode(view, mode))),
+  );
+}
+
+export function updateClusterAuth(state: State, desired: Desired, observed: Observed, now: Millis): State {
+  if (state.clusterAuth === undefined && desired.internalCluster !== 'X509') return state;
+  if (exclusiveRestore(state) !== null) return state;
+  const next = nextStage({ state, desired, observed, now, all: views(state, observed) });
+  const clusterAuth = next.mode === 'keyFile' && next.from === undefined ? undefined : next;
+  return equalValues(clusterAuth, state.clusterAuth) ? state : { ...state, clusterAuth };
+}
+
+function nextStage(input: PlannerInput): ClusterAuthState {
+  const { state } = input;
+  const current = state.clusterAuth ?? { mode: 'keyFile' };
+  const { mode, from = mode } = current;
+  const wanted = wantedAuthMode(input);
+  // All members start together.
+  const isNew = state.replicaSets.every(isBeforeInitiate);
+  if (isNew || (!state.members.some(mayRun) && !state.retired?.length)) return { mode: wanted };
+  const step = direction(mode, wanted);
+  // The spec was changed back. Every member has one of the two modes, so the rollout can turn around at once.
+  if (step !== 0 && step === direction(mode, from)) return { mode: from, from: mode };
+  if (unconfirmedMembers(input).length > 0) return current;
+  if (step === 0 || (mode === 'keyFile' && x509Obstacle(input) !== null)) return { mode };
+  return { mode: CLUSTER_AUTH_MODES[CLUSTER_AUTH_MODES.indexOf(mode) + step] ?? wanted, from: mode };
+}

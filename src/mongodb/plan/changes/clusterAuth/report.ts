@@ -1,0 +1,38 @@
+/** Says why the members do not authenticate to each other as the spec asks. */
+import { editSpec } from '../../../../model/remedy.ts';
+import { isAdopting } from '../../core/activity/adoption.ts';
+import { clusterAuthModeOf } from '../../core/clusterAuth.ts';
+import { type StatusWarning, warning } from '../../core/notices.ts';
+import { type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { unconfirmedMembers, wantedAuthMode } from './mode.ts';
+import { FIELD, impostors, x509Obstacle } from './obstacles.ts';
+
+export const planClusterAuth: Planner = (input) => {
+  const { state, desired } = input;
+  const mode = clusterAuthModeOf(state);
+  const confirmed = state.clusterAuth?.from === undefined;
+  if (desired.deleting !== null || desired.suspend || (confirmed && mode === wantedAuthMode(input)))
+    return null;
+  if (confirmed && mode === 'keyFile') return verdict([x509Obstacle(input)], false);
+  const waits = unconfirmedMembers(input).map(({ member: { name } }) =>
+    wait('WaitingForMembers', soon(input), `${name} has not reported clusterAuthMode ${mode} yet`, name),
+  );
+  return verdict(waits.slice(0, 1), false);
+};
+
+export function clusterAuthWarnings(input: PlannerInput): readonly StatusWarning[] {
+  const { state, desired } = input;
+  if (clusterAuthModeOf(state) !== 'keyFile')
+    return impostors(input).map(({ message, remedy }) => warning('X509Unavailable', message, remedy));
+  if (desired.internalCluster === 'deferred')
+    return [
+      warning(
+        'NotEnforced',
+        `${FIELD}: is not in effect: the database has run without it, and its members use a keyfile`,
+        editSpec(`set ${FIELD} to X509, which restarts each member three times`, FIELD),
+      ),
+    ];
+  return desired.internalCluster === 'X509' && isAdopting(state)
+    ? [`${FIELD}: takes effect after the adoption; until then the members use the keyfile`]
+    : [];
+}
