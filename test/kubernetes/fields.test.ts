@@ -20,8 +20,8 @@ const CONTAINER = 'mongodb-enterprise-database';
 let belay: Installation;
 let ca: TestCertificate;
 
-/** These two need a storage, so backup.test.ts checks them. */
-const checked = new Set(['backup', 'dataSource']);
+/** backup.test.ts checks the two that need a storage, and x509.test.ts the third. */
+const checked = new Set(['backup', 'dataSource', 'security.authentication.internalCluster']);
 /** A test of the rows whose paths it names. */
 function field(paths: string, check: () => Promise<unknown>): void {
   for (const path of paths.split(' ')) checked.add(path);
@@ -499,7 +499,6 @@ describe('B1.4 the webhook', () => {
     logLevel: 'DEBUG',
     prometheus: { username: 'a', passwordSecretRef: { name: 'a' } },
     agents: { mode: 'SCRAM' },
-    internalCluster: 'X509',
   };
 
   /** A sharded spec that sets the field, and the path by which messages name it. */

@@ -74,3 +74,28 @@ test('applying the document without the fields and then with them ends the defer
   expect(without?.metadata.annotations[KEPT_FIELDS_ANNOTATION]).toBe('{}');
   expect(apply({ security: CERTIFICATES }, without).object?.spec.security).toMatchObject(IN_EFFECT);
 });
+
+const withMembers = (internalCluster: string, security: object = PLAIN): object => ({
+  security: { ...security, authentication: { ...authentication, internalCluster } },
+});
+
+test('B2.14 internalCluster takes effect, or warns if it cannot', () => {
+  expect(apply(withMembers('x509')).object?.spec.security.authentication.internalCluster).toBe('X509');
+  expect(apply(withMembers('')).warnings).toEqual([]);
+  for (const spec of [withMembers('LDAP'), withMembers('X509', { tls: { enabled: false } })])
+    expect(apply(spec)).toMatchObject({
+      problems: [],
+      warnings: [{ path: 'spec.security.authentication.internalCluster' }],
+    });
+});
+
+test('B2.14 a database that has run without internalCluster keeps its keyfile until spec.security changes', () => {
+  const { metadata, ...rest } = apply({ security: PLAIN }).object as MongoDB;
+  const kept = JSON.stringify({ 'security.authentication.internalCluster': 'x509' });
+  const stored = { ...rest, metadata: { ...metadata, annotations: { [KEPT_FIELDS_ANNOTATION]: kept } } };
+  const again = apply(withMembers('x509'), stored);
+  expect(again.object?.spec.security).toEqual(stored.spec.security);
+  expect(again.warnings[0]?.message).toContain('restarts each member three times');
+  const changed = apply(withMembers('x509', { tls: { mode: 'preferTLS' } }), again.object);
+  expect(changed.object?.spec.security.authentication.internalCluster).toBe('X509');
+});

@@ -1,4 +1,5 @@
 /** Reconciles a MongoDB: gathers the inputs of the planner and carries out its actions. */
+
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
 import { listAt, textAt, withoutNulls } from '../../model/paths.ts';
@@ -15,6 +16,7 @@ import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
 import { healthIn, UNREAD_HEALTH } from '../plan/health.ts';
+import { deferredX509Warnings, isX509Deferred } from '../plan/internalCluster.ts';
 import { configuredSettings } from '../plan/mergeOpsManager.ts';
 import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
 import { controllerOf, idOf, type KubeObject } from '../plan/objects.ts';
@@ -51,6 +53,7 @@ export function owned(
 export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const { resource, context } = scope;
   scope.status['defaults'] = defaultsStatus(resource);
+  scope.status['internalClusterDeferred'] = isX509Deferred(resource);
   const server = serverOf(resource) ?? (await discoverServer(scope));
   const database = describeDatabase(resource, scope.validated<MongoDB>(server).spec, context.clusterDomain);
   refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
@@ -59,6 +62,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   scope.warnings.push(
     ...changeWarnings(database, owned(scope, 'StatefulSet', resource)),
     ...defaultsWarnings(resource, isBelay),
+    ...deferredX509Warnings(database),
   );
   if (!verifyCertificate)
     scope.warnings.push(

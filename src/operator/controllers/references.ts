@@ -1,10 +1,19 @@
 /** Resolves the certificates, roles and backup storages that a MongoDB refers to. */
+
 import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
 import { messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { storageNames } from '../plan/backups.ts';
-import { type Certificates, certificateProblem, certificateSecret } from '../plan/certificates.ts';
+import {
+  type Certificates,
+  certificateProblem,
+  certificateSecret,
+  clusterCertificateSecret,
+  memberCertificateProblems,
+} from '../plan/certificates.ts';
 import type { Database } from '../plan/database.ts';
+import { usesX509Members } from '../plan/internalCluster.ts';
+import type { StringMap } from '../plan/objects.ts';
 import { Halt, pending } from '../plan/status.ts';
 import { check } from '../plan/validate.ts';
 import { publishStorage } from './backups.ts';
@@ -12,13 +21,18 @@ import { refuse, type Scope } from './scope.ts';
 
 export async function readCertificates(scope: Scope, database: Database): Promise<Certificates | undefined> {
   if (database.model.security.tls.mode === 'disabled') return undefined;
+  const x509 = usesX509Members(database);
   const secrets = await Promise.all(
     database.groups.map(async (group) => ({
       group,
       data: await scope.data('Secret', scope.namespace, certificateSecret(database, group)),
+      cluster: x509
+        ? await scope.data('Secret', scope.namespace, clusterCertificateSecret(database, group))
+        : undefined,
     })),
   );
   const problems = secrets.flatMap(({ group, data }) => certificateProblem(database, group, data) ?? []);
+  if (x509) problems.push(...memberCertificateProblems(database, secrets));
   if (problems.length > 0) {
     const folder = await scope.context.vault?.folderOf('database', scope.namespace);
     const where = folder === undefined ? [] : [`Certificates are read from Vault, in ${folder}`];
@@ -31,14 +45,15 @@ export async function readCertificates(scope: Scope, database: Database): Promis
     !named && bundled !== '' && scope.get('ConfigMap', `${scope.namespace}/${configMap}`) === undefined;
   return {
     ca: useBundled ? bundled : await scope.value('ConfigMap', scope.namespace, configMap, 'ca-pem'),
-    byGroup: Object.fromEntries(
-      secrets.map(({ group, data }) => [
-        group.name,
-        `${data?.['tls.crt']?.trim()}\n${data?.['tls.key']?.trim()}\n`,
-      ]),
+    byGroup: Object.fromEntries(secrets.map(({ group, data }) => [group.name, pemOf(data)])),
+    clusterByGroup: Object.fromEntries(
+      secrets.flatMap(({ group, cluster }) => (cluster === undefined ? [] : [[group.name, pemOf(cluster)]])),
     ),
   };
 }
+
+const pemOf = (data: StringMap | undefined): string =>
+  `${data?.['tls.crt']?.trim()}\n${data?.['tls.key']?.trim()}\n`;
 
 export function readRoles(scope: Scope, { spec, model }: Database): readonly Loose[] {
   const referenced = listAt(spec, 'security', 'roleRefs').map((ref) => {

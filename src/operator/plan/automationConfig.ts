@@ -1,11 +1,12 @@
 /** The automation config of a database. Sections and fields that the operator does not own are kept. */
-import { usesX509Members } from './internalCluster.ts';
+
 import { z } from 'zod';
 import { memberSettings, seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
 import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { reportedHealthSchema } from './health.ts';
+import { usesX509Members } from './internalCluster.ts';
 import { merge } from './merge.ts';
 import { memberInOpsManager, opsManagerAuth, optionsInOpsManager } from './mergeOpsManager.ts';
 import { idOf, type KubeObject, range } from './objects.ts';

@@ -1,6 +1,7 @@
 /** Checks supplied certificates and names their files by content, so that a renewal changes the automation config. */
-import { attributeProblem, subjectAttributes } from '../../model/clusterAuth.ts';
+
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
+import { attributeProblem, subjectAttributes } from '../../model/clusterAuth.ts';
 import { horizonHost } from '../../model/kinds/horizons.ts';
 import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { range, type StringMap } from './objects.ts';
@@ -77,7 +78,10 @@ function certificateIn(data: StringMap | undefined): X509Certificate | undefined
 }
 
 /** Why the members could not authenticate to each other with these certificates. */
-export function memberCertificateProblems(database: Database, secrets: readonly GroupSecrets[]): readonly string[] {
+export function memberCertificateProblems(
+  database: Database,
+  secrets: readonly GroupSecrets[],
+): readonly string[] {
   const all = secrets.flatMap(({ group, data, cluster }) => {
     const server = { name: certificateSecret(database, group), certificate: certificateIn(data) };
     const own = { name: clusterCertificateSecret(database, group), certificate: certificateIn(cluster) };
@@ -89,7 +93,8 @@ export function memberCertificateProblems(database: Database, secrets: readonly 
   });
   const first = all.find(({ certificate }) => subjectAttributes(certificate?.subject) !== '');
   const causeOf = ({ certificate, isSent }: (typeof all)[number]): string | null => {
-    if (certificate === undefined) return 'tls.crt must be a PEM certificate and tls.key its unencrypted PEM key';
+    if (certificate === undefined)
+      return 'tls.crt must be a PEM certificate and tls.key its unencrypted PEM key';
     if (isSent && certificate.keyUsage?.includes(CLIENT_AUTH) === false)
       return 'the certificate lacks the extended key usage clientAuth';
     const expected = subjectAttributes(first?.certificate?.subject);
@@ -97,7 +102,9 @@ export function memberCertificateProblems(database: Database, secrets: readonly 
   };
   return all.flatMap((one) => {
     const cause = causeOf(one);
-    return cause === null ? [] : `The secret object '${one.name}' cannot be used for internalCluster X509: ${cause}`;
+    return cause === null
+      ? []
+      : `The secret object '${one.name}' cannot be used for internalCluster X509: ${cause}`;
   });
 }
 

@@ -1,6 +1,5 @@
 /** X.509 between members: the change from a keyfile and back, and the database's other work under it. */
-import { MajorityWriter } from '../../support/writer.ts';
-import { startWithPassword } from '../../support/snapshotRestores.ts';
+
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -11,8 +10,10 @@ import { Database, type Fields } from '../../support/database.ts';
 import { crashControlPlane, killChild, killHost, startHost } from '../../support/hosts.ts';
 import { keysBelow, membersAccepting } from '../../support/keyfiles.ts';
 import { backUp, contents, insert, restore } from '../../support/restores.ts';
+import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { Stack } from '../../support/stack.ts';
 import { secretOf, untilCondition, untilServed } from '../../support/suppliedCertificates.ts';
+import { MajorityWriter } from '../../support/writer.ts';
 
 const SEVERAL_ROLLOUTS = { timeout: 900_000 };
 const env = { BELAY_QUIESCE_MILLIS: '1000' };
@@ -41,11 +42,11 @@ const untilReported = (db: Database, mode: string | undefined): Promise<void> =>
 async function thereAndBack(db: Database, underX509: () => Promise<void>): Promise<void> {
   const writer = await MajorityWriter.start(await db.stack.connect(db.name, `${db.name}-app`), 100);
   onTestFinished(() => writer.close());
-    await changeTo(db, X509, ['sendKeyFile', 'sendX509', 'x509']);
-    await expectAuthMode(db, 'x509');
-    await underX509();
-    await changeTo(db, KEYFILE, ['sendX509', 'sendKeyFile', undefined]);
-    await expectAuthMode(db, 'keyFile');
+  await changeTo(db, X509, ['sendKeyFile', 'sendX509', 'x509']);
+  await expectAuthMode(db, 'x509');
+  await underX509();
+  await changeTo(db, KEYFILE, ['sendX509', 'sendKeyFile', undefined]);
+  await expectAuthMode(db, 'keyFile');
   await writer.proceeds();
   expect(await writer.stop()).toMatchObject({ errors: 0, lost: 0 });
 }
@@ -97,7 +98,8 @@ test('B2.14 (core) members use X.509, and no client certificate passes as a memb
   expect(await membersAccepting(db, keysBelow(stack.dir)[0] ?? '')).toBe(0);
 
   const file = path.join(stack.dir, 'client.pem');
-  const issue = (user: string) => stack.belay(['certificate', 'issue', 'orders', '--user', user, '--out', file]);
+  const issue = (user: string) =>
+    stack.belay(['certificate', 'issue', 'orders', '--user', user, '--out', file]);
   expect(await issue('orders-app')).toMatchObject({ code: 0 });
   expect(await usersOf(db, readFileSync(file, 'utf8'))).toEqual(Array(3).fill('refused'));
   const uid = (await stack.object('mongodb', 'orders'))?.metadata.uid;

@@ -330,7 +330,7 @@ spec:
                           description: "Client authentication mechanisms: SCRAM-SHA-256, SCRAM-SHA-1, X509."
                           type: array
                           items: {type: string, enum: [X509, SCRAM, SCRAM-SHA-1, MONGODB-CR, SCRAM-SHA-256, LDAP, OIDC]}
-                        internalCluster: {type: string}
+                        internalCluster: {description: "How members and routers authenticate to each other: keyFile (the default) or X509, which needs preferTLS or requireTLS. A change restarts each of them three times.", type: string}
                         ignoreUnknownUsers: {type: boolean}
                         requireClientTLSAuthentication: {description: Reject clients that present no certificate from the database’s CA. Needs requireTLS. Defaults to false., type: boolean}
                         agents:

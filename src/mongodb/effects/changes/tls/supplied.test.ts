@@ -9,6 +9,7 @@ import { DAY } from '../../../../base/units.ts';
 import { openCertificateAuthority } from '../../../../security/ca.ts';
 import { masterKeyFrom } from '../../../../security/seal.ts';
 import { openSecrets } from '../../../../security/secrets.ts';
+import type { Desired } from '../../../plan/index.ts';
 import { Credentials } from '../../core/credentials.ts';
 import { singleCa } from '../../core/databaseCas.ts';
 import { namedSecret } from '../../core/names.ts';
@@ -17,12 +18,12 @@ import { SuppliedCertificates } from './supplied.ts';
 const ca = await makeCertificate('root');
 const good = await tlsFiles(ca);
 
-async function setUp() {
+async function setUp(more: Partial<Desired> = {}) {
   const clock = new ManualClock(Date.now());
   const secrets = await openSecrets(openMemoryStore({ clock }), masterKeyFrom(randomBytes(32)));
   const own = await openCertificateAuthority(secrets, clock, { organization: 'Belay' });
   const certificates = new SuppliedCertificates(secrets, new Credentials(secrets, singleCa(own)), clock);
-  const want = desired({ suppliedCertificates: { prefix: 'prod', ca: null } });
+  const want = desired({ suppliedCertificates: { prefix: 'prod', ca: null }, ...more });
   const state = running(want);
   const database = {
     desired: want,
@@ -86,4 +87,47 @@ test('TLS-02 TLS-06 a CA that is indistinguishable from the current one is rejec
   expect(problems['orders-0']?.message).toContain('give it another subject');
   const next = await certificates.prepare(database, observed, state.members[0]!);
   expect([next?.pem.reveal(), next?.caPem]).toEqual([first.pem.reveal(), ca.cert]);
+});
+
+const X509 = { internalCluster: 'X509' } as const;
+const attributes = 'O=Example, OU=orders';
+const ofMember = await tlsFiles(ca, { attributes });
+const [CLUSTER, OWN] = ['prod-orders-clusterfile', 'prod-orders-1-cert'];
+
+test.each([
+  ['no O, OU or DC', OWN, good],
+  ['O, OU and DC must match', OWN, await tlsFiles(ca, { attributes: 'O=Example' })],
+  ['O, OU and DC must match', CLUSTER, await tlsFiles(ca, { attributes: `${attributes}, DC=com` })],
+  ['extended key usage clientAuth', CLUSTER, await tlsFiles(ca, { attributes, usages: ['serverAuth'] })],
+  ['does not chain', CLUSTER, await tlsFiles(await makeCertificate('other'), { attributes })],
+])('B2.14 with X.509 between members: %s in %s', async (cause, name, files) => {
+  const { supply } = await setUp(X509);
+  expect((await supply(ofMember)).memberAttributes).toBe('O=Example,OU=orders');
+  const { offers, problems } = await supply(files, name);
+  expect([offers, problems['orders-0']?.message]).toEqual([{}, expect.stringContaining(cause)]);
+});
+
+test('B2.14 a member gets its cluster certificate, and keeps its attributes while it uses X.509', async () => {
+  const { supply, certificates, database } = await setUp(X509);
+  const { state } = database;
+  const observed = seen(state, database.desired, ['PRIMARY', 'SECONDARY', 'SECONDARY']);
+  const cluster = await tlsFiles(ca, { attributes, usages: ['clientAuth'] });
+  await supply(cluster, CLUSTER);
+  const { problems } = await supply(await tlsFiles(ca, { attributes, usages: ['serverAuth'] }));
+  expect(problems['orders-0']?.message).toContain('clientAuth until the members use X.509');
+
+  const member = state.members[0]!;
+  state.members = [{ ...member, activated: null }];
+  const first = (await certificates.prepare(database, observed, state.members[0]!))!;
+  expect(first.clusterPem?.reveal()).toContain(cluster['tls.crt']);
+  expect(first.pem.reveal()).not.toContain(cluster['tls.crt']);
+  state.members = [{ ...member, activated: { ...member.activated!, certificate: first.given } }];
+  state.clusterAuth = { mode: 'x509' };
+  const other = await tlsFiles(ca, { attributes: 'O=Other' });
+  await supply(other, CLUSTER);
+  expect((await supply(other)).problems['orders-0']?.message).toContain(
+    'the certificate in use has O=Example',
+  );
+  const next = await certificates.prepare(database, observed, state.members[0]!);
+  expect(next?.clusterPem?.reveal()).toBe(first.clusterPem?.reveal());
 });

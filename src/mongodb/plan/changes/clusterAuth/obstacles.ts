@@ -69,7 +69,7 @@ function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Dec
   const { name, activated } = member;
   if (lacks(facts, 'x509Members')) {
     const detail = `the agent of ${name} does not support X.509 between members`;
-    const upgrade = manual(`upgrade Belay ${member.process ? `in pod ${name}` : `on host ${member.host}`}`);
+    const upgrade = manual(member.process ? 'set database.image of the Helm release to the current version' : `upgrade Belay on host ${member.host}`);
     return about({ members: [name] }, blocked('X509Unavailable', 'person', detail, upgrade, KEEP_KEYFILE));
   }
   const rejected = certificateRejection(input, member);
