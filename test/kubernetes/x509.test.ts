@@ -64,7 +64,7 @@ test('B2.14 the operator checks the certificates, and the members change to X.50
 
   await belay.patch('mdb/rs', { spec: { security: { authentication: { internalCluster: 'X509' } } } });
   await until('the refusal', async () =>
-    /prod-rs-clusterfile.*O, OU and DC must match/.test((await belay.get('mdb/rs')).status.message ?? ''),
+    /prod-rs-clusterfile.*O, OU and DC must match/.test((await belay.get('mdb/rs')).status?.message ?? ''),
   );
   const member = await supply('prod-rs-clusterfile', { usages: ['clientAuth'] });
   for (const mode of ['sendKeyFile', 'sendX509', 'x509'])

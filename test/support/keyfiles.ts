@@ -28,6 +28,7 @@ export async function membersAccepting(db: Database, key: string): Promise<numbe
         directConnection: true,
         auth: { username: '__system', password: key },
         authSource: 'local',
+        authMechanism: 'SCRAM-SHA-256',
         ...(tls ? { tls, ca: caPem } : {}),
       });
       try {

@@ -43,14 +43,14 @@ export function convertSecurity(
 /** Earlier releases accepted every value, so one that cannot take effect only warns. */
 function usesX509Members({ security }: Pick<Spec, 'security'>, conversion: Conversion): boolean {
   const { internalCluster: value, requireClientTLSAuthentication } = security?.authentication ?? {};
-  if (!value) return false;
+  if (!value || value === 'keyFile') return false;
   const converted = {
     ...mapAt(conversion.spec, 'security'),
     authentication: { requireClientTLSAuthentication },
   };
   const obstacle = asksForX509(value)
     ? memberX509Obstacle({ ...conversion.spec, security: converted })
-    : 'the only value is X509';
+    : 'accepted: X509, keyFile';
   if (obstacle !== null)
     conversion.ignored(INTERNAL_CLUSTER, value, `has no effect, and members use a keyfile: ${obstacle}`);
   return obstacle === null;

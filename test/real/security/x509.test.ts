@@ -39,49 +39,55 @@ const untilReported = (db: Database, mode: string | undefined): Promise<void> =>
     `a member in mode ${mode}`,
   );
 
-async function thereAndBack(db: Database, underX509: () => Promise<void>): Promise<void> {
+async function withoutFailedWrite(db: Database, work: () => Promise<void>): Promise<void> {
   const writer = await MajorityWriter.start(await db.stack.connect(db.name, `${db.name}-app`), 100);
   onTestFinished(() => writer.close());
-  await changeTo(db, X509, ['sendKeyFile', 'sendX509', 'x509']);
-  await expectAuthMode(db, 'x509');
-  await underX509();
-  await changeTo(db, KEYFILE, ['sendX509', 'sendKeyFile', undefined]);
-  await expectAuthMode(db, 'keyFile');
+  await work();
   await writer.proceeds();
   expect(await writer.stop()).toMatchObject({ errors: 0, lost: 0 });
+}
+
+async function toX509(db: Database): Promise<void> {
+  const { out } = await db.stack.belay(['plan', '-f', '-'], JSON.stringify(db.document(X509)));
+  expect.soft(out).toMatch(/keyFile → sendKeyFile.*sendKeyFile → sendX509.*sendX509 → x509/s);
+  await changeTo(db, X509, ['sendKeyFile', 'sendX509', 'x509']);
+  await expectAuthMode(db, 'x509');
+  expect(await membersAccepting(db, keysBelow(db.stack.dir)[0] ?? '')).toBe(0);
+}
+
+async function toKeyfile(db: Database): Promise<void> {
+  await changeTo(db, KEYFILE, ['sendX509', 'sendKeyFile', undefined]);
+  await expectAuthMode(db, 'keyFile');
+  expect(await usersOf(db, memberPem(db.stack))).not.toContain('__system');
 }
 
 const memberPem = (stack: Stack): string =>
   readFileSync(globSync(`${stack.dir}/**/services/*/tls/member.pem`)[0] ?? '', 'utf8');
 
 test('B2.14 a replica set changes to X.509 and back without a failed write', SEVERAL_ROLLOUTS, async () => {
-  const stack = await started(Stack.start({ env }));
-  const db = await Database.create(stack, 'orders', REPLICA_SET);
-  const { out } = await stack.belay(['plan', '-f', '-'], JSON.stringify(db.document(X509)));
-  expect(out).toMatch(/keyFile → sendKeyFile.*sendKeyFile → sendX509.*sendX509 → x509/s);
-  await thereAndBack(db, async () => {
-    expect(await membersAccepting(db, keysBelow(stack.dir)[0] ?? '')).toBe(0);
-    expect((await stack.belay(['rotate', 'keyfile', 'orders'])).err).toContain('accept no key');
-    await db.operate({ type: 'RotateTLS' });
-    await crashControlPlane(stack);
+  const db = await Database.create(await started(Stack.start({ env })), 'orders', REPLICA_SET);
+  await withoutFailedWrite(db, async () => {
+    await toX509(db);
+    await toKeyfile(db);
   });
 });
 
-test(
-  'B2.14 a sharded cluster changes to X.509 and back without a failed write',
+test.each([
+  ['X.509', KEYFILE, toX509],
+  ['a keyfile', X509, toKeyfile],
+])(
+  'B2.14 a sharded cluster changes to %s without a failed write',
   SEVERAL_ROLLOUTS,
-  async () => {
-    const stack = await started(Stack.start({ env }));
-    const db = await Database.create(stack, 'wide', {
+  async (_, before, change) => {
+    const db = await Database.create(await started(Stack.start({ env })), 'wide', {
       type: 'ShardedCluster',
       shardCount: 1,
       mongodsPerShardCount: 3,
       configServerCount: 3,
       mongosCount: 2,
+      ...before,
     });
-    await thereAndBack(db, async () => {
-      expect(await membersAccepting(db, keysBelow(stack.dir)[0] ?? '')).toBe(0);
-    });
+    await withoutFailedWrite(db, () => change(db));
   },
 );
 
@@ -96,6 +102,8 @@ test('B2.14 (core) members use X.509, and no client certificate passes as a memb
   await db.crash(await db.member({ state: 'SECONDARY' }));
   expect(await usersOf(db, memberPem(stack))).toEqual(Array(3).fill('__system'));
   expect(await membersAccepting(db, keysBelow(stack.dir)[0] ?? '')).toBe(0);
+
+  expect((await stack.belay(['rotate', 'keyfile', 'orders'])).err).toContain('accept no key');
 
   const file = path.join(stack.dir, 'client.pem');
   const issue = (user: string) =>

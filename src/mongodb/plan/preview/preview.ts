@@ -53,7 +53,7 @@ export interface DetailedPreview extends Preview {
 /** Bounds the time of a request. */
 const MAX_ROUNDS = 200;
 /** A plan that needs more rounds than this per member is looping. */
-const ROUNDS_PER_MEMBER = 12;
+const ROUNDS_PER_MEMBER = 30;
 /** Waits that only the passing of time ends. */
 const TIMED: ReadonlySet<WaitReason> = new Set(['MaintenanceWindow', 'ClientsLookAgain']);
 

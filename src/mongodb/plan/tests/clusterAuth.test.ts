@@ -28,7 +28,9 @@ class Change extends Play {
   override reading(): Observed {
     const observed = super.reading();
     const members = observed.members.map((m, i): ObservedMember => {
-      if (m.facts?.database?.kind !== 'reachable') return m;
+      const configVersion = this.state.members[i]?.activated?.configVersion ?? 0;
+      if (m.facts?.database?.kind !== 'reachable')
+        return { ...m, facts: m.facts && { ...m.facts, configVersion } };
       const clusterAuthMode = this.reports.get(m.name) ?? this.modes[i] ?? '';
       return {
         ...m,

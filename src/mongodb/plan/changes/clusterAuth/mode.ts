@@ -46,7 +46,7 @@ export function unconfirmedMembers({ state, all }: PlannerInput): readonly Membe
 
 export function updateClusterAuth(state: State, desired: Desired, observed: Observed, now: Millis): State {
   if (state.clusterAuth === undefined && desired.internalCluster !== 'X509') return state;
-  if (exclusiveRestore(state) !== null) return state;
+  if (exclusiveRestore(state) !== null || state.clusterAuth?.stopping) return state;
   const next = nextStage({ state, desired, observed, now, all: views(state, observed) });
   const clusterAuth = next.mode === 'keyFile' && next.from === undefined ? undefined : next;
   return equalValues(clusterAuth, state.clusterAuth) ? state : { ...state, clusterAuth };

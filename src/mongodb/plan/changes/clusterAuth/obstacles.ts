@@ -1,4 +1,5 @@
 /** What must hold before the first member accepts a certificate from its peers. */
+
 import { issuedAttributes, mayPassAsMember } from '../../../../model/clusterAuth.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
 import { valueAt } from '../../../../model/paths.ts';
@@ -11,6 +12,7 @@ import type { Decision } from '../../core/decisions.ts';
 import { hasUnacknowledgedConfig, type MemberView } from '../../core/interpret.ts';
 import { about, blocked, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { groupsOf } from '../../core/topology.ts';
+import type { MemberState, State } from '../../core/types.ts';
 
 export const FIELD = 'spec.security.authentication.internalCluster';
 
@@ -44,6 +46,9 @@ export function impostors({ desired, state, observed }: PlannerInput): readonly 
   return overridden ? [...users, override] : users;
 }
 
+const missedRestore = ({ restore }: State, { awaitsStart, data }: MemberState): boolean =>
+  awaitsStart === true || (data?.epoch ?? 0) < (restore?.epoch ?? 0);
+
 /** The block or wait that keeps the members in mode keyFile; null if they can leave it. */
 export function x509Obstacle(input: PlannerInput): Decision | null {
   const { state, observed, all } = input;
@@ -51,7 +56,7 @@ export function x509Obstacle(input: PlannerInput): Decision | null {
   if (impostor !== undefined)
     return blocked('X509Unavailable', 'person', impostor.message, impostor.remedy, KEEP_KEYFILE);
   const stale = state.retired?.find(
-    (member) => (member.data?.epoch ?? 0) < (state.restore?.epoch ?? 0) && !isOnLostHost(observed, member),
+    (member) => missedRestore(state, member) && !isOnLostHost(observed, member),
   );
   if (stale !== undefined) {
     const detail = `${stale.name} may still run on data from before a restore; members use X.509 after it has been deleted from host ${stale.host}`;
@@ -69,7 +74,11 @@ function memberObstacle(input: PlannerInput, { member, facts }: MemberView): Dec
   const { name, activated } = member;
   if (lacks(facts, 'x509Members')) {
     const detail = `the agent of ${name} does not support X.509 between members`;
-    const upgrade = manual(member.process ? 'set database.image of the Helm release to the current version' : `upgrade Belay on host ${member.host}`);
+    const upgrade = manual(
+      member.process
+        ? 'set database.image of the Helm release to the current version'
+        : `upgrade Belay on host ${member.host}`,
+    );
     return about({ members: [name] }, blocked('X509Unavailable', 'person', detail, upgrade, KEEP_KEYFILE));
   }
   const rejected = certificateRejection(input, member);
