@@ -20,6 +20,9 @@ export interface ConfigSettings {
 const writeCapacity = object({ members: number, modes: list(text) });
 export type WriteCapacity = z.output<typeof writeCapacity>;
 
+const listedShard = object({ name: text, hosts: list(text) });
+export type ListedShard = z.output<typeof listedShard>;
+
 /** `as` is only for a router, which accepts no keyfile login from a client. */
 export const databaseSettingsCommands = {
   /** Runs on a primary. `absent` are added without votes if a write concern mode needs their tags. */
@@ -48,6 +51,8 @@ export const databaseSettingsCommands = {
     incomplete: flag,
     /** The data is that of a running sharded cluster, so migrations and DDL commands resume, and the shards' indexes may differ. */
     resumes: flag.exactOptional(),
+    /** For a router: the shards that it must list, each with some of these addresses and no other. */
+    shards: list(listedShard).exactOptional(),
   },
 };
 

@@ -168,6 +168,13 @@ const pbmRange = object({
 });
 export type PbmRange = z.output<typeof pbmRange>;
 
+const checkedRanges = {
+  ranges: list(pbmRange),
+  /** Present if the oplog has operations that mongod can replay onto a snapshot, and PBM cannot. */
+  snapshotRanges: list(pbmRange).exactOptional(),
+};
+export type CheckedRanges = ObjectOf<typeof checkedRanges>;
+
 /** The `endReason` of a range after which saving stopped. Only the control plane knows whether a restore stopped it. */
 export const OPLOG_NOT_SAVED = 'the oplog has a gap, in which it was not saved';
 
@@ -197,7 +204,7 @@ const pbmInventory = object({
     enabled: flag,
     running: flag,
     error: optionalText,
-    ranges: list(pbmRange),
+    ...checkedRanges,
     /** The ranges have not been split at the operations that a restore cannot cross. */
     unchecked: optionalFlag,
     /** Slicing cannot continue from the last chunk. */
@@ -265,7 +272,7 @@ const storedBackups = object({
   /** Relative to the storage; empty for the storage itself. */
   prefix: text,
   backups: list(pbmBackup),
-  ranges: list(pbmRange),
+  ...checkedRanges,
 });
 export type StoredBackups = z.output<typeof storedBackups>;
 

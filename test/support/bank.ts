@@ -110,6 +110,8 @@ export const underTransfers = <T>(
         moveChunk: `bank.${moved}`,
         find: { _id: 75 },
         to: shardsOf(deployment)[(round + 1) % 2]?.name,
+        // The chunk can then return, whatever `orphanCleanupDelaySecs` is.
+        _waitForDelete: true,
       });
     const loops = Promise.all([
       ...range(clients).map(() =>

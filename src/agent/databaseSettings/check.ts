@@ -1,6 +1,7 @@
 /** Reads the result of a restore back from a primary or a router. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
+import { DDL_COORDINATORS } from '../../backup/oplog/operation.ts';
 import {
   clusterSettingsOf,
   describeValue,
@@ -9,7 +10,7 @@ import {
 } from '../../backup/settings/cluster.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
-import type { RestoreCheck } from '../../protocol/databaseSettings.ts';
+import type { ListedShard, RestoreCheck } from '../../protocol/databaseSettings.ts';
 import type { CommandOutcome, DatabaseCommand, MemberRole } from '../../protocol/goalConfig.ts';
 import { type CommandContext, done } from '../commands/context.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
@@ -25,8 +26,14 @@ const SHORT_WRITE_LIMIT: Millis = 3 * SECOND;
 const METADATA_LIMIT: Millis = HOUR;
 const [COMMAND_NOT_FOUND, WRITE_CONCERN_FAILED, UNKNOWN_WRITE_CONCERN, UNSATISFIABLE] = [59, 64, 79, 100];
 const RESUME_LIMIT: Millis = 10 * MINUTE;
-/** The collections of `config` in which a shard records its unfinished migrations and DDL commands. */
-const UNFINISHED = ['migrationCoordinators', 'migrationRecipients', 'system.sharding_ddl_coordinators'];
+/** The collections of `config` with the unfinished migrations and DDL commands, and the namespaces that these block. */
+const UNFINISHED = [
+  'migrationCoordinators',
+  'migrationRecipients',
+  DDL_COORDINATORS,
+  'sharding_configsvr_coordinators',
+  'collection_critical_sections',
+];
 /** Each shard's catalog has been compared with the source's, so the source had these inconsistencies too. */
 const INHERITED = [
   'MissingShardKeyIndex',
@@ -87,10 +94,32 @@ async function checkMetadata(client: MongoClient, { namespaces, resumes }: Comma
       ? []
       : [`checkMetadataConsistency reports ${[...new Set(names)].slice(0, 5).join(', ')}`];
   };
-  return { differences: describe(false), warnings: describe(true) };
+  const remedy = found.some(({ type }) => type === 'InconsistentIndex')
+    ? '; create or drop the index again through a router'
+    : '';
+  return { differences: describe(false), warnings: describe(true).map((text) => text + remedy) };
 }
 
-/** Waits for the operations that the shard has now. Later ones may be the application's. */
+/** `listed` is the reply of `listShards`, in which a host is `SET/HOST,HOST`. */
+export function shardDifferences(
+  wanted: readonly ListedShard[],
+  listed: readonly { readonly _id: string; readonly host: string }[],
+): readonly string[] {
+  const missing = wanted.filter(({ name }) => !listed.some(({ _id }) => _id === name));
+  const foreign = listed.filter(({ _id, host }) => {
+    const [set, addresses = ''] = host.split('/');
+    const own = wanted.find(({ name }) => name === _id)?.hosts.map((each) => each.toLowerCase()) ?? [];
+    return set !== _id || addresses.split(',').some((address) => !own.includes(address.toLowerCase()));
+  });
+  return [
+    ...missing.map(({ name }) => `the router does not list shard ${name}`),
+    ...foreign.map(
+      ({ _id, host }) => `the router lists shard ${_id} at ${host}, which is not this cluster's`,
+    ),
+  ];
+}
+
+/** Waits for the operations that the replica set has now. Later ones may be the application's. */
 async function awaitResumed(client: MongoClient): Promise<readonly string[]> {
   const read = async (): Promise<readonly string[]> => {
     const ids: string[] = [];
@@ -120,7 +149,11 @@ async function check(client: MongoClient, role: MemberRole, command: Command): P
     for (const key of differingKeys(cluster, actual))
       differences.push(`${key} is ${describeValue(actual[key])} instead of ${describeValue(cluster[key])}`);
   }
-  if (command.resumes && role === 'shardServer') differences.push(...(await awaitResumed(client)));
+  if (command.shards !== undefined) {
+    const reply = await client.db('admin').command({ listShards: 1 }, { timeoutMS: MINUTE });
+    differences.push(...shardDifferences(command.shards, reply['shards']));
+  }
+  if (command.resumes && role !== 'router') differences.push(...(await awaitResumed(client)));
   const result = await (role === 'router'
     ? checkMetadata(client, command)
     : checkWrite(client, role, command));

@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   checkChunk,
+  checkedRanges,
   OPLOG_CHECK_FILE,
   type OplogCheck,
   readOplogCheck,
-  splitRanges,
   withReturnedChunks,
 } from '../../backup/oplog/breaks.ts';
 import { type OplogFile, parseOplogFiles } from '../../backup/storage/layout.ts';
@@ -58,7 +58,7 @@ export class RangeCheck {
     const shown = ranges
       .filter(({ start }) => start <= limit)
       .map(({ start, end }) => ({ start, end: Math.min(end, limit) }));
-    const pitr = this.#check === null ? { unchecked: true } : { ranges: splitRanges(shown, this.#check) };
+    const pitr = this.#check === null ? { unchecked: true } : checkedRanges(shown, this.#check);
     return { ...inventory, pitr: { ...inventory.pitr, ...pitr } };
   }
 

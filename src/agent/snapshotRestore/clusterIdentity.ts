@@ -4,6 +4,7 @@
  */
 
 import type { Document, MongoClient } from 'mongodb';
+import { DDL_COORDINATORS, SHARD_LIST_CHANGES } from '../../backup/oplog/operation.ts';
 import { type Fields, RawDocument } from '../../backup/oplog/rawDocument.ts';
 import type { ClusterSeed } from '../../protocol/recovery.ts';
 import { RecoveryFailure } from './context.ts';
@@ -19,6 +20,7 @@ const SHARD_FIELD = /shard|^(primary|from|to|process)$/i;
 const BATCH = 1_000;
 
 type Names = ReadonlyMap<string, string>;
+type Coordinator = { readonly _id: { readonly operationType: string } };
 
 /** The value of a field with the shards' new names, or the same value if it has none. */
 export function withShardNames(value: unknown, names: Names, field = ''): unknown {
@@ -55,11 +57,18 @@ async function renameShards(client: MongoClient, collection: string, names: Name
 }
 
 async function replaceShardList(client: MongoClient, { shards }: ClusterSeed): Promise<void> {
+  for await (const { _id } of client.db('config').collection<Coordinator>(DDL_COORDINATORS).find()) {
+    const change = SHARD_LIST_CHANGES.get(_id.operationType);
+    if (change !== undefined)
+      throw new RecoveryFailure('source', `at that time ${change}; choose another time or backup`);
+  }
   const listed: Fields[] = [];
   for await (const document of documentsIn(client, 'shards')) listed.push(document);
   const documents = listed.flatMap((document) => {
     const shard = shards.find(({ from }) => from === document.get('_id'));
-    return shard === undefined ? [] : [new Map([...document, ['_id', shard.name], ['host', shard.address]])];
+    // A shard updates its address only from a later version of its config, and the source's may have been forced higher.
+    const kept = [...document].filter(([field]) => field !== 'replSetConfigVersion');
+    return shard === undefined ? [] : [new Map([...kept, ['_id', shard.name], ['host', shard.address]])];
   });
   if (documents.length !== listed.length || documents.length !== shards.length)
     throw new RecoveryFailure(

@@ -1,7 +1,7 @@
 import { Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Scratch, scratch } from '../../../test/support/agent/scratch.ts';
-import { checkChunk, splitRanges, UNCHECKED } from '../../backup/oplog/breaks.ts';
+import { checkChunk, checkedRanges, splitRanges, UNCHECKED } from '../../backup/oplog/breaks.ts';
 import { RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { rangesOf } from '../../backup/pbmMetadata.ts';
 import { directoryFiles, type StorageFiles } from '../../backup/storage/files.ts';
@@ -89,6 +89,33 @@ test('a new shard before the target is refused', async () => {
   const own = [entry(11, { op: 'i', ns: 'config.shards', o: { _id: 's2' } }), entry(13)];
   await expect(read(12, own)).rejects.toThrow('a shard was added');
   expect(await read(11, own)).toEqual([]);
+});
+
+test('so is a time at which MongoDB 8.3 had begun to add a shard, unlike one inside another DDL command', async () => {
+  const begin = (second: number, operationType: string): RawDocument =>
+    entry(second, { op: 'i', ns: 'config.system.sharding_ddl_coordinators', o: { _id: { operationType } } });
+  const own = [begin(11, 'movePrimary'), begin(12, 'addShard'), entry(14)];
+  expect(await read(12, own)).toHaveLength(1);
+  await expect(read(13, own)).rejects.toThrow('a shard was being added');
+});
+
+test("an operation that only PBM cannot replay does not end a snapshot's range", async () => {
+  await save([
+    entry(10),
+    entry(12, { op: 'c', ns: 'shop.$cmd', o: { createDatabaseMetadata: 'shop' } }),
+    entry(14, { op: 'i', ns: 'config.collections', o: { _id: 'shop.visits', timeseriesFields: {} } }),
+    entry(17, { op: 'c', ns: 'shop.$cmd', o: { unknown: 1 } }),
+    entry(20),
+  ]);
+  const chunks = await oplogFiles(files, 'pbmPitr/');
+  const found = checkedRanges(rangesOf(chunks, undefined), await checkChunk(files, UNCHECKED, chunks[0]!));
+  const seconds = [found.ranges, found.snapshotRanges].map((list) =>
+    list?.map(({ start, end }) => `${start / SECOND}-${end / SECOND}`),
+  );
+  expect(seconds).toEqual([
+    ['10-12', '15-17', '18-20'],
+    ['10-17', '18-20'],
+  ]);
 });
 
 /** The first and last second of each restorable range. */

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
+import { type CheckedRanges, OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
@@ -27,6 +27,8 @@ const schema = z.object({
       reason: z.string(),
       /** The key of a chunk that was not there. */
       missing: z.string().optional(),
+      /** The restore of a snapshot can cross it. */
+      pbmOnly: z.boolean().optional(),
     }),
   ),
   /** The keys and stored sizes of the latest chunks. */
@@ -81,7 +83,8 @@ export async function checkChunk(
   };
   if (previous < start) lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED });
   let { sizes } = check;
-  let unsupported: Break | undefined;
+  /** By `pbmOnly`. */
+  const unsupported = new Map<boolean, Break>();
   let beforeElection = { time: whole.from, term: cursor.term };
   try {
     for await (const entry of entriesAfter(files, chunk, cursor)) {
@@ -92,8 +95,11 @@ export async function checkChunk(
       if (reopensData(entry)) lose({ from: beforeElection.time, to: timeOf(cursor.ts), reason: RESTORED });
       trackPrepared(open, entry);
       const reason = unsupportedReason(entry);
-      if (reason !== null)
-        unsupported = { from: timeOf(cursor.ts), reason, ...unsupported, to: timeOf(cursor.ts) + SECOND };
+      if (reason === null) continue;
+      const [from, forMongod] = [timeOf(cursor.ts), unsupportedReason(entry, 'mongod')];
+      const pbmOnly = forMongod === null;
+      const first = unsupported.get(pbmOnly) ?? { from, reason: forMongod ?? reason };
+      unsupported.set(pbmOnly, { ...first, to: from + SECOND, ...(pbmOnly && { pbmOnly }) });
     }
     const size = await files.size(chunk.key);
     sizes = [...sizes.slice(1 - SIZES_KEPT), [chunk.key, size]];
@@ -116,7 +122,7 @@ export async function checkChunk(
       },
     },
     sizes,
-    breaks: [...check.breaks, ...found, ...(unsupported ? [unsupported] : [])],
+    breaks: [...check.breaks, ...found, ...unsupported.values()],
   };
 }
 
@@ -160,4 +166,13 @@ export function splitRanges(
       ? parts
       : [...parts, { start: next, end, ...(index < ranges.length - 1 && { endReason: gapAfter(saved) }) }];
   });
+}
+
+/** The ranges of PBM's backups and, where they differ, those of snapshots. */
+export function checkedRanges(ranges: readonly PbmRange[], check: OplogCheck): CheckedRanges {
+  const breaks = check.breaks.filter(({ pbmOnly }) => !pbmOnly);
+  return {
+    ranges: splitRanges(ranges, check),
+    ...(breaks.length < check.breaks.length && { snapshotRanges: splitRanges(ranges, { ...check, breaks }) }),
+  };
 }

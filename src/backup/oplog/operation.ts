@@ -62,11 +62,21 @@ const COMMANDS: ReadonlySet<string> = new Set([
 
 export const SHARD_ADDED = 'a shard was added';
 
+/** The collection of `config` from which DDL commands resume. */
+export const DDL_COORDINATORS = 'system.sharding_ddl_coordinators';
+/** MongoDB 8.3 resumes these commands too. A copy would then connect to a shard of its source. */
+export const SHARD_LIST_CHANGES: ReadonlyMap<string, string> = new Map([
+  ['addShard', 'a shard was being added'],
+  ['removeShardCommit', 'a shard was being removed'],
+]);
+
 function ownClusterBreak({ entry, op, db, collection }: Operation): string | null {
   const resharded = (name: string): string =>
     `a collection of ${name} was resharded or moved, which no restore can replay`;
   if (db === 'config' && collection === 'shards')
     return op === 'i' ? SHARD_ADDED : op === 'd' ? 'a shard was removed' : null;
+  if (db === 'config' && collection === DDL_COORDINATORS && op === 'i')
+    return SHARD_LIST_CHANGES.get(entry.document('o').document('_id').text('operationType')) ?? null;
   if (db === 'config' && collection === 'reshardingOperations' && op === 'i')
     return resharded(splitNamespace(entry.document('o').text('ns'))[0]);
   if (db !== 'config' && /^system\.(buckets\.)?resharding\./.test(collection)) return resharded(db);
@@ -86,15 +96,25 @@ export function clusterBreakOf(entry: RawDocument): string | null {
     : ownClusterBreak(operation);
 }
 
+/** A shard of MongoDB 8.3 writes these when it gains or loses a database. */
+const SHARD_COMMANDS: ReadonlySet<string> = new Set(['createDatabaseMetadata', 'dropDatabaseMetadata']);
+
 /** Why a restore across this entry would fail or differ from the source; null if it is safe. Unknown entries are unsafe. */
-export function unsupportedReason(entry: RawDocument): string | null {
+export function unsupportedReason(entry: RawDocument, replayer: 'pbm' | 'mongod' = 'pbm'): string | null {
   const operation = operationOf(entry);
   const { op, command, db, collection } = operation;
   if (op === 'n') return null;
   if (command === 'applyOps')
-    return entry.document('o').documents(command).map(unsupportedReason).find(Boolean) ?? null;
+    return (
+      entry
+        .document('o')
+        .documents(command)
+        .map((nested) => unsupportedReason(nested, replayer))
+        .find(Boolean) ?? null
+    );
   const reason = ownClusterBreak(operation);
   if (reason !== null) return reason;
+  if (replayer === 'mongod' && (db === 'config' || SHARD_COMMANDS.has(command))) return null;
   if (db === 'config')
     return collection === 'collections' && entry.document('o').has('timeseriesFields')
       ? `time series collection ${entry.document('o').text('_id').replace('.system.buckets', '')} was sharded, which PBM cannot restore`

@@ -4,10 +4,10 @@ import { type Bytes, MIB, type Millis } from '../../base/units.ts';
 import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
 import {
   checkChunk,
+  checkedRanges,
   OPLOG_CHECK_FILE,
   type OplogCheck,
   readOplogCheck,
-  splitRanges,
   withChangedChunks,
 } from '../oplog/breaks.ts';
 import { SHARD_ADDED } from '../oplog/operation.ts';
@@ -83,7 +83,7 @@ export async function listBackups(
     found.push({
       prefix,
       backups,
-      ranges: splitRanges(ranges, oplog),
+      ...checkedRanges(ranges, oplog),
     });
   }
   return found;

@@ -7,10 +7,10 @@ export const notEncryptedText = (storage: string, what: string): string =>
 export const noPasswordText = (storage: string): string =>
   `snapshots are encrypted, and BackupStorage ${storage} has no password; set its spec.encryption.passwordSecretKeyRef`;
 
-/** A restore edits the sharding metadata, whose layout differs between release series. */
-const SHARDED_SERIES: readonly string[] = ['8.0'];
+/** A restore edits the sharding metadata, whose layout differs between release series. Each of these is tested. */
+const SHARDED_SERIES: readonly string[] = ['7.0', '8.0', '8.3'];
 
-export const shardedSnapshotProblem = (version: string): string | null =>
+export const shardedSnapshotProblem = (version: string, subject = 'MongoDB'): string | null =>
   SHARDED_SERIES.includes(seriesOf(version) ?? '')
     ? null
-    : `snapshots of a sharded cluster need MongoDB ${SHARDED_SERIES.join(' or ')}, and this one has ${version}`;
+    : `snapshots of a sharded cluster need ${subject} ${SHARDED_SERIES.slice(0, -1).join(', ')} or ${SHARDED_SERIES.at(-1)}, and this one has ${version}`;

@@ -1,20 +1,91 @@
-/** Clones of the long-lived sharded cluster's snapshot. */
+/**
+ * Snapshot restores of the long-lived sharded cluster, which also runs the bank. The time lies after elections, between two
+ * shards' commits and their index commits, and inside a migration and movePrimary. `BELAY_TEST_VERSION` chooses the release.
+ */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createLongLived, type LongLived, startStack } from '../../support/longLived/database.ts';
-import { cloneWithCommand, cloneWithSpec, drill } from '../../support/longLived/restores.ts';
+import {
+  type Books,
+  divideShards,
+  inspectBank,
+  openBank,
+  readBooks,
+  soundBank,
+  TOTAL,
+  underTransfers,
+} from '../../support/bank.ts';
+import {
+  CATALOG,
+  changeCatalog,
+  elect,
+  insideMovePrimary,
+  inspectCatalog,
+} from '../../support/bankHistory.ts';
+import { Database } from '../../support/database.ts';
+import { fromBucketAlone, install } from '../../support/installations.ts';
+import { createLongLived, type LongLived } from '../../support/longLived/database.ts';
+import {
+  cloneWithCommand,
+  cloneWithSpec,
+  drill,
+  restoreToTime,
+  undo,
+} from '../../support/longLived/restores.ts';
+import { restore, restoreDocument, untilRestore } from '../../support/restores.ts';
+import { startS3, type TestS3 } from '../../support/s3.ts';
+import { snapshotPolicy } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
+let s3: TestS3;
 let stack: Stack;
 let fixture: LongLived;
+let books: Books;
+let moving: boolean;
+
+/** What changed between the dump and the time. `expectBank` compares the two databases. */
+const IN_MOTION = [
+  /^[^:]* (bank|annex)[. ]/,
+  /^\w+ config\.(placementHistory|rangeDeletions) document .*: expected none,/,
+  /^\w+ admin\.system\.version document \w+ count:/,
+];
+const atRest = (differences: readonly string[]): readonly string[] =>
+  differences.filter((line) => !IN_MOTION.some((pattern) => pattern.test(line)));
+
+async function expectBank(db: Database): Promise<void> {
+  expect.soft(await readBooks(db)).toEqual(books);
+  expect.soft(await inspectCatalog(db)).toEqual(CATALOG);
+  expect.soft(await inspectBank(db)).toEqual(soundBank(db));
+}
 
 beforeAll(async () => {
-  stack = await startStack('ShardedCluster', 'snapshot');
-  fixture = await createLongLived(stack, 'ShardedCluster', 'snapshot');
-});
-afterAll(() => stack?.stop());
+  s3 = await startS3();
+  stack = await install(s3);
+  fixture = await createLongLived(stack, 'ShardedCluster', 'snapshot', {
+    policy: snapshotPolicy('s3', true, '10s'),
+    async aroundBackup(db, backUp) {
+      await openBank(db);
+      return underTransfers(db, async () => {
+        const backup = await backUp();
+        await changeCatalog(db);
+        await elect(db);
+        return backup;
+      });
+    },
+    async chooseTime(db) {
+      const { result, inside } = await insideMovePrimary(db, async () => {
+        const time = await divideShards(db);
+        books = await readBooks(db, time);
+        return time;
+      });
+      moving = inside;
+      return result;
+    },
+  });
+}, 1_200_000);
+afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('a clone with the same spec equals the source', async () => {
-  expect(await cloneWithSpec(fixture, 'copy')).toEqual([]);
+test('the source has TLS and a constant sum, and was inside movePrimary (core)', async () => {
+  expect((await fixture.db.status()).connectionString).toContain('tls=true');
+  expect({ total: books.total, moving }).toEqual({ total: TOTAL, moving: true });
 });
 
 test('a drill succeeds and leaves the source alone', async () => {
@@ -22,5 +93,40 @@ test('a drill succeeds and leaves the source alone', async () => {
 });
 
 test('belay restore clone names what it does not copy', async () => {
-  expect(await cloneWithCommand(fixture, 'derived', 1)).toEqual([]);
+  expect(atRest(await cloneWithCommand(fixture, 'derived', 1))).toEqual([]);
 });
+
+test('a sharded collection is restored under another name, and a time series is refused', async () => {
+  const { db, backup, time: pointInTime } = fixture;
+  const copyOf = (name: string) => ({ backup, pointInTime, namespaces: [name], restoreAs: `${name}-old` });
+  await stack.apply(restoreDocument(db, 'readings', copyOf('annex.readings')));
+  expect.soft(await untilRestore(stack, 'readings')).toMatchObject({
+    state: 'Failed',
+    message: expect.stringContaining('clone the snapshot and copy the collection'),
+  });
+  await restore(db, 'accounts', copyOf('bank.accounts'));
+  expect(
+    await db.withClient(
+      (client) => client.db('bank').collection('accounts-old').find().sort({ _id: 1 }).toArray(),
+      'backup',
+    ),
+  ).toEqual(books.documents['accounts']);
+});
+
+test('a restore to the time equals the source, and so does its undo (core)', async () => {
+  await fixture.db.operate({ type: 'StopBalancer' });
+  const restored = await restoreToTime(fixture, 'all-up');
+  expect.soft(atRest(restored.differences)).toEqual([]);
+  expect.soft(restored.reports['result']).toContain('index tags_1 of bank.indexed was still being built');
+  await expectBank(fixture.db);
+  expect(await undo(fixture, restored)).toEqual([]);
+}, 1_200_000);
+
+test("a clone from the bucket alone equals the source, and never connects to the source's servers (core)", async () => {
+  const { db, backup } = fixture;
+  const connections = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
+    const source = { ...fixture, db: new Database(fresh, db.name, {}), backup: imported };
+    expect.soft(atRest(await cloneWithSpec(source, 'copy', expectBank))).toEqual([]);
+  });
+  expect(connections).toBe(0);
+}, 1_200_000);

@@ -1,12 +1,12 @@
-/** A sharded cluster's snapshot on S3, taken under transfers and migrations. The tests build on each other. */
+/**
+ * A sharded cluster's snapshot on S3, taken under transfers and migrations. The tests build on each other.
+ * `BELAY_TEST_VERSION` chooses the release, and `BELAY_TEST_MEMBERS` the size of each replica set.
+ */
 
-import { createServer } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openStorage } from '../../../src/backup/storage/run.ts';
 import { secret } from '../../../src/base/secret.ts';
-import { objectPath } from '../../../src/cli/connection/client.ts';
-import type { Backup } from '../../../src/model/index.ts';
-import { applyS3Storage, Backups } from '../../support/backups.ts';
+import { Backups } from '../../support/backups.ts';
 import {
   type Books,
   bankSpec,
@@ -19,14 +19,19 @@ import {
   TOTAL,
   underTransfers,
 } from '../../support/bank.ts';
+import { untilMembersAgree } from '../../support/bankHistory.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
-import { pbmEnvironment } from '../../support/pbm.ts';
+import { fromBucketAlone, install } from '../../support/installations.ts';
+import { MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
 import { clone, restore, restoreDocument, untilRestore } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { nextBackup, snapshotPolicy } from '../../support/snapshotRestores.ts';
-import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { Stack } from '../../support/stack.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const SPEC = bankSpec(Number(process.env['BELAY_TEST_MEMBERS'] ?? 1));
+/** A snapshot from before an upgrade is restored by the next series. */
+const UPGRADED = SPEC['version'] === MONGODB_7 ? MONGODB_8 : MONGODB_8_3;
 
 let s3: TestS3;
 let stack: Stack;
@@ -35,17 +40,10 @@ let backup: string;
 let [busy, divided] = ['', ''];
 let books: Readonly<Record<'snapshot' | 'busy' | 'divided' | 'latest', Books>>;
 
-async function install(): Promise<void> {
-  stack = await Stack.start({ env: await pbmEnvironment() });
-  stack.patience *= 2;
-  await applyS3Storage(stack, s3, 's3', ENCRYPTION);
-  await applyPassword(stack);
-}
-
 beforeAll(async () => {
   s3 = await startS3();
-  await install();
-  db = await Database.create(stack, 'bank', bankSpec(1));
+  stack = await install(s3);
+  db = await Database.create(stack, 'bank', SPEC);
   await openBank(db);
   await underTransfers(db, async () => {
     await db.apply(snapshotPolicy('s3', true, '10s'));
@@ -79,6 +77,7 @@ test("a restore is exact between two shards' commits, between their index commit
   expect((await untilRestore(stack, 'divided')).message).toMatch(
     /^[^;]*; [^;]*; warning: index tags_1 of bank.indexed was still being built, and is not restored$/,
   );
+  await untilMembersAgree(db);
   expect(await inspectBank(db)).toEqual(soundBank(db));
 });
 
@@ -148,38 +147,17 @@ test("without a time, all shards have the snapshot's time", async () => {
 });
 
 test("a new installation clones it from the bucket alone, and never connects to the source's ports", async () => {
-  const ports = (await db.members()).map(({ port }) => port);
-  const { pbmName } = await new Backups(db).finished(backup);
-  await stack.stop();
-  let connections = 0;
-  const listeners = ports.map((port) =>
-    createServer((socket) => {
-      connections++;
-      socket.destroy();
-    }).listen(port, '127.0.0.1'),
-  );
-  try {
-    await install();
-    await stack.until(
-      async () => (await stack.belay(['backup', 'import', 's3'])).code === 0,
-      'the backups are imported',
-    );
-    const { items } = await stack.server.api.get<{ items: Backup[] }>(objectPath('backups', 'default'));
-    const imported = items.find(({ status }) => status?.pbmName === pbmName)?.metadata.name;
-    for (const [name, time] of [
-      ['divided', divided],
-      ['busy', busy],
+  const connections = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
+    for (const [name, time, version] of [
+      ['divided', divided, SPEC['version']],
+      ['busy', busy, UPGRADED],
     ] as const) {
-      const copy = await clone(stack, name, {
-        ...bankSpec(1),
-        dataSource: { backup: imported, pointInTime: time },
-      });
+      const dataSource = { backup: imported, pointInTime: time };
+      const copy = await clone(fresh, name, { ...bankSpec(1), version, dataSource });
       expect(await readBooks(copy)).toEqual(books[name]);
       expect(await inspectBank(copy)).toEqual(soundBank(copy));
-      await stack.run('delete', 'mongodb', name, '--yes');
+      await fresh.run('delete', 'mongodb', name, '--yes');
     }
-    expect(connections).toBe(0);
-  } finally {
-    for (const listener of listeners) listener.close();
-  }
+  });
+  expect(connections).toBe(0);
 });

@@ -79,16 +79,38 @@ export const ALLOWED: readonly Allowed[] = [
     after: ['logical'],
   },
   {
-    reason:
-      'without that oplog, as after an initial sync or a snapshot restore, the server keeps none of its pre-images',
+    reason: 'an initial sync copies neither that oplog nor its pre-images',
     keys: /^\w+ config\.system\.preimages document /,
-    after: ['initialSync', 'snapshot'],
+    after: ['initialSync'],
+    when: isGone,
+  },
+  {
+    reason: 'a shard removes the pre-images that are older than its new oplog',
+    keys: /^s\d+ config\.system\.preimages document /,
+    after: ['snapshot'],
     when: isGone,
   },
   {
     reason: 'counters with which shards wait for the replication of a migration or DDL command',
     keys: /^\w+ admin\.system\.version document (_shardsvr\w+|migrationCoordinatorStats) count$/,
     after: ['logical'],
+  },
+  {
+    reason: "a counter that a new primary increments to wait for a DDL command's replication",
+    keys: /^\w+ admin\.system\.version document shardingDDLCoordinatorRecoveryDoc noopWriteCount$/,
+    after: ['snapshot', 'undo'],
+  },
+  {
+    reason: "a position in the config servers' old oplog, which MongoDB's own restore procedure deletes too",
+    keys: /^s\d+ admin\.system\.version document minOpTimeRecovery /,
+    after: ['snapshot'],
+    when: isGone,
+  },
+  {
+    reason: 'MongoDB 7.0 turns this diagnostic of WiredTiger off when it opens a table as a standalone',
+    keys: /^\w+-\d+ storage .* assert$/,
+    after: ['snapshot'],
+    when: (_, found) => found === '(write_timestamp=off)',
   },
   {
     reason:

@@ -193,11 +193,20 @@ async function storage({ label, client }: Server, namespace: string): Promise<En
     : [...entries, [`${prefix} miscount`, text(count - (await collection.countDocuments()))]];
 }
 
+/** Only a router can read them. */
+const shardedTimeSeries = ({ client }: Deployment): Promise<string[]> =>
+  client
+    .db('config')
+    .collection('collections')
+    .find({ timeseriesFields: { $exists: true } })
+    .map(({ _id }) => String(_id).replace('.system.buckets', ''))
+    .toArray();
+
 /** What a member stores, read without a router. */
-async function memberData(member: Server): Promise<Entries> {
+async function memberData(member: Server, unreadable: readonly string[]): Promise<Entries> {
   const { label, client } = member;
   const orphans = await pendingOrphans(client);
-  const data = await recordData(client, orphans);
+  const data = await recordData(client, orphans, unreadable);
   const { oplogTruncation } = await run(client, { serverStatus: 1 });
   const local = await client.db('local').listCollections({}, { nameOnly: true }).toArray();
   const entries: Entries = [
@@ -232,10 +241,11 @@ export async function dump(deployment: Deployment): Promise<RecordedState> {
   const members = sets.flatMap((set) => set.members);
   // The cluster is read first, because reading through a router fills the shards' caches.
   const shared = await cluster(deployment);
+  const viaRouter = await shardedTimeSeries(deployment);
   const parts = await Promise.all([
     ...sets.map((set) => replicaSet(set, labels)),
     ...[...members, ...routers].map(serverProcess),
-    ...members.map(memberData),
+    ...members.map((member) => memberData(member, viaRouter)),
   ]);
   return withLabels([write, ...session, ...shared, ...parts.flat()], labels);
 }

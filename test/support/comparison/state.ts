@@ -44,6 +44,7 @@ async function documentsText(
 export async function recordData(
   client: MongoClient,
   omitted?: ReadonlyMap<string, ReadonlySet<string>>,
+  unreadable: readonly string[] = [],
 ): Promise<RecordedState> {
   const state: Record<string, string> = {};
   const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
@@ -55,7 +56,7 @@ export async function recordData(
       if (name.startsWith('system.') && name !== 'system.js') continue;
       const namespace = `${database}.${name}`;
       state[`${namespace} options`] = `${type} ${optionsText(options)}`;
-      if (type === 'view') continue;
+      if (type === 'view' || unreadable.includes(namespace)) continue;
       state[`${namespace} documents`] = await documentsText(
         db.collection(name),
         options['capped'] === true,

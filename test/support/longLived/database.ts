@@ -1,7 +1,7 @@
 /** The long-lived deployment as a Belay database, with a backup and a later time to restore. */
 import { globSync, writeFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Backups } from '../backups.ts';
+import { nextSecond } from '../bank.ts';
 import { withDeployment } from '../comparison/deployment.ts';
 import { dump } from '../comparison/dump.ts';
 import { untilSaved } from '../comparison/restores.ts';
@@ -88,8 +88,8 @@ export async function startStack(topology: Topology, method: Method): Promise<St
 }
 
 /** Turns backups on, and returns the first one, which is taken while the queue is being worked. */
-async function busyBackup(db: Database, method: Method): Promise<string> {
-  await db.apply(method === 'snapshot' ? snapshotPolicy('disk', true) : LOGICAL_POLICY);
+async function busyBackup(db: Database, policy: Fields): Promise<string> {
+  await db.apply(policy);
   let ended = false;
   const [backup] = await Promise.all([
     nextBackup(db).finally(() => {
@@ -108,23 +108,38 @@ export async function ownOplogFiles({ db, backup }: LongLived): Promise<number> 
   );
 }
 
-export async function createLongLived(stack: Stack, topology: Topology, method: Method): Promise<LongLived> {
+/** Other work in the same database. */
+interface Activity {
+  readonly policy?: Fields;
+  readonly aroundBackup?: (db: Database, backUp: () => Promise<string>) => Promise<string>;
+  /** Runs after `atTime` has been recorded. */
+  readonly chooseTime?: (db: Database) => Promise<string>;
+}
+
+export async function createLongLived(
+  stack: Stack,
+  topology: Topology,
+  method: Method,
+  {
+    policy = method === 'snapshot' ? snapshotPolicy('disk', true) : LOGICAL_POLICY,
+    aroundBackup = (_, backUp) => backUp(),
+    chooseTime = nextSecond,
+  }: Activity = {},
+): Promise<LongLived> {
   const db = await Database.create(stack, 'aged', SPECS[topology]);
   await withDeployment(db, age);
   const atBackup = await dumpOf(db);
-  const backup = await busyBackup(db, method);
+  const backup = await aroundBackup(db, () => busyBackup(db, policy));
   await withDeployment(db, async (deployment) => {
     await changeOnce(deployment);
     await workQueue(deployment, BACKLOG.jobBytes, (jobs) => jobs === BACKLOG.jobs);
   });
   const atTime = await dumpOf(db);
-  const second = Math.ceil((Date.now() + 1) / 1000) * 1000;
-  await sleep(second + 50 - Date.now());
+  const time = await chooseTime(db);
   await withDeployment(db, async (deployment) => {
     await changeAgain(deployment);
     await workQueue(deployment, 100, (jobs) => jobs === 3);
   });
-  const time = new Date(second).toISOString();
   await untilSaved(db, backup, time);
   return { db, topology, method, backup, atBackup, time, atTime };
 }

@@ -69,14 +69,20 @@ export const CLUSTER_PARAMETERS: Readonly<Record<string, Document>> = {
   configServerReadPreferenceForCatalogQueries: { mustAlwaysUseNearest: true },
   ddlLockOptimisticRecoveryWaitTimeout: { timeInMs: 150 },
   defaultMaxTimeMS: { readOperations: 900_000 },
+  fleAllowTotalTagOverheadToExceedBSONLimit: { shouldOverride: true },
   fleCompactionOptions: { maxCompactionSize: 134_217_728, maxESCEntriesPerCompactionDelete: 300_000 },
+  fleDisableSubstringPreviewParameterLimits: { shouldOverride: true },
   internalQueryCutoffForSampleFromRandomCursor: { sampleCutoff: 0.1 },
+  internalSearchOptions: { oversubscriptionFactor: 1.5, batchSizeGrowthFactor: 2.5 },
+  internalVectorSearchStoredSource: { enabled: false },
+  onlyTargetDataOwningShardsForMultiWrites: { enabled: true },
   pauseMigrationsDuringMultiUpdates: { enabled: true },
 };
 
-/** The server maintains the first two, and accepts the third only in a serverless deployment. */
+/** The server maintains the first three, and accepts the last only in a serverless deployment. */
 export const RESERVED_CLUSTER_PARAMETERS = [
   'addOrRemoveShardInProgress',
+  'placementHistoryInitializationInProgress',
   'shardedClusterCardinalityForDirectConns',
   'changeStreams',
 ];

@@ -236,27 +236,34 @@ async function dumpClone(
   stack: Stack,
   name: string,
   plan?: Reports,
+  inspect?: (clone: Database) => Promise<void>,
 ): Promise<{ actual: RecordedState; reports: Reports }> {
   try {
     const uid = (await stack.object('mongodb', name))?.metadata.uid ?? '';
     const reports = await resultOf(stack, `${name}-clone-${uid.slice(0, 8)}`, plan);
     const clone = new Database(stack, name, {});
     await clone.ready();
-    return { actual: await dumpOf(clone), reports };
+    const actual = await dumpOf(clone);
+    await inspect?.(clone);
+    return { actual, reports };
   } finally {
     await stack.run('delete', 'mongodb', name, '--yes');
   }
 }
 
 /** Clones the fixture's time into a database with its spec, and returns the differences from the source at that time. */
-export async function cloneWithSpec(fixture: LongLived, name: string): Promise<readonly string[]> {
+export async function cloneWithSpec(
+  fixture: LongLived,
+  name: string,
+  inspect?: (clone: Database) => Promise<void>,
+): Promise<readonly string[]> {
   const { db, topology, method, backup, time, atTime } = fixture;
   const document = new Database(db.stack, name, SPECS[topology]).document({
     dataSource: { backup, pointInTime: time },
   });
   const { out, err } = await db.stack.belay(['plan', '-f', '-'], JSON.stringify(document));
   await db.stack.apply(document);
-  const { actual, reports } = await dumpClone(db.stack, name, { plan: out + err });
+  const { actual, reports } = await dumpClone(db.stack, name, { plan: out + err }, inspect);
   return unexplained(atTime, actual, { kinds: [method, 'clone'], announced: RESET_TO_SPEC, reports });
 }
 

@@ -1,11 +1,12 @@
 /** The stages that set a database's settings after a restore, and that check its result. */
 import { z } from 'zod';
-import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
+import { defaultWriteConcern, type ListedShard } from '../../../../protocol/databaseSettings.ts';
 import type { CommandOutcome, MemberCommand } from '../../../../protocol/goalConfig.ts';
 import { viewsOfSet } from '../../../plan/core/cluster.ts';
 import { stateOf } from '../../../plan/core/interpret.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
-import { groupsOf } from '../../../plan/core/topology.ts';
+import { everyMember } from '../../../plan/core/state.ts';
+import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { absentRows, participants } from '../../../plan/protection/restore/members.ts';
 import {
   foreignSystemUsers,
@@ -14,8 +15,9 @@ import {
   wantedConfig,
   writeCapacity,
 } from '../../../plan/protection/restore/settings.ts';
+import { sourceSetOf } from '../../../plan/protection/restore/source.ts';
 import { jobId } from '../../../plan/protection/restore/stages.ts';
-import type { ActiveRestore } from '../../../plan/protection/restore/types.ts';
+import type { ActiveRestore, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command, outcomeOf, run, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { done, member, type Work } from '../../core/work.ts';
@@ -73,6 +75,14 @@ function isIncomplete(input: PlannerInput, restore: ActiveRestore, set: string):
   );
 }
 
+const restoredShards = (input: PlannerInput, source: RestoreSource): readonly ListedShard[] =>
+  groupsOf(input.desired)
+    .filter((group) => group.role === 'shardServer' && sourceSetOf(source, group) !== undefined)
+    .map(({ name }) => ({
+      name,
+      hosts: everyMember(input.state).flatMap((each) => (each.replicaSet === name && memberHost(each)) || []),
+    }));
+
 export async function checkResult(
   work: Work,
   via: string,
@@ -89,6 +99,7 @@ export async function checkResult(
     requestId: jobId(restore),
     namespaces,
     ...(role !== 'replicaSet' && restore.source?.snapshot && { resumes: true }),
+    ...(role === 'router' && restore.source?.snapshot && { shards: restoredShards(input, restore.source) }),
     incomplete: role !== 'router' && isIncomplete(input, restore, replicaSet),
     ...(role !== 'router' && namespaces.length === 0 && { config: wantedConfig(input, restore, replicaSet) }),
     ...((role === 'router' || role === 'replicaSet') && cluster && { cluster }),

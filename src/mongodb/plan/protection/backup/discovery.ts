@@ -6,7 +6,7 @@ import type { Backup } from '../../../../model/kinds/backup.ts';
 import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
 import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
-import { rangeAfter } from './ranges.ts';
+import { rangeAfter, rangesFor } from './ranges.ts';
 import { completeStatus } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
@@ -20,7 +20,7 @@ export interface DiscoveredBackup {
 export function discoveredBackups(
   storage: string,
   destination: string,
-  { prefix, backups, ranges }: StoredBackups,
+  { prefix, backups, ...ranges }: StoredBackups,
 ): readonly DiscoveredBackup[] {
   return backups.flatMap(({ problem, ...backup }) => {
     const { restoreTo } = backup;
@@ -36,7 +36,7 @@ export function discoveredBackups(
       destination,
       startedAt: timeText(backup.startedAt),
       finishedAt: timeText(backup.finishedAt),
-      ...rangeAfter(ranges, restoreTo),
+      ...rangeAfter(rangesFor(ranges, type), restoreTo),
       replicaSets: source.replicaSets.map(({ name }) => name),
     };
     return {

@@ -113,3 +113,17 @@ test('the new base waits until resharding has finished', () => {
   fixture.inventory = { ...fixture.inventory, resharding: false };
   expect(fixture.steps()).toMatchObject([{ kind: 'createBackup' }]);
 });
+
+test.each([
+  ['logical', MINUTE],
+  ['snapshot', HOUR],
+] as const)('a %s backup has the range of its type', (type, length) => {
+  const fixture = new BackupFixture({ pitr: true });
+  fixture.add('base', 'Succeeded', { type });
+  fixture.configure();
+  addRange(fixture, { endReason: 'PBM cannot replay it' });
+  const { inventory, now } = fixture;
+  const snapshotRanges = [{ start: now, end: now + HOUR }];
+  fixture.inventory = { ...inventory, pitr: { ...inventory.pitr, snapshotRanges } };
+  expect(restorableRanges(fixture.scene())).toMatchObject([{ to: timeText(now + length) }]);
+});

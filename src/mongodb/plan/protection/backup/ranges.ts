@@ -1,7 +1,12 @@
 /** The times to which a database can be restored. */
 import type { Millis } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
-import { OPLOG_NOT_SAVED, type PbmInventory, type PbmRange } from '../../../../protocol/pbm.ts';
+import {
+  type CheckedRanges,
+  OPLOG_NOT_SAVED,
+  type PbmInventory,
+  type PbmRange,
+} from '../../../../protocol/pbm.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { goodBackups, storageOf, storedBackups, timeOf, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
@@ -11,6 +16,9 @@ import type { BackupRequest, BackupStatus } from './types.ts';
 /** How far the oplog continues a backup. */
 type RangeEnd = Pick<BackupStatus, 'restorableUntil' | 'rangeEndReason'>;
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
+
+export const rangesFor = ({ ranges, snapshotRanges }: CheckedRanges, type: string): readonly PbmRange[] =>
+  (type === 'snapshot' && snapshotRanges) || ranges;
 
 export function rangeAfter(ranges: readonly PbmRange[], restoreTo: Millis): RangeEnd {
   const range = ranges.findLast(({ start }) => start <= restoreTo);
@@ -59,12 +67,12 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
 }
 
 /** From PBM or, while it cannot report, from the storage. */
-function reportedRangeEnd(input: PlannerInput, { uid, status }: BackupRequest): RangeEnd {
+function reportedRangeEnd(input: PlannerInput, { uid, spec, status }: BackupRequest): RangeEnd {
   if (status.state !== 'Succeeded') return {};
   const pitr = inventoryOn(input, status.storage)?.pitr;
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
-  const reported = rangeAfter(pitr.ranges, timeOf(status.restoreTo));
+  const reported = rangeAfter(rangesFor(pitr, spec.type), timeOf(status.restoreTo));
   return timeOf(listed?.restorableUntil) > timeOf(reported.restorableUntil)
     ? reported
     : withListedRange(reported, listed);

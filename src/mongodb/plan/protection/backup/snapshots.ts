@@ -23,12 +23,25 @@ export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 's
 const setsToCopy = ({ state }: PlannerInput): readonly ReplicaSetState[] =>
   state.replicaSets.filter(({ role, registered }) => role !== 'shardServer' || registered);
 
+/** The files are those of the binaries that run now, and the metadata is that of the feature compatibility version. */
+function seriesRefusal({ desired, state }: PlannerInput): string | null {
+  const versions = [
+    desired.version,
+    ...state.members.flatMap(({ deployedVersion }) => deployedVersion ?? []),
+  ];
+  const binary = versions.map((version) => shardedSnapshotProblem(version)).find(Boolean);
+  if (binary) return `${binary}; use type logical`;
+  const fcv = state.replicaSets.find(({ role }) => role === 'configServer')?.fcv;
+  const metadata = fcv && shardedSnapshotProblem(fcv, 'feature compatibility version');
+  return metadata ? `${metadata}; raise it, or use type logical` : null;
+}
+
 /** Why no snapshot can be taken to this storage until a spec changes. */
 export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
   const { desired } = input;
   const refusal = (message: string): Obstacle => ({ reason: 'SnapshotRefused', message });
-  const series = desired.sharded && shardedSnapshotProblem(desired.version);
-  if (series !== null) return refusal(`${series}; use type logical`);
+  const series = desired.sharded && seriesRefusal(input);
+  if (series !== null) return refusal(series);
   if (storageOf(input, storage)?.encrypted === false) return refusal(noPasswordText(storage));
   const stalling = setsToCopy(input).find((set) => {
     const members = componentOf(desired, set)?.members ?? [];

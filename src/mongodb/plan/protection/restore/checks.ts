@@ -46,7 +46,7 @@ function topologyProblem(source: RestoreSource, { name, sharded }: Desired): str
     source.physical || source.snapshot ? sharded.shardCount === shards : sharded.shardCount >= shards;
   return fits
     ? null
-    : `${has}, and ${name} has ${sharded.shardCount}; restore it into a database with shardCount ${shards}`;
+    : `${has}, and ${name} has ${sharded.shardCount}; ${source.snapshot ? 'clone' : 'restore'} it into a database with shardCount ${shards}`;
 }
 
 /** A backup without a recorded layout is not checked. */
@@ -68,7 +68,7 @@ function versionProblem(
 ): string | null {
   const versions = state.members.map((member) => member.deployedVersion ?? version);
   if (source.snapshot) {
-    const series = sharded && versions.map(shardedSnapshotProblem).find(Boolean);
+    const series = sharded && versions.map((each) => shardedSnapshotProblem(each)).find(Boolean);
     if (series) return `${series}; clone it into a database with version "${seriesOf(source.version)}"`;
     // A snapshot brings its own FCV. Its files were not shut down cleanly, which a downgrade would need.
     const other = versions.find(

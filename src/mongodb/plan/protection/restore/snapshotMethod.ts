@@ -138,7 +138,7 @@ export function snapshotMethod(
   if (input.desired.sharded !== null)
     return err({
       field: 'backup',
-      message: `${shortage.problem}; ${shortage.remedy}, or clone the snapshot`,
+      message: `${shortage.problem}; ${shortage.remedy}${awaitsClone(state) ? '' : ', or clone the snapshot on other hosts: a sharded cluster keeps its data until the restored data is ready'}`,
     });
   const remaining = cramped.flat().map((view) => shortageAlone(input, view, load));
   const [lasting] = remaining;
