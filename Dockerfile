@@ -12,6 +12,11 @@ COPY . .
 RUN npm pack && mkdir /opt/belay && tar -xf belay-*.tgz --strip-components=1 -C /opt/belay \
  && chmod -R a+rX /opt/belay && node scripts/build-installer.mjs /opt/installer
 
+FROM node:24.21.0-bookworm AS mongosh
+WORKDIR /opt/mongosh
+COPY packaging/mongosh ./
+RUN npm ci --omit=optional --ignore-scripts && chmod -R a+rX .
+
 # This stage gets only the installer's code, so other changes of the source do not install MongoDB and PBM again.
 FROM golang:1.26.8-bookworm AS installer
 COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/
@@ -35,7 +40,7 @@ RUN directory=$(BELAY_RESTIC_DIR=/tmp/restic BELAY_INSTALL_SOURCES=conda HOME=/t
  && install -D -m 755 -t /opt/restic "$directory/restic" && rm -rf /tmp/restic
 
 FROM installer AS mongodb
-# Pods download any other version when they first need it.
+# Pods download any other version when they first need it, unless they are static.
 ARG MONGODB_VERSIONS="8.0.23 7.0.34"
 RUN mkdir /opt/mongodb && for version in $MONGODB_VERSIONS; do \
       BELAY_INSTALL_DIR=/opt/mongodb node /opt/installer/main.mjs "$version" || exit; \
@@ -45,10 +50,12 @@ FROM debian:12.15-slim
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates libatomic1 libcurl4 libsasl2-modules-gssapi-mit tini \
  && rm -rf /var/lib/apt/lists/* && useradd --uid 2000 --user-group --home-dir /tmp belay \
- && ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm
+ && ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm \
+ && ln -s /opt/mongosh/node_modules/.bin/mongosh /usr/local/bin/mongosh && ln -s /opt/mongosh/mongosh.conf /etc/mongosh.conf
 COPY --from=mambaorg/micromamba:2.9.0 /bin/micromamba /usr/local/bin/
 # The control plane installs the MCP server on demand.
 COPY --from=dependencies /usr/local/lib/node_modules/npm /usr/local/lib/node_modules/npm
+COPY --from=mongosh /opt/mongosh /opt/mongosh
 COPY --from=pbm /opt/pbm /usr/local/bin
 COPY --from=restic /opt/restic /usr/local/bin
 COPY --from=mongodb /opt/mongodb /opt/mongodb

@@ -20,10 +20,13 @@ import { type Connection, ConnectionStrings } from './ConnectionStrings.tsx';
 import { type DatabaseProps, managerOf, useRights } from './rights.ts';
 import { AddUser, EditUser, ResetPassword } from './UserForms.tsx';
 
-const Shell = ({ database: { metadata }, user }: DatabaseProps & { user: string }): ReactNode => (
+const Shell = ({ database: { metadata, spec }, user }: DatabaseProps & { user: string }): ReactNode => (
   <>
     <h3>Open mongosh as {user}</h3>
     <Copyable text={belay(metadata.namespace, 'connect', metadata.name, '--user', user)} />
+    {spec.platform === 'kubernetes' && (
+      <div className="muted small">Run it in the control plane's pod, with kubectl exec -it.</div>
+    )}
   </>
 );
 

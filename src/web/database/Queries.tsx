@@ -54,7 +54,7 @@ const Shape = ({ of }: { of: Pick<SlowQuery, 'namespace' | 'operation' | 'shape'
   </div>
 );
 
-function SlowQueries({ database: { metadata } }: DatabaseProps): ReactNode {
+function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode {
   const [hours, setHours] = useState('24');
   const query = useGet<SlowQueryReport>(
     `${objectPath('mongodb', metadata)}/slow-queries?limit=100&hours=${hours}`,
@@ -116,7 +116,7 @@ function SlowQueries({ database: { metadata } }: DatabaseProps): ReactNode {
                   <code>
                     {belay(metadata.namespace, 'connect', metadata.name, '--user', 'databaseAdmin')}
                   </code>
-                  .
+                  {spec.platform === 'kubernetes' && " in the control plane's pod"}.
                 </>
               )}
             </div>

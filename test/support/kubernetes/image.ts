@@ -81,6 +81,45 @@ const databases = (pbm: PbmBuild, restic: ResticBuild): Layer => ({
   },
 });
 
+const MONGOSH = path.join(ROOT, 'packaging/mongosh');
+
+const mongosh: Layer = {
+  key: sha256(
+    fs
+      .globSync(`${MONGOSH}/*`)
+      .sort()
+      .map((file) => fs.readFileSync(file, 'utf8'))
+      .join(),
+  ),
+  async fill(root) {
+    const cwd = path.join(root, 'opt/mongosh');
+    fs.cpSync(MONGOSH, cwd, { recursive: true });
+    await run('npm', ['ci', '--omit=optional', '--ignore-scripts', '--no-audit', '--prefer-offline'], {
+      cwd,
+    });
+    const links = {
+      'usr/local/bin/mongosh': '/opt/mongosh/node_modules/.bin/mongosh',
+      'etc/mongosh.conf': '/opt/mongosh/mongosh.conf',
+      'usr/bin/env': '/bin/busybox',
+    };
+    for (const [link, target] of Object.entries(links)) {
+      fs.mkdirSync(path.dirname(path.join(root, link)), { recursive: true });
+      fs.symlinkSync(target, path.join(root, link));
+    }
+    return [];
+  },
+};
+
+/** Removes a version of MongoDB from the layers below. */
+const without = (version: string): Layer => ({
+  key: `without ${version}`,
+  async fill(root) {
+    fs.mkdirSync(path.join(root, 'opt/mongodb'), { recursive: true });
+    fs.writeFileSync(path.join(root, `opt/mongodb/.wh.${version}`), '');
+    return [];
+  },
+});
+
 /** What `npm ci --omit=dev` installs. */
 function dependencies(source: string): Layer {
   const lock = JSON.parse(fs.readFileSync(path.join(source, 'package-lock.json'), 'utf8'));
@@ -220,16 +259,16 @@ export const loadPauseImage = (cluster: string): Promise<string> =>
     config: { Entrypoint: ['/usr/bin/tini', '--', '/bin/sleep', '3650d'] },
   });
 
-async function belayImage(source: string, belay: Layer): Promise<Image> {
-  const layers = [shell, databases(await pbmBuild(), await resticBuild()), dependencies(source), belay];
+async function belayImage(source: string, ...more: readonly Layer[]): Promise<Image> {
+  const layers = [shell, databases(await pbmBuild(), await resticBuild()), dependencies(source), ...more];
   const config = runtimeConfig(source);
   const tag = sha256(JSON.stringify([layers.map(idOf), config])).slice(0, 12);
   return { name: `localhost/belay:test-${tag}`, layers, config };
 }
 
-/** Returns the name of the image of this checkout. */
-export const loadImage = async (cluster: string): Promise<string> =>
-  load(cluster, await belayImage(ROOT, checkoutPackage()));
+/** Returns the name of the image of this checkout, without the versions of MongoDB in `omitted`. */
+export const loadImage = async (cluster: string, omitted: readonly string[] = []): Promise<string> =>
+  load(cluster, await belayImage(ROOT, mongosh, checkoutPackage(), ...omitted.map(without)));
 
 /** Returns the name of a release's image and the directory of its chart. */
 export async function loadRelease(
