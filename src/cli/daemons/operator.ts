@@ -5,6 +5,7 @@ import { asBelayError, BelayError } from '../../base/error.ts';
 import { isDnsLabel } from '../../model/network.ts';
 import { isMap, type Loose } from '../../model/paths.ts';
 import { runOperator } from '../../operator/operator.ts';
+import type { Architecture } from '../../operator/plan/architecture.ts';
 import { makeLog } from '../../security/log.ts';
 import { parseAddress } from '../../server/address.ts';
 import { systemClock } from '../../server/clock.ts';
@@ -15,6 +16,7 @@ interface OperatorFlags {
   readonly imagePullPolicy: string | undefined;
   readonly imagePullSecret: readonly string[];
   readonly podTemplate: string | undefined;
+  readonly defaultArchitecture: Architecture | undefined;
   readonly watchNamespace: readonly string[];
   readonly clusterRoles: boolean;
   readonly clusterDomain: string;
@@ -52,6 +54,7 @@ export async function operator(flags: OperatorFlags): Promise<void> {
       image: flags.image,
       imagePullPolicy: flags.imagePullPolicy,
       imagePullSecrets: flags.imagePullSecret,
+      architecture: flags.defaultArchitecture,
       template: flags.podTemplate === undefined ? {} : await readTemplate(flags.podTemplate),
     },
     log: makeLog({ level: 'info' }),

@@ -6,7 +6,11 @@ import type { InstallFlags } from '../../install/settings.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 
 type Flags = InstallFlags &
-  Omit<PodAgentOptions, 'dataDir' | 'log'> & { readonly data: string; readonly probePort: string };
+  Omit<PodAgentOptions, 'dataDir' | 'log'> & {
+    readonly data: string;
+    readonly probePort: string;
+    readonly static?: boolean;
+  };
 
 export function definePodAgent(command: Command): void {
   const fromEnv = (flags: string, text: string, name: string): Option => new Option(flags, text).env(name);
@@ -29,6 +33,9 @@ export function definePodAgent(command: Command): void {
     .option('--tls-dir <dir>', 'directory of the certificate files', '/mongodb-automation/tls')
     .option('--data <dir>', 'data directory', '/data')
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
+    .addOption(
+      fromEnv('--static', 'install nothing, and ignore binaries in the data directory', 'BELAY_STATIC'),
+    )
     .option('--health-file <file>', 'health-status file to write', '/tmp/agent-health-status.json')
     .option('--probe-port <port>', 'port of /healthz, /readyz and /status', '5000')
     .action(run);
@@ -49,14 +56,19 @@ async function run(flags: Flags): Promise<void> {
       import('../../security/log.ts'),
     ]);
   const log = makeLog({ level: 'info' });
+  const settings = [
+    flags.static ? { installSources: 'none' } : flags,
+    process.env,
+    flags.static ? undefined : flags.data,
+  ] as const;
   const agent = await surviveFullDisk(log, () =>
     runPodAgent({
       ...flags,
       dataDir: flags.data,
       probes: { port },
-      installer: mongodbInstaller(flags, process.env, flags.data),
-      pbmInstaller: pbmInstaller(flags, process.env, flags.data),
-      resticInstaller: resticInstaller(flags, process.env, flags.data),
+      installer: mongodbInstaller(...settings),
+      pbmInstaller: pbmInstaller(...settings),
+      resticInstaller: resticInstaller(...settings),
       log,
     }),
   );

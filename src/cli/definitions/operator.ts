@@ -16,6 +16,14 @@ export function operatorCommand(program: Command): void {
     )
     .option('--image-pull-secret <name>', 'pull Secret of database pods (repeatable)', collect, [])
     .option('--pod-template <file>', 'YAML pod template to merge into every database pod')
+    .addOption(
+      new Option(
+        '--default-architecture <name>',
+        'for a MongoDB without the annotation mongodb.com/v1.architecture',
+      )
+        .choices(['static', 'non-static'])
+        .env('MDB_DEFAULT_ARCHITECTURE'),
+    )
     .option('--watch-namespace <name>', 'namespace to watch (repeatable); all if omitted', collect, [])
     .option('--no-cluster-roles', 'do not watch ClusterMongoDBRoles, which needs a ClusterRole')
     .option('--cluster-domain <domain>', 'default of spec.clusterDomain', 'cluster.local')

@@ -27,7 +27,7 @@ async function statusWith(remedies: unknown) {
     holds: [],
     outcome: pending('StatefulSetNotReady', 'not ready'),
   } as never);
-  const scope = new Scope({ clusterDomain: 'cluster.local' } as Context, resourceOf(), () => {});
+  const scope = new Scope({ clusterDomain: 'cluster.local', pods: {} } as Context, resourceOf(), () => {});
   Object.assign(scope, { related: () => [], get: () => undefined, setFinalizer: async () => {} });
   await reconcileMongoDB(scope);
   return scope.status;

@@ -2,9 +2,10 @@
 
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
-import { listAt, textAt, withoutNulls } from '../../model/paths.ts';
+import { listAt, mapAt, textAt, withoutNulls } from '../../model/paths.ts';
 import { ApiError, hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
+import { architectureOf } from '../plan/architecture.ts';
 import {
   type Goal,
   hostnamesOf,
@@ -12,6 +13,7 @@ import {
   roleId,
   withoutDeployment,
 } from '../plan/automationConfig.ts';
+import { buildsInUse, versionReport, withPublishedVersion } from '../plan/binaries.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
@@ -23,7 +25,7 @@ import { controllerOf, idOf, type KubeObject } from '../plan/objects.ts';
 import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
-import { pemSecret } from '../plan/statefulSet.ts';
+import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
 import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
@@ -36,6 +38,7 @@ import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
 import { readCertificates, readRoles, resolveBackup } from './references.ts';
 import { cachedTerminating, currentTerminating } from './risks.ts';
 import { refuse, type Scope } from './scope.ts';
+import { staticBuild } from './staticImages.ts';
 
 const DELETE_VOLUMES_ANNOTATION = 'belay.dev/delete-volumes';
 
@@ -59,10 +62,13 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   refuse(changeProblems(database, owned(scope, 'StatefulSet', resource)));
   const { project, baseUrl, caConfigMap, verifyCertificate } = await connect(scope, resource);
   const { isBelay } = project;
+  const architecture = architectureOf(resource, context.pods.architecture, isBelay);
+  scope.status['architecture'] = architecture.status;
   scope.warnings.push(
     ...changeWarnings(database, owned(scope, 'StatefulSet', resource)),
     ...defaultsWarnings(resource, isBelay),
     ...deferredX509Warnings(database),
+    ...architecture.warnings,
   );
   if (!verifyCertificate)
     scope.warnings.push(
@@ -97,7 +103,28 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   if (!isBelay)
     await scope.saveStatus({ configuredSettings: unlessEmpty(configuredSettings(database, false)) });
   let observed = await observe(scope, project, stored.config);
-  const config = nextConfig(sourced, { isBelay, certificates, roles, backup, generated }, observed);
+  reportVersions(scope, database, observed);
+  const isStatic = architecture.status.mode === 'static';
+  const agent = { isBelay, projectId: project.id, baseUrl, caConfigMap, isStatic };
+  const templates = new Map(
+    (isStatic ? database.groups : []).map((group) => [
+      group.name,
+      mapAt(statefulSetOf(database, group, context.pods, agent).spec, 'template'),
+    ]),
+  );
+  const build = await staticBuild(
+    scope,
+    database,
+    architecture.status,
+    templates,
+    buildsInUse(observed.goal),
+  );
+  const { database: published, exactVersion } = withPublishedVersion(sourced, build, templates, observed);
+  const config = nextConfig(
+    published,
+    { exactVersion, isBelay, certificates, roles, backup, generated },
+    observed,
+  );
   if (config !== undefined) {
     // A Service name that is taken must be found before it becomes part of the hostnames.
     if (observed.statefulSets.length === 0)
@@ -109,14 +136,10 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     if (roles.length > 0) await scope.saveStatus({ configuredRoles });
     await scope.asLeader(project).publish(config, stored);
     observed = await observe(scope, project, config);
+    reportVersions(scope, database, observed);
   }
 
-  const plan = planWorkloads(
-    database,
-    context.pods,
-    { isBelay, projectId: project.id, baseUrl, caConfigMap },
-    observed,
-  );
+  const plan = planWorkloads(database, context.pods, agent, observed);
   scope.warnings.push(...(observed.goal.belay?.warnings ?? []));
   Object.assign(scope.status, {
     projectId: project.id,
@@ -148,6 +171,12 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     configuredSettings: isBelay ? undefined : unlessEmpty(configuredSettings(database, true)),
   });
   return plan.outcome;
+}
+
+function reportVersions(scope: Scope, database: Database, observed: Observed): void {
+  const { runningVersions, warnings } = versionReport(database, observed);
+  scope.status['runningVersions'] = runningVersions;
+  scope.warnings.push(...warnings);
 }
 
 const diagnosis = ({ belay }: Goal): Record<string, unknown> => ({

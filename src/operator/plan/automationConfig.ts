@@ -31,6 +31,9 @@ export const goalSchema = z.object({
       warnings: z.array(z.string()).default([]),
       version: z.string().nullish(),
       featureCompatibilityVersion: z.string().nullish(),
+      binaries: z
+        .object({ running: z.array(z.string()), target: z.string().optional(), unreported: z.boolean() })
+        .optional(),
       backup: z.unknown().optional(),
       phase: z.string().nullish(),
       health: reportedHealthSchema.nullish(),
@@ -86,6 +89,8 @@ export interface ConfigInputs {
   readonly certificates: Certificates | undefined;
   readonly roles: readonly Loose[];
   readonly backup: unknown;
+  /** The control plane must not substitute another build for the version. */
+  readonly exactVersion?: boolean;
   /** Random values for the agent password and keyfile of an Ops Manager project that has none. */
   readonly generated: { readonly password: string; readonly key: string };
 }
@@ -135,7 +140,7 @@ export function automationConfigOf(database: Database, inputs: ConfigInputs, cur
       ...listAt(current, 'roles').filter((role) => !managedRoles.includes(roleId(role))),
       ...inputs.roles.map((role) => ({ privileges: [], roles: [], authenticationRestrictions: [], ...role })),
     ],
-    belay: inputs.isBelay ? { spec: belay } : undefined,
+    belay: inputs.isBelay ? { spec: belay, ...(inputs.exactVersion && { exactVersion: true }) } : undefined,
   };
 }
 

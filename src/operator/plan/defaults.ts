@@ -6,11 +6,16 @@ import type { KubeObject } from './objects.ts';
 /** Revision 1 is that of Belay 0.2.0, which did not record it. */
 const CURRENT_REVISION = 2;
 
-/** The value of `status.defaults`. Pausing or suspending a database is not a change. */
-export function defaultsStatus({ spec, status }: KubeObject): Loose {
+/** Changes with the spec. Pausing or suspending a database is not a change. */
+export const changeHash = ({ spec }: KubeObject): string =>
+  hashOf(JSON.stringify({ ...spec, paused: undefined, suspend: undefined }));
+
+/** The value of `status.defaults`. */
+export function defaultsStatus(resource: KubeObject): Loose {
+  const { status } = resource;
   const deployed = textAt(status, 'projectId') !== undefined;
   const revision = numberAt(status, 'defaults', 'revision') ?? (deployed ? 1 : CURRENT_REVISION);
-  const specHash = hashOf(JSON.stringify({ ...spec, paused: undefined, suspend: undefined }));
+  const specHash = changeHash(resource);
   const unchanged = (textAt(status, 'defaults', 'specHash') ?? specHash) === specHash;
   return revision < CURRENT_REVISION && unchanged ? { revision, specHash } : { revision: CURRENT_REVISION };
 }

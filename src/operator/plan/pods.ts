@@ -48,7 +48,7 @@ export function notReady(
   return { kind: 'StatefulSet', name, message, errors: live.flatMap(podErrors) };
 }
 
-function podErrors(pod: KubeObject): NotReady['errors'] {
+export function podErrors(pod: KubeObject): NotReady['errors'] {
   const containers = [
     ...listAt(pod.status, 'initContainerStatuses'),
     ...listAt(pod.status, 'containerStatuses'),

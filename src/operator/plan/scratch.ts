@@ -1,6 +1,7 @@
 /** The scratch MongoDB of a restore drill. It runs like its source, but no client of the source can reach it by mistake. */
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { ARCHITECTURE_ANNOTATION } from './architecture.ts';
 import { merge } from './merge.ts';
 import { type KubeObject, type Manifest, ownedBy } from './objects.ts';
 import { OPERATOR_ANNOTATION, operatorOf } from './ownership.ts';
@@ -61,7 +62,9 @@ export function scratchOf(source: KubeObject, drill: Loose): Manifest {
     }),
   };
   const operator = operatorOf(source);
+  const architecture = textAt(source.status, 'architecture', 'mode');
   const annotations = {
+    ...(architecture && { [ARCHITECTURE_ANNOTATION]: architecture }),
     [DRILL_ANNOTATION]: textAt(drill, 'metadata', 'uid') ?? '',
     'belay.dev/delete-volumes': 'true',
     ...(operator && { [OPERATOR_ANNOTATION]: operator }),

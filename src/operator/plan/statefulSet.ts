@@ -1,6 +1,8 @@
 /** The StatefulSet of a group. */
 import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import type { Architecture } from './architecture.ts';
 import { withCacheSize } from './cacheSize.ts';
+import { hashOf } from './certificates.ts';
 import type { Database, Group } from './database.ts';
 import { keepsOldDefaults } from './defaults.ts';
 import { ABSENT_CONTAINERS, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
@@ -10,6 +12,8 @@ import { INIT_CONTAINER, LAYOUT_ANNOTATION, opsManagerPod } from './opsManagerPo
 
 export const CONTAINER = 'mongodb-enterprise-database';
 export const SERVICE_LABEL = 'belay.dev/service';
+/** On a static pod: a hash of its image. */
+export const STATIC_LABEL = 'belay.dev/static-image';
 export const DOMAIN_ANNOTATION = 'belay.dev/domain';
 export const TYPE_ANNOTATION = 'belay.dev/type';
 export const TLS_DIRECTORY = '/mongodb-automation/tls';
@@ -27,14 +31,16 @@ export interface PodDefaults {
   readonly imagePullPolicy?: string | undefined;
   readonly imagePullSecrets: readonly string[];
   readonly template: Loose;
+  readonly architecture?: Architecture | undefined;
 }
 
-/** How the agents reach their project. */
+/** How the agents reach their project and get their binaries. */
 export interface AgentSettings {
   readonly isBelay: boolean;
   readonly projectId: string;
   readonly baseUrl: string;
   readonly caConfigMap: string | undefined;
+  readonly isStatic?: boolean;
 }
 
 const selectorOf = (database: Database, group: Group): StringMap => ({
@@ -57,6 +63,7 @@ export function statefulSetOf(
     Object.fromEntries(RESERVED_STATEFULSET_FIELDS.map((field) => [field, null])),
   );
   const inSubdirectories = !agent.isBelay && !dataAtRoot && !keepsOldDefaults(database.resource);
+  const template = podTemplate(database, group, defaults, agent, dataAtRoot);
   const layout = inSubdirectories && { metadata: { annotations: { [LAYOUT_ANNOTATION]: 'true' } } };
   return {
     ...merge(header, { metadata: { labels, annotations } }, header, {
@@ -70,10 +77,25 @@ export function statefulSetOf(
       podManagementPolicy: 'Parallel',
       // With Belay, the maintenance service decides when each pod restarts.
       updateStrategy: { type: agent.isBelay ? 'OnDelete' : 'RollingUpdate' },
-      template: podTemplate(database, group, defaults, agent, dataAtRoot),
+      template: agent.isStatic ? asStatic(template) : template,
       volumeClaimTemplates: claimTemplates(database, group).map((claim) => merge(claim, layout)),
     },
   };
+}
+
+export const databaseContainer = (template: Loose): Loose =>
+  mapAt(listAt(template, 'spec', 'containers').find((item) => textAt(item, 'name') === CONTAINER));
+
+/** No template can override this. An agent of an earlier release knows only the first variable. */
+function asStatic(template: Loose): Loose {
+  const env = [
+    { name: 'BELAY_INSTALL_SOURCES', value: 'none' },
+    { name: 'BELAY_STATIC', value: 'true' },
+  ];
+  return merge(template, {
+    metadata: { labels: { [STATIC_LABEL]: hashOf(textAt(databaseContainer(template), 'image') ?? '') } },
+    spec: { containers: [{ name: CONTAINER, env }] },
+  });
 }
 
 const hasVolume = ({ model }: Database, { role }: Group): boolean => model.persistent && role !== 'mongos';
@@ -168,7 +190,7 @@ function derivedFields(spec: Loose): Loose {
 
 /** A limit is its own default request, and a request of the whole pod may be lower than the default. */
 function defaultRequests(spec: Loose): Loose {
-  const container = listAt(spec, 'containers').find((item) => textAt(item, 'name') === CONTAINER);
+  const container = databaseContainer({ spec });
   const isSet = (resource: string): boolean =>
     [container, spec].some((owner) =>
       ['requests', 'limits'].some((bound) => valueAt(owner, ['resources', bound, resource]) !== undefined),

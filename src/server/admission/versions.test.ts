@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
 import { chooseBuild } from '../../model/index.ts';
+import { EXACT_VERSION } from './versions.ts';
 
 const host = (installed: string[], installable: string[] | null = []) => ({ installed, installable });
 
@@ -27,8 +28,10 @@ async function withBuilds(mongod: string[]) {
     }),
   }));
   onTestFinished(() => api.close());
-  const apply = async (version: string | undefined, apiVersion = 'belay.dev/v1') => {
-    const answer = await api.call('POST', '/api/v1/apply', { body: { ...orders({ version }), apiVersion } });
+  const apply = async (version: string | undefined, apiVersion = 'belay.dev/v1', annotations = {}) => {
+    const answer = await api.call('POST', '/api/v1/apply', {
+      body: { ...orders({ version }), apiVersion, metadata: { name: 'orders', annotations } },
+    });
     return { ...answer.body, text: answer.text, stored: (await api.call('GET', ORDERS)).body.spec.version };
   };
   return apply;
@@ -68,6 +71,15 @@ test('A1.6 B1.3 a mongodb.com/v1 document runs on an available build until its v
   });
   expect((await apply('8.0.6', 'mongodb.com/v1')).stored).toBe('8.0.23');
   expect((await apply('8.0.25', 'mongodb.com/v1')).stored).toBe('8.0.25');
+});
+
+test('B2.15 an exact version replaces a substitute, and is never substituted itself', async () => {
+  const builds = ['8.0.23'];
+  const apply = await withBuilds(builds);
+  const exact = { [EXACT_VERSION]: 'true' };
+  await apply('8.0.5', 'mongodb.com/v1');
+  expect((await apply('8.0.5', 'mongodb.com/v1', exact)).stored).toBe('8.0.5');
+  expect((await apply('8.0.23', 'mongodb.com/v1')).stored).toBe('8.0.23');
 });
 
 test('A1.6 a mongodb.com/v1 document that was stored with the Percona pin keeps it', async () => {

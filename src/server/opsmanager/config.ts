@@ -73,6 +73,7 @@ const componentSchema = z.strictObject({ resources: value, storage: value }).opt
 const extensionSchema = z.strictObject({
   deleteData: flag,
   restored: flag,
+  exactVersion: flag,
   spec: z
     .strictObject({
       maintenance: map.optional(),

@@ -51,6 +51,15 @@ interface UserStatus {
   readonly message: string;
 }
 
+interface Binaries {
+  /** The versions that the members report. */
+  readonly running: readonly string[];
+  /** The build that was chosen for the current config. */
+  readonly target: string | undefined;
+  /** A member that has been started reports no version. */
+  readonly unreported: boolean;
+}
+
 export interface AutomationStatus {
   readonly goalVersion: number;
   readonly processes: readonly ProcessStatus[];
@@ -61,6 +70,7 @@ export interface AutomationStatus {
     > & {
       /** A fault has a message: its effect on applications, then its cause. */
       readonly health: (Health & Pick<MongoDBStatus, 'message'>) | undefined;
+      readonly binaries: Binaries;
       readonly ready: boolean;
       /** The goal is reached, apart from users. */
       readonly databaseReady: boolean;
@@ -153,6 +163,7 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       phase: status?.phase,
       version: status?.version,
       featureCompatibilityVersion: status?.featureCompatibilityVersion,
+      binaries: binariesOf(project, database),
       backup: status?.backup,
       health: status?.health && {
         ...status.health,
@@ -162,6 +173,15 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       remedies,
       users,
     },
+  };
+}
+
+function binariesOf(project: Project, database: StoredObject<'MongoDB'> | null): Binaries {
+  const members = knownStatus(database?.status)?.members ?? [];
+  return {
+    running: [...new Set(members.flatMap(({ version }) => version ?? []))].sort(),
+    target: isApplied(project) ? database?.spec.version : undefined,
+    unreported: members.some(({ version, tlsMode }) => version === undefined && tlsMode !== undefined),
   };
 }
 

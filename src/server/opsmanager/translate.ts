@@ -5,6 +5,7 @@ import type { Problem } from '../../base/error.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
+import { EXACT_VERSION } from '../admission/versions.ts';
 import { type Config, configSchema } from './config.ts';
 import {
   type Deployment,
@@ -67,7 +68,10 @@ export function translate(input: Loose, owner: Owner): Translation | null {
     document: {
       apiVersion: API_VERSION,
       kind: 'MongoDB',
-      metadata: metadataFor(owner, name),
+      metadata: {
+        ...metadataFor(owner, name),
+        ...(config.belay.exactVersion && { annotations: { [EXACT_VERSION]: 'true' } }),
+      },
       spec: plain(spec),
     },
     origins,

@@ -103,7 +103,9 @@ export class Installation {
 
   /** Whatever would change if a pod, its container or its mongod were restarted. */
   async processes(database: string): Promise<readonly unknown[]> {
-    const pods = (await this.list('pods')).filter(({ metadata }) => metadata.name.startsWith(`${database}-`));
+    const pods = (await this.list('pods')).filter(
+      ({ metadata: { name } }) => name.startsWith(`${database}-`) && /-\d+$/.test(name),
+    );
     return Promise.all(
       pods.map(async ({ metadata: { name, uid }, status }) => [
         name,

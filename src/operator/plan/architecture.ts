@@ -1,0 +1,60 @@
+/** Whether the pods of a MongoDB are static: they then download nothing, and run only the binaries of their image. */
+import { z } from 'zod';
+import { textAt } from '../../model/paths.ts';
+import { changeHash } from './defaults.ts';
+import type { KubeObject } from './objects.ts';
+
+export const ARCHITECTURE_ANNOTATION = 'mongodb.com/v1.architecture';
+
+const modeSchema = z.enum(['static', 'non-static']);
+export type Architecture = z.output<typeof modeSchema>;
+
+const contentsSchema = z.object({
+  image: z.string(),
+  mongod: z.array(z.string()).readonly(),
+  mongos: z.array(z.string()).readonly(),
+});
+/** The versions of the programs in an image. */
+export type ImageContents = z.output<typeof contentsSchema>;
+
+const statusSchema = z.object({
+  mode: modeSchema,
+  /** The spec with which a release that ignored the annotation deployed the database. */
+  deferredFor: z.string().optional(),
+  images: z.array(contentsSchema).optional(),
+});
+export type ArchitectureStatus = z.output<typeof statusSchema>;
+
+/** The value of `status.architecture`. Static pods have another template, so an upgrade of Belay must not switch to them. */
+export function architectureOf(
+  resource: KubeObject,
+  fallback: Architecture | undefined,
+  isBelay: boolean,
+): { readonly status: ArchitectureStatus; readonly warnings: readonly string[] } {
+  const given = resource.metadata.annotations?.[ARCHITECTURE_ANNOTATION];
+  const annotated = modeSchema.safeParse(given?.toLowerCase()).data;
+  const wanted = annotated ?? fallback ?? 'non-static';
+  const invalid =
+    given !== undefined && annotated === undefined
+      ? [`${ARCHITECTURE_ANNOTATION}: must be static or non-static; ${wanted} is assumed`]
+      : [];
+  if (wanted === 'non-static') return { status: { mode: wanted }, warnings: invalid };
+  const ignored = (why: string, more: Partial<ArchitectureStatus> = {}) => ({
+    status: { mode: 'non-static' as const, ...more },
+    warnings: [...invalid, `${ARCHITECTURE_ANNOTATION}: static ${why}`],
+  });
+  if (!isBelay)
+    return ignored('has no effect with Ops Manager: the pods download the MongoDB Agent and MongoDB');
+  const recorded = statusSchema.safeParse(resource.status?.['architecture']).data;
+  const deferredFor = changeHash(resource);
+  const predates = recorded === undefined && textAt(resource.status, 'projectId') !== undefined;
+  if (predates || recorded?.deferredFor === deferredFor)
+    return ignored(
+      'is not in effect, because an earlier release of Belay deployed the pods, and they can download binaries. The next change of the spec makes them static and restarts the members one at a time',
+      { deferredFor },
+    );
+  return {
+    status: { mode: wanted, ...(recorded?.images && { images: recorded.images }) },
+    warnings: invalid,
+  };
+}
