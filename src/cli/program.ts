@@ -553,6 +553,8 @@ function daemonCommands(program: Command, io: Io): void {
       '--ops-manager-bootstrap <dir>',
       'create an Ops Manager API key from the files orgId, publicKey and privateKey',
     )
+    .option('--notifications-file <file>', 'YAML file that declares notification destinations')
+    .option('--metrics-token-file <file>', 'file with a bearer token that can read only /api/v1/metrics')
     .option(
       '--public-url <url...>',
       'URLs that agents use to reach this control plane (default: the listen address)',

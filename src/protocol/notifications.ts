@@ -70,6 +70,10 @@ export interface Destination {
   readonly domain: string;
   /** Absent for the whole installation. */
   readonly namespaces?: readonly string[];
+  /** It comes from the control plane's configuration, and the API cannot change it. */
+  readonly declared?: true;
+  /** Why a declared destination has no URL. Its alerts stay queued. */
+  readonly problem?: string;
   readonly status: DeliveryStatus;
 }
 

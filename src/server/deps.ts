@@ -59,6 +59,7 @@ export interface ApiDeps {
   readonly metrics: () => Promise<string>;
   /** Null selects all namespaces. */
   readonly databaseMetrics: (namespaces: readonly string[] | null) => AsyncIterable<string>;
+  readonly isMetricsToken?: (bearer: string) => Promise<boolean>;
   readonly readiness: () => Promise<Readiness>;
   readonly version: string;
   /** Records a completed request by its route pattern. */

@@ -17,6 +17,7 @@ import type { Address } from './address.ts';
 import { namesOf } from './auth/agentListener.ts';
 import { isWildcard, listenerCertificate } from './auth/listenerCertificate.ts';
 import { masterKeyFile, storeUrlOf } from './auth/masterKey.ts';
+import { metricsTokenIn } from './auth/metricsToken.ts';
 import { createSignInLink } from './auth/signInLink.ts';
 import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
 import { TrustBundle } from './auth/trustBundle.ts';
@@ -29,6 +30,7 @@ import { HostMembers } from './hostMembers.ts';
 import { installOnDemand, type McpInstaller } from './mcp/installation.ts';
 import { DatabaseMetrics } from './metrics/databases.ts';
 import { makeMetrics } from './metrics.ts';
+import { declareDestinations } from './notifications/declared.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi, type ServerFactory } from './rest/api.ts';
@@ -44,6 +46,8 @@ export interface ServerOptions {
   readonly masterKeyFile?: string;
   /** A directory with the first organisation and key of the Ops Manager API. */
   readonly opsManagerBootstrap?: string | undefined;
+  readonly notificationsFile?: string | undefined;
+  readonly metricsTokenFile?: string | undefined;
   readonly zerops?: ZeropsOptions | undefined;
   /** Priority of Belay's own maintenance tasks; lower is more urgent. */
   readonly maintenancePriority?: number;
@@ -147,6 +151,7 @@ async function serve(
   const deps = { ...apiDeps(options, controlPlane, trust), masterKey };
   if (options.opsManagerBootstrap !== undefined)
     cleanUp.defer(await bootstrapKey(deps, options.opsManagerBootstrap));
+  cleanUp.defer(await declareDestinations(deps, options.notificationsFile));
   reconcileProjects(deps, controlPlane.engine);
   const tokenFile = await ensureAdminToken(options.dataDir, controlPlane);
   const names = [listen.host, ...apiNames(options)];
@@ -299,6 +304,7 @@ function apiDeps(
     membersOn: (host) => [...new Set([...members.on(host), ...provider.membersOn(host)])],
     metrics: () => metrics.text(),
     databaseMetrics: (namespaces) => databaseMetrics.scrape(namespaces),
+    ...(options.metricsTokenFile && { isMetricsToken: metricsTokenIn(options.metricsTokenFile) }),
     counted: metrics.counted,
     readiness: () => controlPlane.readiness(),
     version: options.version,

@@ -1,6 +1,5 @@
 /** Notifiers on one in-memory store with a manual clock. Tests write the databases' status. */
 import type { Log } from '../../src/base/log.ts';
-import { secret } from '../../src/base/secret.ts';
 import { DAY } from '../../src/base/units.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import type { Store } from '../../src/engine/store.ts';
@@ -64,7 +63,8 @@ export class NotifiedFleet {
   }
 
   async addDestination(namespaces?: readonly string[]): Promise<void> {
-    await setDestination(await this.deps(), 'oncall', secret('http://127.0.0.1/'), {
+    await setDestination(await this.deps(), 'oncall', {
+      url: 'http://127.0.0.1/',
       format: 'generic',
       ...(namespaces && { namespaces }),
     });

@@ -53,12 +53,20 @@ export async function startPrometheus(stack: Stack, token: string): Promise<Prom
     'alerts.yml': packaged('prometheus/alerts.yml').replace(/for: \w+/g, 'for: 2s'),
     'belay.token': token,
   };
-  for (const [name, text] of Object.entries(files)) writeFileSync(join(stack.dir, name), text);
+  return runPrometheus(stack.dir, files);
+}
+
+/** `files` include prometheus.yml. */
+export async function runPrometheus(
+  cwd: string,
+  files: Readonly<Record<string, string>>,
+): Promise<Prometheus> {
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
   const address = `127.0.0.1:${await freePort()}`;
   const child = spawn(
     executable('prometheus'),
     ['--config.file=prometheus.yml', '--storage.tsdb.path=tsdb', `--web.listen-address=${address}`],
-    { cwd: stack.dir },
+    { cwd },
   );
   await lineOf(child, 'Server is ready');
   return {

@@ -21,6 +21,24 @@ existingSecrets:
 # The PEM certificate of the CA that signed existingSecrets.tls. Empty: ca.crt of that Secret.
 caCertificate: ""
 
+# Webhooks that receive alerts, by name. `secret` is a Secret in the release's namespace with the URL.
+#   oncall:
+#     secret: oncall-webhook
+#     key: url # optional
+#     format: slack # optional: generic or slack
+#     namespaces: [shop] # optional: report only their databases
+notifications: {}
+
+# These two need the CRDs of the Prometheus Operator. `labels` are those by which your Prometheus selects the objects.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  # Empty: the interval of your Prometheus.
+  interval: ""
+prometheusRule:
+  enabled: false
+  labels: {}
+
 server:
   # A Secret whose key `url` holds a postgres:// URL. Without it, the store is SQLite on a volume.
   postgresqlSecret: ""
@@ -69,6 +87,8 @@ operator:
     databaseBasePath: mongodbenterprise/database
     # false leaves users' passwords out of their connection Secrets.
     copyPasswords: true
+  # For a MongoDB without the annotation mongodb.com/v1.architecture. static: pods run only the image's binaries.
+  mdbDefaultArchitecture: non-static
   resources: {requests: {cpu: 100m, memory: 256Mi}}
   extraArgs: []
   env: []

@@ -45,7 +45,7 @@ export async function listDestinations(context: Context): Promise<void> {
   if (format !== null) return terminal.out(await asText(items, format));
   if (items.length === 0) return terminal.err('no destinations; create one with belay notifications set');
   if (context.output === 'name') return terminal.out(items.map(({ name }) => name).join('\n'));
-  const rows = items.map(({ name, format, domain, namespaces, status }) => {
+  const rows = items.map(({ name, format, domain, namespaces, problem, status }) => {
     const [last] = status.delivered;
     const { failure } = status;
     const delivery = failure
@@ -56,14 +56,17 @@ export async function listDestinations(context: Context): Promise<void> {
     return [
       name,
       format,
-      domain,
+      domain || '-',
       namespaces?.join(',') ?? 'all',
       `${status.firing}`,
       `${status.queued}`,
-      delivery,
+      problem === undefined ? delivery : `cannot deliver: ${problem}`,
     ];
   });
   terminal.out(table(['NAME', 'FORMAT', 'DOMAIN', 'NAMESPACES', 'FIRING', 'QUEUED', 'LAST DELIVERY'], rows));
+  const declared = items.flatMap(({ name, declared }) => (declared ? name : []));
+  if (declared.length > 0 && !context.quiet)
+    terminal.err(`declared in the configuration, and changed only there: ${declared.join(', ')}`);
 }
 
 export async function testDestination(context: Context, name: string): Promise<void> {
@@ -71,7 +74,7 @@ export async function testDestination(context: Context, name: string): Promise<v
   if (result.delivered) return report(context, name, result, result.message);
   throw new BelayError('NotDelivered', `the test was not delivered: ${result.message}`, {
     retry: 'never',
-    fix: 'check the receiver, or set the URL again with belay notifications set',
+    fix: 'check the receiver, and the URL that the destination was given',
   });
 }
 

@@ -27,6 +27,8 @@ export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, 
   readonly store?: string;
   readonly masterKeyFile?: string;
   readonly opsManagerBootstrap?: string;
+  readonly notificationsFile?: string;
+  readonly metricsTokenFile?: string;
   readonly publicUrl?: readonly string[];
 }
 
@@ -44,6 +46,8 @@ export async function server(options: ServerFlags): Promise<void> {
       ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
       ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
       opsManagerBootstrap: options.opsManagerBootstrap,
+      notificationsFile: options.notificationsFile,
+      metricsTokenFile: options.metricsTokenFile,
       zerops: zeropsOf(options),
       ...maintenanceOf(options),
       ...tlsOf(options),

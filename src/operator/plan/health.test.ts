@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { resourceOf } from '../../../test/support/operator.ts';
 import { healthEvent, withOutage, withRemedy } from './health.ts';
-import { pending, statusOf } from './status.ts';
+import { failed, pending, ready, statusOf } from './status.ts';
 
 const healthy = { state: 'Healthy', problems: [] };
 const down = { state: 'Down', problems: [{ cause: 'MajorityLost', message: 'orders has no majority' }] };
@@ -22,11 +22,27 @@ test.each([
   expect(statusWith(health)['conditions']).toMatchObject([
     { type: 'Ready' },
     { type: 'Available', status, reason },
+    { type: 'Reconciling' },
   ]),
 );
 
 test('a server that reports no health gets no Available condition', () =>
-  expect(statusWith(undefined, statusWith(healthy))['conditions']).toMatchObject([{ type: 'Ready' }]));
+  expect(statusWith(undefined, statusWith(healthy))['conditions']).toMatchObject([
+    { type: 'Ready' },
+    { type: 'Reconciling' },
+  ]));
+
+test.each([
+  [
+    failed('InvalidSpec', 'wrong'),
+    [{ type: 'Stalled', status: 'True', reason: 'InvalidSpec', observedGeneration: 1 }],
+  ],
+  [pending('Suspended', 'spec.suspend is true'), []],
+  [ready('Running'), []],
+])('after %j, Reconciling gives way to %j', (outcome, more) => {
+  const resource = { ...resourceOf(), status: statusWith(undefined) };
+  expect(statusOf(resource, outcome, {}, 0)['conditions']).toMatchObject([{ type: 'Ready' }, ...more]);
+});
 
 test('each condition keeps its own transition time', () => {
   const before = statusWith(healthy);
@@ -34,6 +50,7 @@ test('each condition keeps its own transition time', () => {
   expect(statusWith(down, before, 60_000)['conditions']).toMatchObject([
     { lastTransitionTime: '1970-01-01T00:00:00Z' },
     { lastTransitionTime: '1970-01-01T00:01:00Z' },
+    { lastTransitionTime: '1970-01-01T00:00:00Z' },
   ]);
 });
 

@@ -26,6 +26,12 @@ export class Halt extends Error {
   }
 }
 
+/** The condition by which Flux and Helm tell work in progress from a failure. It is absent unless it is True. */
+function progressType({ phase, reason, ready }: Outcome): 'Reconciling' | 'Stalled' | undefined {
+  if (ready || reason === 'Suspended') return undefined;
+  return phase === 'Failed' || phase === 'Unsupported' ? 'Stalled' : 'Reconciling';
+}
+
 /** Equal inputs give a status equal to the stored one, whatever the time. */
 export function statusOf(
   { metadata, status }: KubeObject,
@@ -43,7 +49,9 @@ export function statusOf(
     const lastTransitionTime = since(unchanged, textAt(before, 'lastTransitionTime'));
     return { type, ...draft, observedGeneration, lastTransitionTime };
   };
+  const progress = progressType(outcome);
   const readiness = { status: outcome.ready ? 'True' : 'False', reason, message: message ?? '' };
+  const progressing = { ...readiness, status: 'True' };
   const health = healthIn({ ...status, ...fields });
   const risk = riskCondition({ ...status, ...fields });
   return {
@@ -57,6 +65,7 @@ export function statusOf(
       condition('Ready', readiness),
       ...(health === undefined ? [] : [condition('Available', availability(health))]),
       ...(risk === undefined ? [] : [condition('DataAtRisk', risk)]),
+      ...(progress === undefined ? [] : [condition(progress, progressing)]),
     ],
   };
 }

@@ -25,6 +25,7 @@ import {
   newApiKey,
   newCertificate,
   newMasterKey,
+  newMetricsToken,
   type Release,
   releaseSchema,
 } from './objects.ts';
@@ -61,6 +62,8 @@ export class ReleaseMaintainer {
         ? undefined
         : this.#attempt('generate the API key', () => this.#ensure(`${name}-credentials`, newApiKey)),
       this.#attempt('generate the master key', () => this.#masterKey(release)),
+      release.metricsToken &&
+        this.#attempt('generate the metrics token', () => this.#ensure(`${name}-metrics`, newMetricsToken)),
       this.#attempt("expand the control plane's volume", () => this.#expand(release)),
       this.#attempt("check the control plane's volume", () => this.#updateRisks(release)),
     ]);

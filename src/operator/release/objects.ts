@@ -20,6 +20,7 @@ export const releaseSchema = z.object({
   webhooks: z.boolean(),
   /** With Vault, nothing would read a copy of the API key. */
   vault: z.boolean().default(false),
+  metricsToken: z.boolean().optional(),
   storage: z.string(),
 });
 export type Release = z.output<typeof releaseSchema> & { readonly namespace: string };
@@ -30,6 +31,8 @@ export const newApiKey = (): StringMap => ({
   publicKey: randomBytes(6).toString('hex'),
   privateKey: randomBytes(20).toString('hex'),
 });
+
+export const newMetricsToken = (): StringMap => ({ token: randomBytes(32).toString('hex') });
 
 export async function newCertificate({
   name,

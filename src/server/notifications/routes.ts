@@ -1,32 +1,15 @@
-/** Routes for notification destinations. Each needs the admin role for the whole installation. */
-import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import { secret } from '../../base/secret.ts';
 import { isDnsLabel } from '../../model/index.ts';
-import { WEBHOOK_FORMATS } from '../../protocol/notifications.ts';
 import type { ApiDeps } from '../deps.ts';
 import { type Call, jsonBody, type Route } from '../rest/routes.ts';
-import { listDestinations, removeDestination, setDestination, testDestination } from './destinations.ts';
-
-const DESTINATION = z.strictObject({
-  url: z
-    .string({ error: 'is required: the URL of the webhook' })
-    .max(2048, { error: 'must have at most 2048 characters' })
-    .refine((text) => /^https?:\/\/\S+$/i.test(text) && URL.canParse(text), {
-      error: 'must be an http or https URL',
-    })
-    .describe('Stored encrypted, and never returned.'),
-  format: z
-    .enum(WEBHOOK_FORMATS, { error: `must be one of ${WEBHOOK_FORMATS.join(', ')}` })
-    .optional()
-    .describe('Defaults to slack for hooks.slack.com, and otherwise to generic.'),
-  namespaces: z
-    .array(z.string().refine((text) => isDnsLabel(text), { error: 'must be the name of a namespace' }))
-    .min(1, { error: 'must not be empty; omit it for the whole installation' })
-    .max(100, { error: 'must have at most 100 entries' })
-    .optional()
-    .describe('Report only the databases of these namespaces.'),
-});
+import {
+  DESTINATION_REQUEST,
+  type DestinationRequest,
+  listDestinations,
+  removeDestination,
+  setDestination,
+  testDestination,
+} from './destinations.ts';
 
 function nameOf(call: Call): string {
   const name = call.param('name');
@@ -56,15 +39,9 @@ export function notificationRoutes(deps: ApiDeps): readonly Route[] {
       path: `${path}/{name}`,
       id: 'setNotificationDestination',
       summary: 'Create or replace a notification destination',
-      body: jsonBody(DESTINATION),
+      body: jsonBody(DESTINATION_REQUEST),
       answers: { 200: { description: 'The destination' } },
-      handle: (call) => {
-        const { url, format, namespaces } = call.body as z.infer<typeof DESTINATION>;
-        return setDestination(deps, nameOf(call), secret(url), {
-          format: format ?? (new URL(url).hostname === 'hooks.slack.com' ? 'slack' : 'generic'),
-          ...(namespaces && { namespaces }),
-        });
-      },
+      handle: (call) => setDestination(deps, nameOf(call), call.body as DestinationRequest),
     },
     {
       ...base,

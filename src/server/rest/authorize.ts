@@ -23,11 +23,15 @@ export interface RoutePolicy {
    * otherwise), or in any namespace, with the handler checking or filtering by namespace.
    */
   readonly scope?: 'namespace' | 'cluster' | 'handler';
+  /** The token of `--metrics-token-file` is accepted too. */
+  readonly acceptsMetricsToken?: true;
   readonly parameters?: readonly { readonly name: string }[];
 }
 
 /** Polled, because another control plane may revoke the credential. */
 const RECHECK_EVERY: Millis = 5 * SECOND;
+
+const SCRAPER: Identity = { id: 'metrics', name: 'metrics token', role: 'viewer' };
 
 const identities = new WeakMap<FastifyRequest, Identity>();
 
@@ -68,6 +72,8 @@ export async function authenticate(deps: ApiDeps, request: FastifyRequest): Prom
 export async function authorize(deps: ApiDeps, reply: FastifyReply, route: RoutePolicy): Promise<void> {
   if (route.role === 'anyone') return;
   const { request } = reply;
+  const bearer = route.acceptsMetricsToken && bearerOf(request);
+  if (bearer && (await deps.isMetricsToken?.(bearer))) return void identities.set(request, SCRAPER);
   const identity = await authenticate(deps, request);
   const needed = isDryRun(request, route) ? 'viewer' : route.role;
   if (scopeOf(route) !== 'handler') requireRole(identity, needed, namespaceOf(request, route), route.summary);

@@ -42,6 +42,7 @@ export function monitorRoutes(deps: ApiDeps): readonly Route[] {
       summary: "Prometheus metrics of the databases in the caller's namespaces",
       role: 'viewer',
       scope: 'handler',
+      acceptsMetricsToken: true,
       answers: { 200: { description: 'Metrics' } },
       handle: ({ identity, reply }) => {
         const chunks = deps.databaseMetrics(namespacesWith(identity, 'viewer') ?? null);

@@ -38,7 +38,16 @@ export function Notifications(): ReactNode {
   );
 }
 
-function Delivery({ status: { failure, queued, delivered } }: Destination): ReactNode {
+function Delivery({ problem, status: { failure, queued, delivered } }: Destination): ReactNode {
+  if (problem !== undefined)
+    return (
+      <>
+        <Pill tone="bad">No URL</Pill>
+        <div className="muted small">
+          {problem}; {formatCount(queued, 'alert')} queued
+        </div>
+      </>
+    );
   if (failure !== undefined)
     return (
       <>
@@ -88,11 +97,13 @@ function Destinations(): ReactNode {
               rowKey={({ name }) => name}
               empty={<Empty title="No destinations yet">Failures are shown only here in the console.</Empty>}
               columns={{
-                Name: ({ name, format, domain }) => (
+                Name: ({ name, format, domain, declared }) => (
                   <>
                     <strong>{name}</strong>
                     <div className="muted small">
-                      {format}, {domain}
+                      {[format, domain, declared && 'declared in the configuration']
+                        .filter(Boolean)
+                        .join(', ')}
                     </div>
                   </>
                 ),
@@ -107,8 +118,12 @@ function Destinations(): ReactNode {
                     >
                       Send a test
                     </SmallButton>
-                    <SmallButton onClick={() => setEditing(destination)}>Replace</SmallButton>
-                    <SmallButton onClick={() => setRemoving(destination.name)}>Remove</SmallButton>
+                    {!destination.declared && (
+                      <>
+                        <SmallButton onClick={() => setEditing(destination)}>Replace</SmallButton>
+                        <SmallButton onClick={() => setRemoving(destination.name)}>Remove</SmallButton>
+                      </>
+                    )}
                   </>
                 ),
               }}

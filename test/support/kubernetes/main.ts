@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import os from 'node:os';
 import path from 'node:path';
 import { Command } from 'commander';
+import { installLua } from '../argocd/health.ts';
 import { pbmBuild } from '../pbm.ts';
 import { installRelease } from '../release.ts';
 import { installWeed } from '../s3.ts';
@@ -18,6 +19,7 @@ import {
 } from './cluster.ts';
 import { importArchive } from './containerd.ts';
 import { loadImage, loadPauseImage } from './image.ts';
+import { installMonitoring } from './monitoring.ts';
 import { installTools, TOOLS } from './tools.ts';
 import { installVault } from './vault.ts';
 
@@ -41,6 +43,7 @@ async function start(directory: string, detached: boolean, options: RunOptions =
   await installTools();
   // Tests cannot download anything from inside the cluster's network. Only the upgrade test needs the release.
   await Promise.all([pbmBuild(), installWeed(), installVault(), installRelease('0.2.0').catch(() => {})]);
+  await Promise.all([installMonitoring(), installLua()]);
   startCluster(directory, detached);
   try {
     await untilStarted(directory, 'containerd.sock');

@@ -76,3 +76,12 @@ securityContext:
 {{- $unit := regexFind "[A-Za-z]*$" . }}
 {{- mulf (trimSuffix $unit .) (get $units $unit | default 0) | int64 }}
 {{- end }}
+
+{{/* The destinations by name, with defaults. An entry that is null was removed. */}}
+{{- define "belay.notifications" }}
+{{- $all := dict }}
+{{- range $name, $entry := .Values.notifications }}
+{{- if kindIs "map" $entry }}{{ $_ := set $all $name (merge (deepCopy $entry) (dict "key" "url")) }}{{ end }}
+{{- end }}
+{{- toJson $all }}
+{{- end }}

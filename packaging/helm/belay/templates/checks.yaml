@@ -1,8 +1,9 @@
 {{- /* Refuses values that the schema cannot. It renders nothing. */}}
 {{- $own := .Release.Namespace }}
+{{- $label := "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$" }}
 {{- range $value := list "watchNamespaces" "projectNamespaces" }}
 {{- range get $.Values $value }}
-{{- if not (or (regexMatch "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$" (toString .)) (and (eq $value "watchNamespaces") (eq (toString .) "*"))) }}
+{{- if not (or (regexMatch $label (toString .)) (and (eq $value "watchNamespaces") (eq (toString .) "*"))) }}
 {{- fail (printf "%s: %s is not a namespace name; give each name as one item, as in --set '%s={a,b}'" $value (toJson .) $value) }}
 {{- else if not (kindIs "string" .) }}
 {{- fail (printf "%s: write %v as a string" $value .) }}
@@ -31,6 +32,39 @@
 {{- end }}
 {{- if and (gt (int .Values.server.replicas) 1) (not .Values.server.postgresqlSecret) }}
 {{- fail "server.replicas above 1 needs server.postgresqlSecret: control planes cannot share SQLite" }}
+{{- end }}
+
+{{- if not (has (.Values.operator.mdbDefaultArchitecture | default "static") (list "static" "non-static")) }}
+{{- fail "operator.mdbDefaultArchitecture must be static or non-static" }}
+{{- end }}
+{{- if not (regexMatch "^([0-9]+h)?([0-9]+m)?([0-9]+s)?$" ((.Values.serviceMonitor).interval | default "")) }}
+{{- fail "serviceMonitor.interval must be a duration such as 30s" }}
+{{- end }}
+
+{{- if gt (len (include "belay.notifications" . | fromJson)) 20 }}
+{{- fail "notifications can have at most 20 destinations" }}
+{{- end }}
+{{- range $name, $entry := .Values.notifications }}
+{{- if kindIs "invalid" $entry }}{{ continue }}{{ end }}
+{{- if not (regexMatch $label $name) }}
+{{- fail (printf "notifications: the name %q must be at most 63 lower-case letters, digits and dashes" $name) }}
+{{- else if not (kindIs "map" $entry) }}
+{{- fail (printf "notifications.%s must be a map such as {secret: %s-webhook}" $name $name) }}
+{{- end }}
+{{- with omit $entry "secret" "key" "format" "namespaces" }}
+{{- fail (printf "notifications.%s: unknown field %s; use secret, key, format and namespaces, and put the URL into the Secret" $name (keys . | sortAlpha | first)) }}
+{{- end }}
+{{- if not (regexMatch "^\"[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?\"$" (toJson $entry.secret)) }}
+{{- fail (printf "notifications.%s.secret must be the name of the Secret that holds the URL" $name) }}
+{{- else if not (regexMatch "^\"[-._a-zA-Z0-9]+\"$" (toJson (dig "key" "url" $entry))) }}
+{{- fail (printf "notifications.%s.key must be a key of the Secret" $name) }}
+{{- else if not (has (dig "format" "generic" $entry) (list "generic" "slack")) }}
+{{- fail (printf "notifications.%s.format must be generic or slack" $name) }}
+{{- end }}
+{{- $namespaces := dig "namespaces" (list $own) $entry }}
+{{- $advice := printf "notifications.%s.namespaces must list 1 to 100 namespace names; omit it for all" $name }}
+{{- if not (and (kindIs "slice" $namespaces) $namespaces (le (len $namespaces) 100)) }}{{ fail $advice }}{{ end }}
+{{- range $namespaces }}{{ if not (and (kindIs "string" .) (regexMatch $label .)) }}{{ fail $advice }}{{ end }}{{ end }}
 {{- end }}
 
 {{- if not .Values.server.postgresqlSecret }}

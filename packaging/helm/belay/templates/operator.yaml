@@ -33,6 +33,7 @@ data:
     {{- if $vault }}
     vault: true
     {{- end }}
+    metricsToken: {{ (.Values.serviceMonitor).enabled | default false }}
     storage: {{ .Values.server.postgresqlSecret | empty | ternary .Values.server.storage "" | quote }}
 ---
 apiVersion: v1
@@ -89,6 +90,9 @@ spec:
             {{- end }}
             {{- range without (include "belay.watched" . | fromJsonArray) "*" }}
             - --watch-namespace={{ . }}
+            {{- end }}
+            {{- if eq (toString $operator.mdbDefaultArchitecture) "static" }}
+            - --default-architecture=static
             {{- end }}
             {{- if not $operator.clusterRoles }}
             - --no-cluster-roles

@@ -29,7 +29,8 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [services, secrets], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get, list, watch]}
-  - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, delete]}
+  # It creates only the pod that lists the binaries in the image of a static database.
+  - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, create, delete]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, patch, delete]}
   - {apiGroups: [""], resources: [events], verbs: [create, list]}
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
@@ -48,10 +49,10 @@ subjects: [{kind: ServiceAccount, name: {{ $root.Release.Name }}-operator, names
 {{- /* For the objects in release.yaml, and for noticing that the release's namespace is being deleted. */}}
 {{- define "belay.rules.release" }}
 {{- $name := .Release.Name }}
-{{- if has "" (values .Values.existingSecrets) }}
+{{- if or (has "" (values .Values.existingSecrets)) (.Values.serviceMonitor).enabled }}
   - {apiGroups: [""], resources: [secrets], verbs: [create]}
 {{- end }}
-  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-master-key, {{ $name }}-credentials, {{ include "belay.tlsSecret" . | quote }}], verbs: [get]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-master-key, {{ $name }}-credentials, {{ $name }}-metrics, {{ include "belay.tlsSecret" . | quote }}], verbs: [get]}
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-operator], verbs: [get]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], resourceNames: [data-{{ $name }}-server-0], verbs: [get, patch]}
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}

@@ -1,6 +1,15 @@
 {{- $name := .Release.Name }}
 {{- $server := .Values.server }}
 {{- $labels := include "belay.labels" (list . "server") }}
+{{- /* The destinations are part of the pod template, so that a pod's list always matches its mounted Secrets. */}}
+{{- $notifications := include "belay.notifications" . | fromJson }}
+{{- $annotations := deepCopy ($server.podAnnotations | default dict) }}
+{{- $destinations := dict }}
+{{- range $destination, $entry := $notifications }}
+{{- $source := printf "the key %s of Secret %s/%s" $entry.key $.Release.Namespace $entry.secret }}
+{{- $_ := set $destinations $destination (merge (dict "urlFile" (print $destination ".url") "urlSource" $source) (pick $entry "format" "namespaces")) }}
+{{- $_ := set $annotations "belay.dev/notifications" (toJson $destinations) }}
+{{- end }}
 {{- /* A StatefulSet's claim template is immutable, so it keeps its size, and the operator expands the claim. */}}
 {{- $storage := $server.storage }}
 {{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-server") | dig "spec" "volumeClaimTemplates" list }}
@@ -59,7 +68,7 @@ spec:
   template:
     metadata:
       labels: {{ include "belay.podLabels" (list . "server") }}
-      {{- with $server.podAnnotations }}
+      {{- with $annotations }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
@@ -79,6 +88,12 @@ spec:
             - --tls-cert-file=/etc/belay/tls.crt
             - --tls-key-file=/etc/belay/tls.key
             - --ops-manager-bootstrap=/etc/belay
+            {{- if $notifications }}
+            - --notifications-file=/etc/belay/notifications/destinations.json
+            {{- end }}
+            {{- if (.Values.serviceMonitor).enabled }}
+            - --metrics-token-file=/etc/belay/metrics-token
+            {{- end }}
             {{- range until (int $server.replicas) }}
             - --public-url=https://{{ $name }}-server-{{ . }}.{{ $name }}-server.{{ include "belay.domain" $ }}:7718
             {{- end }}
@@ -119,6 +134,21 @@ spec:
               - configMap: {name: {{ $name }}-project, items: [{key: orgId, path: orgId}]}
               - configMap: {name: {{ $name }}-ca}
               - configMap: {name: {{ $name }}-profile}
+              {{- if (.Values.serviceMonitor).enabled }}
+              - secret: {name: {{ $name }}-metrics, optional: true, items: [{key: token, path: metrics-token}]}
+              {{- end }}
+              {{- if $notifications }}
+              - downwardAPI:
+                  items:
+                    - path: notifications/destinations.json
+                      fieldRef: {apiVersion: v1, fieldPath: "metadata.annotations['belay.dev/notifications']"}
+              {{- end }}
+              {{- range $destination, $entry := $notifications }}
+              - secret:
+                  name: {{ quote $entry.secret }}
+                  optional: true
+                  items: [{key: {{ quote $entry.key }}, path: notifications/{{ $destination }}.url}]
+              {{- end }}
         {{- include "belay.items" $server.volumes | nindent 8 }}
   {{- if $server.postgresqlSecret }}
         - {name: data, emptyDir: {}}
