@@ -61,7 +61,10 @@ describe.runIf(ownCluster())('B2.15', () => {
 
     await belay.patch('mdb/other', { spec: { version: MONGODB_8 } });
     const after = (await belay.phase('mdb/other', 'Running')).status;
-    expect([after?.['runningVersions'], after?.['warnings']]).toEqual([undefined, undefined]);
+    expect([after?.['runningVersions'], after?.['warnings']]).toEqual([
+      undefined,
+      [expect.stringContaining('TLS disabled')],
+    ]);
     const hosts = listAt(JSON.parse(await belay.cli('get', 'hosts', '-o', 'json')), 'items');
     expect(hosts.find((host) => JSON.stringify(host).includes('other-0.'))).toMatchObject({
       status: { executables: { mongod: [MONGODB_7, MONGODB_8] }, installable: [] },

@@ -6,13 +6,14 @@ import { loadRelease } from '../support/kubernetes/image.ts';
 import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
+import { UPGRADE_FROM } from '../support/release.ts';
 import { MajorityWriter } from '../support/writer.ts';
 
 test.runIf(ownCluster())(
-  'an upgrade from 0.2.0 keeps the data, secrets and addresses, and restarts no member',
+  `an upgrade from ${UPGRADE_FROM} keeps the data, secrets and addresses, and restarts no member`,
   { timeout: 1_200_000 },
   async () => {
-    const { image, chart } = await loadRelease(ownCluster()!, '0.2.0');
+    const { image, chart } = await loadRelease(ownCluster()!, UPGRADE_FROM);
     const id = randomBytes(2).toString('hex');
     const [belay, team] = [new Installation(`upgrade-${id}`), new Installation(`team-${id}`)];
     const shell = new Shell(belay.namespace);
@@ -41,7 +42,11 @@ test.runIf(ownCluster())(
     );
     await team.apply(
       mongodb('orders', { podSpec: { memory: '2Gi' } }),
-      mongodb('single', { type: 'Standalone' }),
+      // The release ignores the annotation, and substitutes the version.
+      {
+        ...mongodb('single', { type: 'Standalone', version: '8.0.5' }),
+        metadata: { name: 'single', annotations: { 'mongodb.com/v1.architecture': 'static' } },
+      },
     );
     await team.phase('mdb/orders', 'Running');
     await team.phase('mdb/single', 'Running');
@@ -56,7 +61,10 @@ test.runIf(ownCluster())(
         '-o',
         `jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} ${fields}{"\\n"}{end}`,
       );
-    const secrets = (await team.list('secrets')).map(({ metadata }) => metadata.name).join(' ');
+    const secrets = (await team.list('secrets'))
+      .map(({ metadata }) => metadata.name)
+      .filter((name) => !name.endsWith('-recovery-record'))
+      .join(' ');
     const kept = () =>
       Promise.all([
         print(
@@ -74,13 +82,22 @@ test.runIf(ownCluster())(
     const before = await kept();
 
     for (const command of clusterCommands('docs/tasks/kubernetes.md', 'Upgrade')) await shell.check(command);
-    // Only the new operator writes these, at the end of a reconcile.
-    for (const name of ['orders', 'single'])
+    // Only the new operator writes the field.
+    for (const name of ['orders', 'single']) {
+      await team.kubectl(
+        'wait',
+        `mdb/${name}`,
+        '--for=jsonpath={.status.architecture.mode}=non-static',
+        '--timeout=5m',
+      );
       await team.kubectl('wait', `secret/${name}-recovery-record`, '--for=create', '--timeout=5m');
+    }
     await team.addUser('single');
     await team.phase('mdb/orders', 'Running');
     expect(await kept()).toEqual(before);
-    expect(String((await team.get('mdb/orders')).status?.['warnings'])).toContain('defaults of Belay 0.2.0');
+    const warnings = String((await team.phase('mdb/single', 'Running')).status?.['warnings']);
+    expect(warnings).toMatch(/static is not in effect.*the members run MongoDB 8\.0\./);
+    expect(warnings.includes('defaults of Belay 0.2.0')).toBe(UPGRADE_FROM === '0.2.0');
     // The second upgrade leaves out the API key's copy, which the first one marked to be kept.
     await belay.upgrade();
     await belay.cli('wait', 'mongodb', 'orders', '-n', team.namespace, '--for', 'Ready', '--timeout', '5m');

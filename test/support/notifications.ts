@@ -66,7 +66,7 @@ export class NotifiedFleet {
     await setDestination(await this.deps(), 'oncall', {
       url: 'http://127.0.0.1/',
       format: 'generic',
-      ...(namespaces && { namespaces }),
+      ...(namespaces && { namespaces: [...namespaces] }),
     });
     await this.clock.advance(0);
   }

@@ -16,6 +16,8 @@ export const COMMITS = {
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
+/** The release from which the chart is upgraded. */
+export const UPGRADE_FROM = (process.env['BELAY_TEST_RELEASE'] ?? '0.2.0') as Release;
 
 const CACHE = path.join(
   process.env['XDG_CACHE_HOME'] ?? path.join(os.homedir(), '.cache'),

@@ -60,6 +60,8 @@ export interface Conditions {
   readonly by: Identity | null;
   /** The Ops Manager project or organisation that owns the object. */
   readonly manager?: string;
+  /** No other build may replace the version of a database in pods. */
+  readonly exactVersion?: boolean;
   /** `If-Match`: a resourceVersion or `*`. A mismatch is `PreconditionFailed`. */
   readonly ifMatch?: string | undefined;
   /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
@@ -153,7 +155,12 @@ async function applyOver(
   authorizeZerops(deps, conditions, given);
   checkManager(current, conditions.manager);
   if (current === null) await refuseWatchedTarget(deps.store, given);
-  const versioned = await withExactVersion(deps, withOwner(given, current, conditions.by), current);
+  const versioned = await withExactVersion(
+    deps,
+    withOwner(given, current, conditions.by),
+    current,
+    conditions.exactVersion,
+  );
   const { document } = versioned;
   const clashes = [
     ...(versioned.problems ?? []),

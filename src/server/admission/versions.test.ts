@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { makeApi, ORDERS, orders } from '../../../test/support/server/rig.ts';
 import { chooseBuild } from '../../model/index.ts';
-import { EXACT_VERSION } from './versions.ts';
+import { withExactVersion } from './versions.ts';
 
 const host = (installed: string[], installable: string[] | null = []) => ({ installed, installable });
 
@@ -28,10 +28,8 @@ async function withBuilds(mongod: string[]) {
     }),
   }));
   onTestFinished(() => api.close());
-  const apply = async (version: string | undefined, apiVersion = 'belay.dev/v1', annotations = {}) => {
-    const answer = await api.call('POST', '/api/v1/apply', {
-      body: { ...orders({ version }), apiVersion, metadata: { name: 'orders', annotations } },
-    });
+  const apply = async (version: string | undefined, apiVersion = 'belay.dev/v1') => {
+    const answer = await api.call('POST', '/api/v1/apply', { body: { ...orders({ version }), apiVersion } });
     return { ...answer.body, text: answer.text, stored: (await api.call('GET', ORDERS)).body.spec.version };
   };
   return apply;
@@ -73,15 +71,6 @@ test('A1.6 B1.3 a mongodb.com/v1 document runs on an available build until its v
   expect((await apply('8.0.25', 'mongodb.com/v1')).stored).toBe('8.0.25');
 });
 
-test('B2.15 an exact version replaces a substitute, and is never substituted itself', async () => {
-  const builds = ['8.0.23'];
-  const apply = await withBuilds(builds);
-  const exact = { [EXACT_VERSION]: 'true' };
-  await apply('8.0.5', 'mongodb.com/v1');
-  expect((await apply('8.0.5', 'mongodb.com/v1', exact)).stored).toBe('8.0.5');
-  expect((await apply('8.0.23', 'mongodb.com/v1')).stored).toBe('8.0.23');
-});
-
 test('A1.6 a mongodb.com/v1 document that was stored with the Percona pin keeps it', async () => {
   const apply = await withBuilds(['8.0.23', '8.0.32-14']);
   await apply('8.0.32-14');
@@ -114,4 +103,19 @@ test('A15.1 the version and the disk warning come from the hosts that the select
       objects: [{ spec: { version: '8.0.9' } }],
       warnings: [{ message: '200 GiB exceeds the disk size of host db2 (100 GiB)' }],
     });
+});
+
+test('B2.15 an exact version replaces a substitute, and a later preference is a change again', async () => {
+  const host = { connected: true, facts: { name: 'db1', executables: { mongod: ['8.0.23'] } } };
+  const deps = { agents: { hosts: () => [host] }, informer: { get: () => null }, clock: { now: () => 0 } };
+  const after = async (version: string, running: string, annotations: unknown, isExact: boolean) => {
+    const stored = { kind: 'MongoDB', metadata: { annotations }, spec: { version: running } };
+    const document = { ...orders({ version }), apiVersion: 'mongodb.com/v1' };
+    return withExactVersion(deps as never, document, stored as never, isExact);
+  };
+  const exact = await after('8.0.5', '8.0.23', { 'belay.dev/requested-version': '8.0.5' }, true);
+  expect(exact.document).toMatchObject({ spec: { version: '8.0.5' } });
+  expect((await after('8.0.23', '8.0.5', exact.annotations, false)).document).toMatchObject({
+    spec: { version: '8.0.23' },
+  });
 });

@@ -34,8 +34,6 @@ import { matchesSelector } from './hostSelector.ts';
 
 /** The version of the last `mongodb.com/v1` document. It tells a re-applied document from one with a new version. */
 const REQUESTED_VERSION = 'belay.dev/requested-version';
-/** On a document whose version no other build may replace, because its pods are static. */
-export const EXACT_VERSION = 'belay.dev/exact-version';
 /** The first build, if Belay chose it before all hosts had it. It is chosen again if it turns out not to run. */
 const UNTRIED_VERSION = 'belay.dev/untried-version';
 /** How long admission waits for agents that are querying their installation sources. Shorter than the CLI's request timeout. */
@@ -61,14 +59,14 @@ export async function withExactVersion(
   deps: Deps,
   document: unknown,
   stored: StoredObject | null,
+  isExact = false,
 ): Promise<VersionedDocument> {
   if (!isMap(document) || document['kind'] !== 'MongoDB' || !isMap(document['spec'])) return { document };
   if (isWatched(document)) return { document };
   // The members and the version of a watched set are not Belay's.
   const current = isKind(stored, 'MongoDB') && !isWatched(stored) ? stored : null;
   const spec = document['spec'];
-  if (textAt(document, 'metadata', 'annotations', EXACT_VERSION) !== undefined)
-    return { document, annotations: { [REQUESTED_VERSION]: textAt(spec, 'version') ?? '' } };
+  if (isExact) return { document, annotations: { [REQUESTED_VERSION]: textAt(spec, 'version') ?? '' } };
   const request = requestOf(document, current);
   if (request === null) return { document };
   const { series, preferred } = request;

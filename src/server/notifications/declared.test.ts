@@ -3,8 +3,9 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type CliRig, makeCli } from '../../../test/support/cli/rig.ts';
 import { type Receiver, startReceiver, URL_SECRET } from '../../../test/support/receiver.ts';
 import { SECOND } from '../../base/units.ts';
+import { listAll } from '../../engine/listAll.ts';
 import { declareDestinations } from './declared.ts';
-import { listDestinations } from './destinations.ts';
+import { DESTINATION_KIND, listDestinations } from './destinations.ts';
 
 let cli: CliRig;
 let receiver: Receiver;
@@ -43,7 +44,7 @@ test('a declared destination follows its URL, and reports a missing or invalid o
 test('only the file changes a declared destination, and a restart with the same file writes nothing', async () => {
   for (const name of ['manual', 'oncall']) await run('set', name, '--url-file', '-');
   cli.file('hook', receiver.url);
-  const stored = async () => (await cli.api.deps.store.list('NotificationDestination')).items;
+  const stored = () => listAll(cli.api.deps.store, DESTINATION_KIND);
   (await declare('oncall: {urlFile: hook, namespaces: [shop]}'))();
   const before = await stored();
   for (const words of [

@@ -176,10 +176,10 @@ async function checkAdmission(
   translation: Translation,
   requests: readonly ProcessRequest[],
 ): Promise<void> {
-  const { name, document, origins, users } = translation;
+  const { name, document, exactVersion, origins, users } = translation;
   const current = await ownObject(deps.store, project, 'MongoDB', name);
   checkSequence(project, translation, current);
-  const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB') };
+  const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB'), exactVersion };
   // Admission would describe another tenant's backup, so references come first.
   const references = await referenceProblems(deps.store, project, document['spec'], current === null);
   let admitted: StoredObject<'MongoDB'> | null = null;

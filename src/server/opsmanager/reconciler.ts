@@ -137,10 +137,11 @@ async function applyDeployment(
   translation: Translation,
 ): Promise<Partial<ProjectStatus>> {
   const { namespace } = project;
+  const { exactVersion } = translation;
   const apply = async (document: Loose): Promise<void> => {
     checkLease();
     const manager = managerFor(project, 'MongoDB');
-    await applyDocument(deps, document, namespace, { dryRun: false, by: null, manager });
+    await applyDocument(deps, document, namespace, { dryRun: false, by: null, manager, exactVersion });
   };
   await apply(translation.document);
   const stored = (await ownObjects(deps.store, project, 'MongoDBUser')).filter(

@@ -5,7 +5,6 @@ import type { Problem } from '../../base/error.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
-import { EXACT_VERSION } from '../admission/versions.ts';
 import { type Config, configSchema } from './config.ts';
 import {
   type Deployment,
@@ -29,6 +28,7 @@ export interface Translation {
   /** The name in the automation config. */
   readonly deployment: string;
   readonly document: Loose;
+  readonly exactVersion: boolean;
   readonly origins: Origins;
   readonly users: readonly TranslatedUser[];
   readonly processes: readonly ProcessAddress[];
@@ -68,12 +68,10 @@ export function translate(input: Loose, owner: Owner): Translation | null {
     document: {
       apiVersion: API_VERSION,
       kind: 'MongoDB',
-      metadata: {
-        ...metadataFor(owner, name),
-        ...(config.belay.exactVersion && { annotations: { [EXACT_VERSION]: 'true' } }),
-      },
+      metadata: metadataFor(owner, name),
       spec: plain(spec),
     },
+    exactVersion: config.belay.exactVersion === true,
     origins,
     users,
     processes: processes.map((p) => ({ name: p.name, hostname: p.hostname, port: p.port })),

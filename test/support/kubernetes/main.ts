@@ -7,7 +7,7 @@ import path from 'node:path';
 import { Command } from 'commander';
 import { installLua } from '../argocd/health.ts';
 import { pbmBuild } from '../pbm.ts';
-import { installRelease } from '../release.ts';
+import { installRelease, UPGRADE_FROM } from '../release.ts';
 import { installWeed } from '../s3.ts';
 import {
   checkRequirements,
@@ -42,7 +42,12 @@ async function start(directory: string, detached: boolean, options: RunOptions =
   checkRequirements();
   await installTools();
   // Tests cannot download anything from inside the cluster's network. Only the upgrade test needs the release.
-  await Promise.all([pbmBuild(), installWeed(), installVault(), installRelease('0.2.0').catch(() => {})]);
+  await Promise.all([
+    pbmBuild(),
+    installWeed(),
+    installVault(),
+    installRelease(UPGRADE_FROM).catch(() => {}),
+  ]);
   await Promise.all([installMonitoring(), installLua()]);
   startCluster(directory, detached);
   try {
