@@ -72,7 +72,7 @@ export const pbmJob = union('kind', {
       base: name.exactOptional(),
     }).exactOptional(),
   },
-  /** Turning it off ends when oplog slicing has stopped. `saveRest` then also saves the oplog after the last chunk. */
+  /** Turning it off ends when oplog slicing has stopped or, with `saveRest`, when the oplog after the last chunk is saved. */
   setPitr: { enabled: flag, saveRest: optionalFlag },
   /** Adds or replaces a profile and reads its backups. */
   addProfile: { name, storage },

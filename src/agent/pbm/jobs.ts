@@ -22,8 +22,8 @@ export async function runRepeatable(
       return configure(context, job);
     case 'setPitr':
       await send(context, ['config', `--set=pitr.enabled=${job.enabled}`]);
-      if (!job.enabled) await slicingStopped(context);
-      return job.saveRest && saveRestOfOplog(context);
+      if (job.saveRest) return saveRestOfOplog(context, () => slicingStopped(context));
+      return job.enabled || slicingStopped(context);
     case 'addProfile':
       if (job.name === profileName(RESERVED_PROFILE)) await removeProfile(context, RESERVED_PROFILE);
       await removeProfile(context, job.name);

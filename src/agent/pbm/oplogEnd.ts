@@ -1,5 +1,8 @@
-/** Saves the oplog after PBM's last chunk. PBM does that when slicing stops, but not if slicing was interrupted or had not resumed. */
-import type { MongoClient, Timestamp } from 'mongodb';
+/**
+ * Saves the oplog after PBM's last chunk. PBM does that when slicing stops, but takes up to 15 seconds to notice, and does not
+ * if slicing was interrupted or had not resumed.
+ */
+import { type MongoClient, Timestamp } from 'mongodb';
 import { compressed } from '../../backup/oplog/copy.ts';
 import { reopensData, startsRestore } from '../../backup/oplog/operation.ts';
 import { RawDocument } from '../../backup/oplog/rawDocument.ts';
@@ -37,21 +40,32 @@ async function* entriesBetween(
   if (!connected) throw new NoContinuation();
 }
 
-async function saveFrom({ access, collections }: JobContext, rs: string, start: Timestamp): Promise<void> {
+interface Saving extends JobContext {
+  /** PBM may still add a chunk that continues the same one. */
+  readonly overlaps: boolean;
+}
+
+async function saveFrom(
+  { access, collections, overlaps }: Saving,
+  rs: string,
+  start: Timestamp,
+): Promise<void> {
   await access.withPrimary(rs, async (client) => {
     const hello = await client.db('admin').command({ hello: 1 });
     const end: Timestamp = hello['lastWrite'].majorityOpTime.ts;
     if (end.lessThanOrEqual(start)) return;
-    const fname = `${chunkKey(rs, start, end)}.zst`;
+    // PBM cannot list two chunks with the same bounds. Its own begins exactly at `start`.
+    const start_ts = overlaps ? new Timestamp(start.toBigInt() - 1n) : start;
+    const fname = `${chunkKey(rs, start_ts, end)}.zst`;
     const size = await access.withStorage(async (files) => {
       await files.write(fname, compressed(entriesBetween(client, start, end)));
       return files.size(fname);
     });
-    await collections.addChunk({ rs, fname, compression: 'zstd', start_ts: start, end_ts: end, size });
+    await collections.addChunk({ rs, fname, compression: 'zstd', start_ts, end_ts: end, size });
   });
 }
 
-async function saveReplicaSet(context: JobContext, rs: string, base: Timestamp | undefined): Promise<void> {
+async function saveReplicaSet(context: Saving, rs: string, base: Timestamp | undefined): Promise<void> {
   const saved = (await context.collections.lastChunk(rs))?.end_ts;
   for (const start of [saved, saved && base?.lessThanOrEqual(saved) ? undefined : base]) {
     try {
@@ -63,16 +77,23 @@ async function saveReplicaSet(context: JobContext, rs: string, base: Timestamp |
   throw new Error(`the oplog of ${rs} does not continue a backup or the saved oplog`);
 }
 
-/** Slicing must be stopped. */
-export async function saveRestOfOplog(context: JobContext): Promise<void> {
+/**
+ * Slicing must be disabled. PBM would replay overlapping chunks twice onto its own backups, so with one of those this waits for
+ * `stopped`. The restore of a snapshot reads each entry once.
+ */
+export async function saveRestOfOplog(context: JobContext, stopped: () => Promise<unknown>): Promise<void> {
   const { collections } = context;
-  context.progress('saving the rest of the oplog');
   const base = (await collections.backups()).find(
     ({ state, profile }) => state === 'succeeded' && profile === undefined,
   );
+  const overlaps = base === undefined;
+  if (!overlaps) await stopped();
+  context.progress('saving the rest of the oplog');
   const baseEnd = base && (await collections.lastWriteOf(base.name));
   const sets = await replicaSetsOf(context);
-  const saving = Promise.allSettled([...new Set(sets)].map((rs) => saveReplicaSet(context, rs, baseEnd)));
+  const saving = Promise.allSettled(
+    [...new Set(sets)].map((rs) => saveReplicaSet({ ...context, overlaps }, rs, baseEnd)),
+  );
   for (const result of await bounded(systemClock, saving, SAVE_TIMEOUT))
     if (result.status === 'rejected') throw result.reason;
 }

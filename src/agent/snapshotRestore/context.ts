@@ -13,6 +13,8 @@ export interface RecoveryContext {
   readonly directory: string;
   readonly restic: ResticBuild;
   readonly mongod: string;
+  /** Of `mongod`. */
+  readonly version: string;
   readonly environment: Readonly<Record<string, string>>;
   /** The member's mongod options by dotted name, with the source's file layout. */
   readonly options: Readonly<Record<string, unknown>>;

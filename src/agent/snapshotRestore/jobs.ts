@@ -285,6 +285,7 @@ export class Recoveries {
     return {
       directory,
       ...tools,
+      version: service.version,
       small: entry.small === true,
       environment: service.environment,
       options: withLayoutOf(Object.fromEntries(flattenConfig(config()?.userConfig ?? {})), job.source),

@@ -18,7 +18,7 @@ import { clusterEntries } from './clusterOplog.ts';
 import { type RecoveryContext, RecoveryFailure } from './context.ts';
 import { insertRaw } from './rawInsert.ts';
 import { savedEntries, timestampAt } from './savedOplog.ts';
-import { withMongod } from './scratchMongod.ts';
+import { truncatesOplog, withMongod } from './scratchMongod.ts';
 import { checkFiles, restoreFiles, restoreOplog } from './snapshotFiles.ts';
 
 /** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */
@@ -161,7 +161,8 @@ async function appendOplog(
     }
     yield markerAfter(last).bytes;
   }
-  await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
+  if (truncatesOplog(context))
+    await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
   await insertRaw(local, { insert: 'oplog.rs' }, appended());
   await local
     .collection('replset.oplogTruncateAfterPoint')

@@ -1,8 +1,9 @@
 import { BSON, Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Scratch, scratch } from '../../../test/support/agent/scratch.ts';
-import { OPLOG_CHECK_FILE } from '../../backup/oplog/breaks.ts';
+import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../../backup/oplog/breaks.ts';
 import { directoryFiles, type StorageFiles } from '../../backup/storage/files.ts';
+import { oplogFiles } from '../../backup/storage/layout.ts';
 import { SECOND } from '../../base/units.ts';
 import { savedEntries } from './savedOplog.ts';
 
@@ -45,6 +46,18 @@ test('each entry before the target second is read once, across elections', async
   expect(await read(13)).toEqual([12]);
   expect(await read(12)).toEqual([]);
   expect(await read(15, 0n)).toEqual([12, 13, 14]);
+});
+
+test('overlapping chunks give each entry once', async () => {
+  await save([10, 11, 12], [11, 12, 13, 14, 15], [12, 13], [13, 14, 15, 16, 17]);
+  expect(await read(17)).toEqual([12, 13, 14, 15, 16]);
+});
+
+test('a chunk within the one before it does not end the range early', async () => {
+  await save([10, 11, 12, 13], [11, 12], [13, 14]);
+  let check = UNCHECKED;
+  for (const chunk of await oplogFiles(files, 'pbmPitr/rs/')) check = await checkChunk(files, check, chunk);
+  expect(check.breaks).toEqual([]);
 });
 
 // biome-ignore format: one case a line

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { MIB, type Millis } from '../../base/units.ts';
 import { nestConfig } from '../../model/managedKeys.ts';
+import { compareVersions } from '../../model/series.ts';
 import { ENGINE_CONFIG, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
@@ -40,10 +41,13 @@ const FILE_OPTIONS = [
 const EVICTION =
   'eviction_dirty_target=60,eviction_dirty_trigger=80,eviction_updates_target=40,eviction_updates_trigger=60';
 
+/** Each start reads the last journal file to its end, including the unused part. The default size is 100 MB. */
+const JOURNAL = 'log=(file_max=10MB)';
+
 /** The option `cacheSizeGB` accepts no less than 256 MiB. WiredTiger's own setting does. */
 const cacheOf = (small: boolean): Readonly<Record<string, unknown>> => ({
   [`${ENGINE_CONFIG}.cacheSizeGB`]: 0.25,
-  [`${ENGINE_CONFIG}.configString`]: small ? `${EVICTION},cache_size=48M` : EVICTION,
+  [`${ENGINE_CONFIG}.configString`]: `${EVICTION},${JOURNAL}${small ? ',cache_size=48M' : ''}`,
 });
 
 const SMALL_PARAMETERS = {
@@ -62,6 +66,13 @@ const PARAMETERS = {
   replBatchLimitBytes: 16 * MIB,
 };
 
+/**
+ * At startup, mongod decides where to truncate the oplog. From 8.0 on, one entry holds a batch of inserts, and an oplog with few
+ * entries is read in full for that. `skipOplogSampling` turns off both this and the truncation; earlier patch releases may lack it.
+ */
+export const truncatesOplog = ({ version }: RecoveryContext): boolean =>
+  compareVersions(version, '8.0.23') < 0;
+
 interface Mode {
   /** Absent for a standalone. */
   readonly replicaSet?: string;
@@ -72,13 +83,19 @@ export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): s
   join(directory, 'data');
 const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
 
-function configOf({ options, small }: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
+function configOf(context: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
+  const { options, small } = context;
   const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
   return {
     ...nestConfig({ ...Object.fromEntries(kept), ...cacheOf(small) }),
     net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
     ...(replicaSet && { replication: { replSetName: replicaSet } }),
-    setParameter: { ...PARAMETERS, ...(small && SMALL_PARAMETERS), ...parameters },
+    setParameter: {
+      ...PARAMETERS,
+      ...(small && SMALL_PARAMETERS),
+      ...(!truncatesOplog(context) && { skipOplogSampling: true }),
+      ...parameters,
+    },
   };
 }
 

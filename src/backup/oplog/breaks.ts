@@ -115,7 +115,8 @@ export async function checkChunk(
     checked: {
       ...check.checked,
       [chunk.rs]: {
-        end: String(end),
+        // The chunk may lie within the one before.
+        end: String(end > previous ? end : previous),
         ts: String(cursor.ts),
         term: String(cursor.term),
         ...(open.size > 0 && { prepared: [...open].map(String) }),

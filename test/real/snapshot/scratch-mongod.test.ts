@@ -16,6 +16,7 @@ function contextOf(signal = new AbortController().signal): RecoveryContext {
     directory,
     restic: { executable: '', version: '' },
     mongod: `${MONGODB_DIR}/${MONGODB_8}/bin/mongod`,
+    version: MONGODB_8,
     environment: {},
     options: {},
     small: true,
@@ -55,7 +56,7 @@ test('work that never ends is given up when mongod dies', async () => {
 test.each([MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3])(
   'MongoDB %s accepts the small cache',
   async (version) => {
-    const context = { ...contextOf(), mongod: `${MONGODB_DIR}/${version}/bin/mongod` };
+    const context = { ...contextOf(), version, mongod: `${MONGODB_DIR}/${version}/bin/mongod` };
     const { wiredTiger } = await withMongod(context, {}, (client) =>
       client.db('admin').command({ serverStatus: 1 }),
     );
