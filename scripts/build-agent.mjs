@@ -5,6 +5,7 @@ await build({
   input: {
     main: 'src/cli/daemons/containerAgent.ts',
     communityWorker: 'src/install/communityWorker.ts',
+    unlockGuard: 'src/agent/snapshot/unlockGuard.ts',
   },
   platform: 'node',
   // Optional dependencies of the driver and of ws, which both load inside try blocks.

@@ -15,4 +15,6 @@ export interface LockRequest {
   readonly mode: 'strong' | 'weak' | 'smart' | 'force';
   /** The lock expires after this long. */
   readonly duration: Millis;
+  /** The member keeps running, and the spec accepts that writes wait for it for a bounded time. */
+  readonly stallsWrites?: true;
 }

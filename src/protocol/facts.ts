@@ -225,6 +225,8 @@ const volumeFacts = object({
   freeBytes: number,
   /** The volume's own usage, measured periodically. Absent before the first measurement. */
   usedBytes: number.exactOptional(),
+  /** Whether the data files can be cloned. Absent until a probe has answered. */
+  reflinks: flag.exactOptional(),
 });
 export type VolumeFacts = z.output<typeof volumeFacts>;
 

@@ -4,13 +4,48 @@
  */
 
 import { z } from 'zod';
-import { HOUR, type Millis } from '../base/units.ts';
+import { type Bytes, formatBytes, GIB, HOUR, type Millis } from '../base/units.ts';
 import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
 import { storage } from './storage.ts';
 
 /** The longest time for which a member stays under `fsyncLock`. */
 export const SNAPSHOT_LOCK_LIMIT: Millis = 2 * HOUR;
+
+/** A clone of the data files is deleted when less is free. This is above the threshold of the disk space warning. */
+export const cloneReserve = (totalBytes: Bytes): Bytes => Math.max(GIB, totalBytes / 8);
+
+/** The share of the data that mongod must be able to overwrite while restic reads the clone. */
+const CLONE_GROWTH = 0.1;
+
+interface CloneVolume {
+  readonly totalBytes: Bytes;
+  readonly freeBytes: Bytes;
+  readonly usedBytes?: Bytes;
+  readonly reflinks?: boolean;
+}
+
+/** Why a member's files cannot be cloned; null if they can. */
+export function cloneObstacle(volume: CloneVolume | null | undefined): string | null {
+  if (volume?.reflinks === undefined)
+    return 'its agent has not reported whether its volume supports reflinks';
+  if (!volume.reflinks) return 'its volume does not support reflinks';
+  const needed = cloneReserve(volume.totalBytes) + CLONE_GROWTH * (volume.usedBytes ?? 0);
+  return volume.freeBytes >= needed
+    ? null
+    : `a clone needs ${formatBytes(needed)} of free space on its volume`;
+}
+
+const snapshotMethod = z.enum(['reflink', 'twoPass']);
+
+/** How a member's files were copied. Absent in the snapshots of earlier releases, which took two passes. */
+const methodFields = {
+  method: snapshotMethod.exactOptional(),
+  /** Why the method is not `reflink`. */
+  methodReason: text.exactOptional(),
+  /** Majority writes needed the member, and waited while it was locked. */
+  stalledWrites: flag.exactOptional(),
+};
 
 /** `storage` is the database's own directory, as for PBM. */
 const snapshotRepository = object({ storage, password: secretText });
@@ -49,6 +84,7 @@ const partFields = {
   restoredBytes: number,
   addedBytes: number,
   lockedMillis: number,
+  ...methodFields,
 };
 
 /** The files of one replica set of a sharded cluster. */
@@ -85,12 +121,21 @@ export const snapshotMetadata = object({
   /** The growth of the repository. */
   addedBytes: number,
   lockedMillis: number,
+  ...methodFields,
   startedAt: time,
   finishedAt: time,
   /** Of a sharded cluster. The sizes above are then totals, the lock is the longest, and the rest is of the config servers. */
   cluster: clusterSnapshot.exactOptional(),
 });
 export type SnapshotMetadata = z.output<typeof snapshotMetadata>;
+
+export type MethodFields = Pick<SnapshotMetadata, keyof typeof methodFields>;
+
+export const methodFieldsOf = ({ method, methodReason, stalledWrites }: MethodFields): MethodFields => ({
+  ...(method && { method }),
+  ...(methodReason && { methodReason }),
+  ...(stalledWrites && { stalledWrites }),
+});
 
 export const snapshotJobs = {
   /** Runs on the member whose files are copied. */
@@ -100,6 +145,8 @@ export const snapshotJobs = {
     source: snapshotSource,
     /** The spec allows the lock to stall writes. */
     interrupts: flag,
+    /** The lock for a clone may stall writes, and must end within this time. */
+    stallLimit: number.exactOptional(),
     /** An earlier snapshot could not be restored, so the whole repository is read before its data is reused. */
     readData: flag,
     /** It is a part of a sharded cluster's snapshot, and writes no metadata. The `later` parts run at the same time. */
@@ -123,8 +170,10 @@ export const clusterSnapshotJobs = {
 export type ClusterSnapshotJob = UnionOf<typeof clusterSnapshotJobs>;
 
 export const snapshotProgress = object({
-  /** `awaitingLock` ends with the command `pbmLock`. The member is under `fsyncLock` only during `locked`. */
+  /** `awaitingLock` ends with the command `pbmLock`. The member is under `fsyncLock` only during `locked`, and a clone is read during `confirming`. */
   stage: z.enum(['copying', 'awaitingLock', 'locked', 'confirming']),
+  /** A snapshot that gives up its clone continues with two passes, and asks for another lock. */
+  method: snapshotMethod.exactOptional(),
   /** Of the current pass over the files. */
   doneBytes: number,
   totalBytes: number,

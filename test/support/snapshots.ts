@@ -62,6 +62,9 @@ export async function suspendRestic(
 /** Only the pass under fsyncLock has a parent. */
 export const LOCKED_PASS = '--parent=';
 
+/** Only a clone is given as a relative path. */
+export const CLONE_PASS = './';
+
 export const lockedMembers = async (database: Database, filter: Partial<MemberRow> = {}): Promise<number> =>
   (await database.commandOnEach({ currentOp: 1, opid: null }, filter)).filter((reply) => reply['fsyncLock'])
     .length;

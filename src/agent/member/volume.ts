@@ -6,6 +6,7 @@ import type { VolumeFacts } from '../../protocol/facts.ts';
 import type { Inventory } from '../host/inventory.ts';
 import { readSpace, steadySpace, usedBytes } from '../host/space.ts';
 import { COUNT_EVERY, USED_STEP } from '../limits.ts';
+import { supportsReflinks } from '../snapshot/clone.ts';
 
 interface Options {
   readonly serviceId: string;
@@ -19,6 +20,8 @@ export class MemberVolume {
   readonly #options: Options;
   #usedBytes: Bytes | null = null;
   #countedAt: Millis | null = null;
+  #reflinks: boolean | null = null;
+  #probing = false;
 
   constructor(options: Options) {
     this.#options = options;
@@ -29,11 +32,13 @@ export class MemberVolume {
     const id = inventory.service(serviceId)?.volumeId;
     const space = steadySpace(this.facts, id === undefined ? null : readSpace(inventory.dataPath(id)));
     const used = this.#usedBytes === null ? {} : { usedBytes: this.#usedBytes };
+    const reflinks = this.#reflinks === null ? {} : { reflinks: this.#reflinks };
     const facts =
       id !== undefined && space
-        ? { id, totalBytes: space.totalBytes, freeBytes: space.freeBytes, ...used }
+        ? { id, totalBytes: space.totalBytes, freeBytes: space.freeBytes, ...used, ...reflinks }
         : null;
     if (id !== undefined) void this.#count(inventory.dataPath(id));
+    if (id !== undefined) void this.#probe(inventory.dataPath(id));
     if (isDeepStrictEqual(facts, this.facts)) return;
     this.facts = facts;
     changed();
@@ -42,6 +47,14 @@ export class MemberVolume {
   /** The next refresh adds up the files again. */
   expireUsage(): void {
     this.#countedAt = null;
+  }
+
+  async #probe(dataPath: string): Promise<void> {
+    if (this.#reflinks !== null || this.#probing) return;
+    this.#probing = true;
+    this.#reflinks = await supportsReflinks(dataPath);
+    this.#probing = false;
+    if (this.#reflinks !== null) this.refresh();
   }
 
   async #count(dataPath: string): Promise<void> {

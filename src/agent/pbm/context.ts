@@ -7,6 +7,7 @@ import type { ResticBuild } from '../../install/restic.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
 import type { SnapshotProgress } from '../../protocol/snapshot.ts';
+import type { DataClone } from '../snapshot/clone.ts';
 import type { FsyncLock } from '../snapshot/fsyncLock.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
@@ -29,6 +30,7 @@ export interface SnapshotMember {
   readonly restic: () => Promise<ResticBuild>;
   readonly workDirectory: string;
   readonly lock: FsyncLock;
+  readonly clone: DataClone;
   /** Points the secondaries that replicate from this member at the primary. */
   readonly redirectSecondaries: () => Promise<void>;
 }

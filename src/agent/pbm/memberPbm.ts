@@ -8,6 +8,7 @@ import type { PbmCommand, PbmFacts, PbmGoal } from '../../protocol/pbm.ts';
 import { pbmGoal } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../commands/context.ts';
+import { DataClone } from '../snapshot/clone.ts';
 import { FsyncLock } from '../snapshot/fsyncLock.ts';
 import type { SnapshotMember } from './context.ts';
 import { Sidecar, type SidecarOptions } from './sidecar.ts';
@@ -33,6 +34,7 @@ export class MemberPbm {
   readonly #options: Options;
   readonly #path: string;
   readonly #lock: FsyncLock;
+  readonly #clone: DataClone;
   #goal: PbmGoal | null = null;
   #sidecar: Sidecar | null = null;
   #closed = false;
@@ -42,11 +44,13 @@ export class MemberPbm {
     this.#options = options;
     this.#path = join(options.directory, 'goal.json');
     this.#lock = new FsyncLock({ ...options, path: join(options.directory, 'fsync-lock') });
+    this.#clone = new DataClone(options.dataPath);
   }
 
   /** Damaged PBM files do not keep mongod from starting. */
   open(): void {
     void this.#lock.release();
+    void this.#discardClone();
     if (!existsSync(this.#path)) return;
     try {
       this.#follow(decode(pbmGoal, readJson(this.#path), 'goal'));
@@ -101,6 +105,7 @@ export class MemberPbm {
     this.#sidecar ??= new Sidecar(this.#options, goal, {
       ...this.#options,
       lock: this.#lock,
+      clone: this.#clone,
       workDirectory: join(this.#options.directory, 'restic'),
     });
     this.#sidecar.setGoal(goal);
@@ -111,6 +116,7 @@ export class MemberPbm {
     this.#resetting = true;
     try {
       await this.#sidecar?.stop();
+      await this.#discardClone();
       this.#sidecar = null;
       this.#goal = null;
       for (const path of [this.#path, join(this.#options.directory, 'requests')])
@@ -123,6 +129,13 @@ export class MemberPbm {
   async stop(): Promise<void> {
     this.#closed = true;
     await this.#sidecar?.stop();
+    await this.#discardClone();
+  }
+
+  #discardClone(): Promise<void> {
+    return this.#clone.discard().catch((error: unknown) => {
+      this.#options.log.warn("cannot delete a snapshot's clone", { error: asBelayError(error).message });
+    });
   }
 
   /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */

@@ -1,7 +1,7 @@
 /** A member's `fsyncLock`. It outlives its connection, so a file records it until mongod has confirmed the unlock. */
 import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Document } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import { asBelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
@@ -27,8 +27,51 @@ interface Options {
   readonly log: Log;
 }
 
+/** Keeps its connection, so that no login adds to the time under lock. */
+export class LockClient {
+  readonly #config: Options['config'];
+  #client: MongoClient | null = null;
+
+  constructor(config: Options['config']) {
+    this.#config = config;
+  }
+
+  async connect(): Promise<void> {
+    await this.run({ ping: 1 }, UNLOCK_TIMEOUT);
+  }
+
+  /** Locks nest. */
+  async unlock(locks: 'one' | 'all'): Promise<void> {
+    try {
+      let count: number;
+      do count = Number((await this.run({ fsyncUnlock: 1 }, UNLOCK_TIMEOUT))['lockCount']);
+      while (count > 0 && locks === 'all');
+    } catch (error) {
+      if (codeOf(error) !== NOT_LOCKED) throw error;
+    }
+  }
+
+  async run(command: Document, timeoutMS: Millis): Promise<Document> {
+    const config = this.#config();
+    if (config === null) throw new Error('the member has no configuration');
+    this.#client ??= openClient(endpointOf(config), internalLogin(config));
+    try {
+      return await this.#client.db('admin').command(command, { timeoutMS });
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  close(): void {
+    dropClient(this.#client);
+    this.#client = null;
+  }
+}
+
 export class FsyncLock {
   readonly #options: Options;
+  readonly #client: LockClient;
   /** This process took the lock, and has not tried to release it. Otherwise the number of nested locks is unknown. */
   #held = false;
   #releasing: Promise<void> | null = null;
@@ -36,6 +79,7 @@ export class FsyncLock {
 
   constructor(options: Options) {
     this.#options = options;
+    this.#client = new LockClient(options.config);
   }
 
   /** The member may be locked. */
@@ -43,13 +87,16 @@ export class FsyncLock {
     return existsSync(this.#options.path);
   }
 
-  /** The caller releases it, even if this throws. */
-  async acquire(isPrimary: boolean): Promise<void> {
+  /** Comes before `acquire`. The caller releases the lock, even if either throws. */
+  async prepare(): Promise<void> {
     if (this.pending || this.#closed) throw new Error('the member is still being unlocked');
     atomicWrite(this.#options.path, '');
-    if (!isPrimary || this.#options.config()?.role === 'replicaSet')
-      await this.#run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
-    else await this.#lockBetweenTransactions();
+    await this.#client.connect();
+  }
+
+  async acquire(isPrimary: boolean): Promise<void> {
+    if (isPrimary && this.#options.config()?.role !== 'replicaSet') await this.#lockBetweenTransactions();
+    else await this.#client.run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
     this.#held = true;
   }
 
@@ -62,8 +109,10 @@ export class FsyncLock {
     const deadline = performance.now() + LOCK_TIMEOUT;
     for (let wait = FIRST_WAIT; ; wait = Math.min(wait + FIRST_WAIT, LONGEST_WAIT)) {
       try {
-        const command = { fsync: 1, lock: true, forBackup: true, fsyncLockAcquisitionTimeoutMillis: wait };
-        await this.#run(command, LOCK_TIMEOUT);
+        await this.#client.run(
+          { fsync: 1, lock: true, forBackup: true, fsyncLockAcquisitionTimeoutMillis: wait },
+          LOCK_TIMEOUT,
+        );
         return;
       } catch (error) {
         const later = TRY_LATER.includes(codeOf(error) ?? 0);
@@ -106,22 +155,7 @@ export class FsyncLock {
   async #unlockOnce(): Promise<void> {
     const held = this.#held;
     this.#held = false;
-    try {
-      let count: number;
-      do count = Number((await this.#run({ fsyncUnlock: 1 }, UNLOCK_TIMEOUT))['lockCount']);
-      while (count > 0 && !held);
-    } catch (error) {
-      if (codeOf(error) !== NOT_LOCKED) throw error;
-    }
-  }
-
-  async #run(command: Document, timeoutMS: Millis): Promise<Document> {
-    const config = this.#options.config();
-    if (config === null) throw new Error('the member has no configuration');
-    const client = openClient(endpointOf(config), internalLogin(config));
-    return client
-      .db('admin')
-      .command(command, { timeoutMS })
-      .finally(() => dropClient(client));
+    await this.#client.unlock(held ? 'one' : 'all');
+    this.#client.close();
   }
 }

@@ -6,6 +6,9 @@ import { dropClient, endpointOf, internalLogin, openClient } from '../database/m
 
 const TIMEOUT: Millis = 10 * SECOND;
 const FLUSH_TIMEOUT: Millis = 10 * MINUTE;
+const QUICK_FLUSH: Millis = 20;
+/** A flush that took more than this share of the previous one is the last. */
+const FLUSH_GAIN = 0.8;
 
 export interface Position {
   readonly ts: Timestamp;
@@ -60,6 +63,17 @@ export class SnapshotServer {
   /** Writes the cache to the data files. */
   flush(): Promise<unknown> {
     return this.#run('', 'admin', { fsync: 1 }, FLUSH_TIMEOUT);
+  }
+
+  /** `fsyncLock` writes the cache too. Each flush leaves it only the changes that were made during that flush. */
+  async flushUntilQuick(): Promise<void> {
+    for (let previous = Number.POSITIVE_INFINITY; ; ) {
+      const began = performance.now();
+      await this.flush();
+      const took = performance.now() - began;
+      if (took < QUICK_FLUSH || took > FLUSH_GAIN * previous) return;
+      previous = took;
+    }
   }
 
   async versions(): Promise<{ readonly mongodbVersion: string; readonly fcv: string }> {

@@ -1,12 +1,17 @@
 /**
- * Takes a snapshot. A first pass stores the files of the running member. The second, under `fsyncLock`, reads only the
- * files that have changed and uploads only their changed parts.
+ * Takes a snapshot. On a volume with reflinks, the files are cloned under `fsyncLock`, and restic reads the clone afterwards.
+ * Otherwise a first pass stores the files of the running member, and the second, under the lock, those that have changed.
  */
 
-import { readdir, realpath, stat, utimes } from 'node:fs/promises';
-import { join } from 'node:path';
+import { realpath } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { REPOSITORY, type Restic, type ResticMessage, runRestic } from '../../backup/restic/cli.ts';
+import {
+  REPOSITORY,
+  type Restic,
+  type ResticMessage,
+  type ResticRun,
+  runRestic,
+} from '../../backup/restic/cli.ts';
 import { readSnapshotMetadata, snapshotBackup, writeSnapshotMetadata } from '../../backup/restic/metadata.ts';
 import { forget, hasFailed, repairRepository, runUnlocked } from '../../backup/restic/repository.ts';
 import { WRONG_PASSWORD } from '../../backup/restic/stored.ts';
@@ -17,6 +22,7 @@ import { type Bytes, formatBytes, formatDuration, MINUTE, type Millis, SECOND } 
 import type { DatabaseSettings } from '../../protocol/databaseSettings.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import {
+  type MethodFields,
   SNAPSHOT_LOCK_LIMIT,
   type SnapshotJob,
   type SnapshotMetadata,
@@ -26,39 +32,39 @@ import { bounded, systemClock } from '../../system/clock.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import { removeRecordFile, writeRecordFile } from '../databaseSettings/snapshot.ts';
 import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
-import { LockWatch, needOf, primaryIn } from './lockWatch.ts';
+import { CloneFailure } from './clone.ts';
+import { exclusionOptions, markChanged } from './files.ts';
+import { startUnlockGuard } from './guardProcess.ts';
+import { needOf, primaryIn } from './lockWatch.ts';
 import { type Position, SnapshotServer } from './server.ts';
+import { type Locked, type LockOptions, underLock, unlock } from './underLock.ts';
 
 const POLL: Millis = 100;
-const WATCH_INTERVAL: Millis = 500;
+const RETRY: Millis = 500;
 /** Rollouts and repairs wait for a running backup, so it must not wait long for its maintenance lock. */
 const PERMISSION_LIMIT: Millis = 3 * MINUTE;
 const REPLICATION_LIMIT: Millis = 5 * MINUTE;
 /** restic retries a failed upload for 15 minutes, which is too long for a locked member. */
 const STALL_LIMIT: Millis = 2 * MINUTE;
 /** Above the longest wait for the lock of the repository. */
-const FIRST_PASS_STALL_LIMIT: Millis = 45 * MINUTE;
-const SILENCE_LIMIT: Millis = 15 * SECOND;
+const UNLOCKED_STALL_LIMIT: Millis = 45 * MINUTE;
 const STORAGE_LIMIT: Millis = MINUTE;
 const CLEANUP_LIMIT: Millis = 20 * SECOND;
 /** The coarsest modification time of a file system. */
 const TIME_RESOLUTION: Millis = SECOND;
 
 export const FIRST_PASS = 'first-pass';
-/** They change under the lock, and mongod does not need them. */
-const EXCLUDED = [
-  'diagnostic.data',
-  '_tmp',
-  'mongod.lock',
-  'journal/WiredTigerPreplog.*',
-  'journal/WiredTigerTmplog.*',
-];
 
 interface Pass {
   readonly id: string;
   readonly addedBytes: Bytes;
   readonly restoredBytes: Bytes;
 }
+
+/** Runs restic with these arguments and the files to store. */
+type Backup = (args: readonly string[], run: ResticRun) => Promise<unknown>;
+
+type Copy = Pass & Locked & MethodFields & { readonly settings: DatabaseSettings | undefined };
 
 export async function takeSnapshot(context: JobContext, job: SnapshotJob): Promise<JobResult> {
   const cancelled = new AbortController();
@@ -82,7 +88,6 @@ class Snapshot {
   readonly #signal: AbortSignal;
   readonly #server = new SnapshotServer(() => this.#config);
   #progress: SnapshotProgress = { stage: 'copying', doneBytes: 0, totalBytes: 0 };
-  #progressAt: Millis = 0;
   /** The restic snapshots to forget in the end. */
   #leftovers: { readonly restic: Restic; readonly tags: readonly string[] } | null = null;
 
@@ -107,20 +112,9 @@ class Snapshot {
     // The files that the flush wrote must look older than the first pass.
     await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
     this.#leftovers = { restic, tags: [name] };
-    const first = await this.#firstPass(restic, path);
-    const settings = await this.#recordSettings(path);
-    await this.#catchUp(PERMISSION_LIMIT);
-    this.#report('waiting for a maintenance lock', { stage: 'awaitingLock' });
-    await this.#until(
-      `no maintenance lock was granted within ${formatDuration(PERMISSION_LIMIT)}`,
-      PERMISSION_LIMIT,
-      async () => this.#context.entry().mayLock === true,
-    );
-    const { second, lastWrite, ...locked } = await this.#underLock(restic, path, first.id);
-    await this.#confirm(lastWrite);
+    const { lastWrite, settings, ...copy } = await this.#copy(restic, path);
     const metadata: SnapshotMetadata = {
-      ...second,
-      ...locked,
+      ...copy,
       name,
       path,
       lastWrite: { seconds: lastWrite.ts.t, increment: lastWrite.ts.i, term: lastWrite.t },
@@ -128,7 +122,6 @@ class Snapshot {
       member: this.#config.member,
       source,
       ...(settings && { settings }),
-      addedBytes: first.addedBytes + second.addedBytes,
       startedAt: request.startedAt,
       finishedAt: Date.now(),
     };
@@ -138,13 +131,14 @@ class Snapshot {
     if (this.#job.part === undefined)
       await this.#withFiles((files) => writeSnapshotMetadata(files, metadata));
     // Its lag is expected only while the job runs.
-    await this.#catchUp(REPLICATION_LIMIT).catch(() => {});
+    if (copy.method === 'twoPass') await this.#catchUp(REPLICATION_LIMIT).catch(() => {});
     return metadata;
   }
 
   /** Best effort: deleting the Backup removes whatever remains. */
   async cleanUp(): Promise<void> {
     this.#server.close();
+    await this.#member.clone.discard().catch(() => {});
     await removeRecordFile(this.#member.dataPath()).catch(() => {});
     // restic would lock the repository against the other parts.
     if (this.#leftovers === null || this.#job.part === 'later') return;
@@ -162,7 +156,8 @@ class Snapshot {
   /** The previous agent stopped during this job. */
   async #recover(restic: Restic): Promise<SnapshotMetadata> {
     const { name } = this.#job;
-    await this.#unlock();
+    await unlock(this.#member);
+    this.#reportUnlocked();
     const metadata = await this.#withFiles((files) => readSnapshotMetadata(files, name));
     this.#leftovers = { restic, tags: metadata === null ? [name] : [name, FIRST_PASS] };
     if (metadata === null) throw new Error('the agent restarted during the snapshot');
@@ -196,26 +191,89 @@ class Snapshot {
     });
   }
 
-  async #firstPass(restic: Restic, path: string): Promise<Pass> {
+  async #copy(restic: Restic, path: string): Promise<Copy> {
+    let obstacle = await this.#member.clone.obstacle();
+    try {
+      if (obstacle === null) return await this.#copyClone(restic, path);
+    } catch (error) {
+      if (!(error instanceof CloneFailure)) throw error;
+      obstacle = error.message;
+      await this.#member.clone.discard();
+    }
+    if (this.#job.stallLimit !== undefined && (await this.#stallsWrites()))
+      throw new Error(`${obstacle}; two passes would stall writes for too long`);
+    return { ...(await this.#copyInTwoPasses(restic, path)), method: 'twoPass', methodReason: obstacle };
+  }
+
+  async #copyClone(restic: Restic, path: string): Promise<Copy> {
+    const { clone } = this.#member;
+    const { interrupts, stallLimit } = this.#job;
+    const settings = await this.#recordSettings(path);
+    const guard = await startUnlockGuard(this.#config);
+    const ended = new AbortController();
+    try {
+      await clone.prepare();
+      await this.#awaitPermission('reflink');
+      await this.#server.flushUntilQuick();
+      const signal = AbortSignal.any([this.#signal, clone.watchSpace(ended.signal)]);
+      const bound = { guard, limit: stallLimit ?? SNAPSHOT_LOCK_LIMIT, stalls: stallLimit !== undefined };
+      const [size, locked] = await this.#underLock({ signal, interrupts, bound }, (lockSignal) =>
+        clone.create(path, lockSignal),
+      );
+      // The entry could leave the oplog while restic reads.
+      await this.#confirm(locked.lastWrite, signal);
+      const pass = await this.#unlockedPass('copying the clone', signal, (args, run) =>
+        // restic stores a relative path as it is given.
+        runUnlocked(restic, [...args, '--force', `.${path}`], { ...run, cwd: clone.root }),
+      );
+      if (pass.restoredBytes !== size) throw new CloneFailure('the clone changed while restic read it');
+      return { ...pass, ...locked, settings, method: 'reflink' };
+    } finally {
+      ended.abort();
+      guard.stop();
+      await clone.discard();
+    }
+  }
+
+  async #copyInTwoPasses(restic: Restic, path: string): Promise<Copy> {
     const began = Date.now();
-    const stalled = new AbortController();
-    this.#progressAt = performance.now();
-    const timer = setInterval(() => {
-      if (performance.now() - this.#progressAt > FIRST_PASS_STALL_LIMIT)
-        stalled.abort(
-          new Error(`the storage accepted no data for ${formatDuration(FIRST_PASS_STALL_LIMIT)}`),
-        );
-    }, MINUTE);
-    const pass = await this.#pass(path, 'copying the files', async (args, onMessage) => {
-      // mongod may delete files meanwhile.
-      await runUnlocked(restic, [...args, '--force', `--tag=${FIRST_PASS}`], {
-        ...this.#waitingRun,
-        signal: AbortSignal.any([this.#signal, stalled.signal]),
-        onMessage,
-      }).catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error));
-    }).finally(() => clearInterval(timer));
+    const files = [path, ...exclusionOptions(path)];
+    const first = await this.#unlockedPass('copying the files', this.#signal, (args, run) =>
+      runUnlocked(restic, [...args, ...files, '--force', `--tag=${FIRST_PASS}`], run)
+        // mongod may delete files meanwhile.
+        .catch((error: unknown) => hasFailed(error, 'incomplete') || Promise.reject(error)),
+    );
     await markChanged(path, began - TIME_RESOLUTION);
-    return pass;
+    const settings = await this.#recordSettings(path);
+    await this.#awaitPermission('twoPass');
+    const [second, locked] = await this.#underLock(
+      { signal: this.#signal, interrupts: this.#job.interrupts },
+      (signal) =>
+        this.#pass('copying the changes under fsyncLock', signal, STALL_LIMIT, (args, run) => {
+          // A stalled restic takes a while to stop.
+          run.signal.addEventListener('abort', () => void this.#member.lock.release());
+          return runRestic(restic, [...args, ...files, `--parent=${first.id}`], run);
+        }),
+    );
+    await this.#confirm(locked.lastWrite, this.#signal);
+    return { ...second, ...locked, settings, addedBytes: first.addedBytes + second.addedBytes };
+  }
+
+  async #stallsWrites(): Promise<boolean> {
+    return needOf(await this.#server.status(), await this.#server.voters(), false) !== null;
+  }
+
+  /** A permission is for one lock. */
+  async #awaitPermission(method: NonNullable<SnapshotProgress['method']>): Promise<void> {
+    await this.#catchUp(PERMISSION_LIMIT);
+    this.#context.save({ mayLock: false });
+    this.#report('waiting for a maintenance lock', { stage: 'awaitingLock', method });
+    await this.#until(
+      `no maintenance lock was granted within ${formatDuration(PERMISSION_LIMIT)}`,
+      PERMISSION_LIMIT,
+      async () => this.#context.entry().mayLock === true,
+    );
+    this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
   }
 
   /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
@@ -244,109 +302,61 @@ class Snapshot {
     });
   }
 
-  async #underLock(
-    restic: Restic,
-    path: string,
-    parent: string,
-  ): Promise<
-    Pick<SnapshotMetadata, 'mongodbVersion' | 'fcv' | 'lockedMillis'> & { second: Pass; lastWrite: Position }
-  > {
-    const server = this.#server;
-    const { interrupts } = this.#job;
-    await this.#member.redirectSecondaries();
-    const status = await server.status();
-    const need = needOf(status, await server.voters(), interrupts);
-    if (need !== null) throw new Error(`not locked: ${need}`);
-    this.#signal.throwIfAborted();
-    this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
-    const ended = new AbortController();
-    const signal = AbortSignal.any([this.#signal, ended.signal]);
-    const began = performance.now();
-    try {
-      await this.#member.lock.acquire(primaryIn(status)?.self === true);
-      // restic takes a while to stop, and the member must not wait for that.
-      signal.addEventListener('abort', () => void this.#member.lock.release());
-      const lastWrite = await server.lastWrite();
-      const versions = await server.versions();
-      void this.#watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
-        ended.abort(new Error(`given up: ${reason}`)),
-      );
-      const second = await this.#pass(path, 'copying the changes under fsyncLock', (args, onMessage) =>
-        runRestic(restic, [...args, `--parent=${parent}`], { signal, onMessage }),
-      );
-      if (!(await server.isLocked()) || !(await server.lastWrite()).ts.equals(lastWrite.ts))
-        throw new Error('given up: the member restarted, or was unlocked');
-      return { ...versions, second, lastWrite, lockedMillis: Math.round(performance.now() - began) };
-    } finally {
-      ended.abort();
-      await this.#unlock();
-    }
+  #underLock<T>(options: LockOptions, work: (signal: AbortSignal) => Promise<T>): Promise<[T, Locked]> {
+    return underLock(this.#member, this.#server, options, work).finally(() => this.#reportUnlocked());
   }
 
-  /** Returns why the lock must end. */
-  async #watch(watch: LockWatch, signal: AbortSignal): Promise<string> {
-    const began = performance.now();
-    let answeredAt = began;
-    this.#progressAt = began;
-    while (!signal.aborted) {
-      try {
-        const reason = await watch.check();
-        if (reason !== null) return reason;
-        answeredAt = performance.now();
-      } catch (error) {
-        if (performance.now() - answeredAt > SILENCE_LIMIT)
-          return `the replica set cannot be observed: ${asBelayError(error).message}`;
-      }
-      if (performance.now() - this.#progressAt > STALL_LIMIT)
-        return `the storage accepted no data for ${formatDuration(STALL_LIMIT)}`;
-      if (performance.now() - began > SNAPSHOT_LOCK_LIMIT)
-        return `the member was locked for ${formatDuration(SNAPSHOT_LOCK_LIMIT)}`;
-      await sleep(WATCH_INTERVAL);
-    }
-    return 'stopped';
-  }
-
-  async #unlock(): Promise<void> {
-    await bounded(systemClock, this.#member.lock.release(), SILENCE_LIMIT).catch(() => {});
+  #reportUnlocked(): void {
     if (!this.#member.lock.pending) this.#report('the member is unlocked', { stage: 'confirming' });
   }
 
   /** An entry that is in the oplog after the commit point has passed it can never be rolled back. */
-  async #confirm(lastWrite: Position): Promise<void> {
+  async #confirm(lastWrite: Position, signal: AbortSignal): Promise<void> {
     let present = false;
     this.#report('waiting until the last write is majority-committed');
-    await this.#until('the last write was not majority-committed', REPLICATION_LIMIT, async () => {
-      const committed = (await this.#server.status()).optimes.readConcernMajorityOpTime;
-      if (committed === undefined || committed.ts.lessThan(lastWrite.ts)) return false;
-      present = await this.#server.hasEntry(lastWrite);
-      return true;
-    });
+    await this.#until(
+      'the last write was not majority-committed',
+      REPLICATION_LIMIT,
+      async () => {
+        const committed = (await this.#server.status()).optimes.readConcernMajorityOpTime;
+        if (committed === undefined || committed.ts.lessThan(lastWrite.ts)) return false;
+        present = await this.#server.hasEntry(lastWrite);
+        return true;
+      },
+      signal,
+    );
     if (!present) throw new Error('the last write in the snapshot was rolled back');
   }
 
-  async #pass(
-    path: string,
-    activity: string,
-    run: (args: readonly string[], onMessage: (message: ResticMessage) => void) => Promise<unknown>,
-  ): Promise<Pass> {
-    let summary: ResticMessage = {};
-    const pattern = path.replace(/[\\*?[]/g, '\\$&');
-    const excluded = EXCLUDED.map((name) => `--exclude=${pattern}/${name}`);
-    this.#report(activity);
-    await run(
-      ['backup', path, `--tag=${this.#job.name}`, `--host=${this.#config.member}`, ...excluded],
-      (message) => {
-        if (message['message_type'] === 'summary') summary = message;
-        const doneBytes = Number(message['bytes_done'] ?? message['total_bytes_processed'] ?? 0);
-        const totalBytes = Math.max(doneBytes, Number(message['total_bytes'] ?? 0));
-        if (doneBytes === 0 || doneBytes === this.#progress.doneBytes) return;
-        this.#progressAt = performance.now();
-        this.#report(`${activity}: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`, {
-          doneBytes,
-          totalBytes,
-        });
-      },
+  #unlockedPass(activity: string, signal: AbortSignal, backup: Backup): Promise<Pass> {
+    return this.#pass(activity, signal, UNLOCKED_STALL_LIMIT, (args, run) =>
+      backup(args, { ...this.#waitingRun, ...run }),
     );
+  }
+
+  async #pass(activity: string, signal: AbortSignal, stallLimit: Millis, backup: Backup): Promise<Pass> {
+    let summary: ResticMessage = {};
+    const stalled = new AbortController();
+    const timer = setTimeout(
+      () => stalled.abort(new Error(`the storage accepted no data for ${formatDuration(stallLimit)}`)),
+      stallLimit,
+    );
+    const onMessage = (message: ResticMessage): void => {
+      if (message['message_type'] === 'summary') summary = message;
+      const doneBytes = Number(message['bytes_done'] ?? message['total_bytes_processed'] ?? 0);
+      const totalBytes = Math.max(doneBytes, Number(message['total_bytes'] ?? 0));
+      if (doneBytes === 0 || doneBytes === this.#progress.doneBytes) return;
+      timer.refresh();
+      this.#report(`${activity}: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`, {
+        doneBytes,
+        totalBytes,
+      });
+    };
+    this.#report(activity);
+    await backup(['backup', `--tag=${this.#job.name}`, `--host=${this.#config.member}`], {
+      signal: AbortSignal.any([signal, stalled.signal]),
+      onMessage,
+    }).finally(() => clearTimeout(timer));
     const { snapshot_id: id, data_added_packed: added, total_bytes_processed: restored } = summary;
     if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
     return { id, addedBytes: Number(added), restoredBytes: Number(restored) };
@@ -359,13 +369,19 @@ class Snapshot {
   }
 
   /** An error counts as not yet. */
-  async #until(failure: string, limit: Millis, reached: () => Promise<boolean>): Promise<void> {
+  async #until(
+    failure: string,
+    limit: Millis,
+    reached: () => Promise<boolean>,
+    signal = this.#signal,
+  ): Promise<void> {
     const deadline = performance.now() + limit;
     for (;;) {
       const result = await reached().catch(asBelayError);
       if (result === true) return;
       if (performance.now() > deadline) throw new Error(result ? `${failure}: ${result.message}` : failure);
-      await sleep(result ? WATCH_INTERVAL : POLL, undefined, { signal: this.#signal });
+      await sleep(result ? RETRY : POLL);
+      signal.throwIfAborted();
     }
   }
 
@@ -378,18 +394,4 @@ class Snapshot {
     this.#progress = { ...this.#progress, ...change };
     this.#context.progress(message, this.#progress);
   }
-}
-
-/** A write just after restic has read a file can leave its times unchanged. A new ctime makes restic read it again. */
-async function markChanged(path: string, since: Millis): Promise<void> {
-  for (const entry of (await readdir(path, { withFileTypes: true }).catch(ignoreMissing)) ?? []) {
-    const file = join(path, entry.name);
-    if (entry.isDirectory()) await markChanged(file, since);
-    const info = entry.isFile() ? await stat(file).catch(ignoreMissing) : undefined;
-    if (info && info.mtimeMs >= since) await utimes(file, info.atime, new Date()).catch(ignoreMissing);
-  }
-}
-
-function ignoreMissing(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error;
 }

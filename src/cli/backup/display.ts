@@ -147,7 +147,17 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
     ['Size', shown(status.sizeBytes, formatBytes)],
     ['Full size', shown(snapshot?.restoredBytes, formatBytes)],
     ['Member', parts.map((part) => part.member).join(', ') || undefined],
-    ['Under lock', shown(snapshot?.lockedMillis, formatDuration)],
+    [
+      'Method',
+      shown(snapshot?.method, (method) => [method, snapshot?.methodReason].filter(Boolean).join(': ')),
+    ],
+    [
+      'Under lock',
+      shown(
+        snapshot?.lockedMillis,
+        (time) => formatDuration(time) + (snapshot?.stalledWrites ? '; majority writes waited' : ''),
+      ),
+    ],
     ['Version', status.mongodbVersion],
     ['FCV', status.featureCompatibilityVersion],
     ['Replica sets', status.replicaSets?.join(', ')],
@@ -189,6 +199,10 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
         ] as const,
     ),
     ['PITR', backup.pitr],
+    [
+      'Write stall',
+      shown(backup.maxWriteStall, (limit) => `up to ${limit}, if writes need a snapshot's member`),
+    ],
     ...restorable.map(
       (each): Pair => [
         'Restorable',

@@ -83,6 +83,7 @@ export function holdOf(entry: Entry): { readonly holder: string; readonly why: s
 export const isSameRequest = (entry: Entry, request: LockRequest): boolean =>
   entry.priority === request.priority &&
   entry.mode === request.mode &&
+  entry.stallsWrites === request.stallsWrites &&
   entry.pending.every(({ action }) => action.scope.kind === 'node' && action.scope.node === request.node);
 
 const requestOf = (
@@ -95,6 +96,7 @@ const requestOf = (
   description: `${request.holder}: ${request.why}`,
   mode: request.mode,
   priority: request.priority,
+  ...(request.stallsWrites && { stallsWrites: true }),
   partial: true,
   actions: [
     {

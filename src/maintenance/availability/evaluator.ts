@@ -38,6 +38,7 @@ export type RequestOptions = Pick<
   | 'duration'
   | 'ignoreTenants'
   | 'stepDown'
+  | 'stallsWrites'
   | 'compat'
   | 'held'
 >;
@@ -345,6 +346,7 @@ export class Evaluator {
       ignoreTenants: request.ignoreTenants,
       locksPriority: this.#options.locksPriority,
       stepDown: request.stepDown === true,
+      stallsWrites: request.stallsWrites === true,
       compat: this.#compatOf(request),
       taken: this.#taken,
       ownNodes: new Set(),

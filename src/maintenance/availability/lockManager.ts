@@ -214,6 +214,7 @@ export class LockManager {
       ignoreTenants: input.ignoreTenants ?? false,
       evict: input.evict ?? false,
       ...(input.stepDown === true ? { stepDown: true } : {}),
+      ...(input.stallsWrites && { stallsWrites: true }),
       ...(input.compat === true ? { compat: true } : {}),
       createdAt: now,
       refreshedAt: now,

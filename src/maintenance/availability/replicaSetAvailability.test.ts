@@ -283,6 +283,24 @@ test('C3.2 S13 Belay’s own locks and users’ locks block each other', () => {
   });
 });
 
+test('a lock that only stalls writes is granted while the replica set commits them', () => {
+  const admit = (letters: string, stalls = true): string => {
+    const spec = set('a', letters);
+    const nodes = spec.nodes.map((node, i) => (i === 0 ? { ...node, role: 'PRIMARY' } : node));
+    const limits = [
+      { kind: 'database', name: 'a', nodes: nodes.map(({ key }) => key), nodesLimit: 1, percentLimit: 0 },
+    ] as const;
+    const manager = new LockManager(new Fleet({ ...spec, nodes, limits }));
+    return admitMember(
+      manager,
+      { ...member('a/1', 'a-1'), mode: 'weak', ...(stalls && { stallsWrites: true }) },
+      0,
+    ).kind;
+  };
+  expect(['uud', 'uua', 'uuudd'].map((letters) => admit(letters))).toEqual(['granted', 'granted', 'granted']);
+  expect([admit('uud', false), admit('duu'), admit('uuadd')]).toEqual(['refused', 'refused', 'refused']);
+});
+
 test('C3.1 C3.2 priorities apply between Belay’s steps and users’ tasks', () => {
   const manager = new LockManager(new Fleet(set('a', 'uuu')));
   ask(manager, ['h2']);

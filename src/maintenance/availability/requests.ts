@@ -17,6 +17,7 @@ export interface RequestInput {
   readonly ignoreTenants?: boolean;
   readonly evict?: boolean;
   readonly stepDown?: boolean;
+  readonly stallsWrites?: true;
   readonly compat?: boolean;
   readonly actions: readonly { readonly action: Action; readonly at: readonly [number, number] }[];
   /** Queue the actions that cannot be granted now. */

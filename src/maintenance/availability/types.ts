@@ -153,6 +153,8 @@ export interface Entry {
   readonly evict: boolean;
   /** Primaries step down before their locks are granted, if another member is electable. */
   readonly stepDown?: boolean;
+  /** As in `LockRequest`. A user's task never has it. */
+  readonly stallsWrites?: true;
   /** Match YDB CMS behaviour for this entry. */
   readonly compat?: boolean;
   readonly createdAt: Millis;

@@ -189,6 +189,17 @@ const snapshotFields = {
   restoredBytes: z.number().describe('Size of the files once they are restored.'),
   addedBytes: z.number().describe('Bytes that the snapshot added to the storage.'),
   lockedMillis: z.number().describe('Time for which the member was under fsyncLock, in milliseconds.'),
+  method: z
+    .enum(['reflink', 'twoPass'])
+    .optional()
+    .describe(
+      'reflink: the member was locked only while its files were cloned. twoPass: it was locked while restic read the changed files.',
+    ),
+  methodReason: z.string().optional().describe('Why the method is not reflink.'),
+  stalledWrites: z
+    .boolean()
+    .optional()
+    .describe('Majority writes needed the member, and waited while it was locked.'),
 };
 
 const backupStatus = z.strictObject({
@@ -255,7 +266,7 @@ const backupStatus = z.strictObject({
         )
         .optional()
         .describe(
-          'For a sharded cluster: the config servers and each shard. The sizes above are then totals, and lockedMillis is the longest.',
+          'For a sharded cluster: the config servers and each shard. The sizes above are then totals, lockedMillis is the longest, and method is reflink only if it is so for all.',
         ),
     })
     .optional()

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DAY, SECOND } from '../../base/units.ts';
+import { DAY, MINUTE, SECOND } from '../../base/units.ts';
 import {
   cidrText,
   cronText,
@@ -116,7 +116,7 @@ export const maintenanceSchema = z.strictObject({
     .enum(['Never', 'Allowed'])
     .default('Never')
     .describe(
-      'Allowed permits maintenance that temporarily leaves the database without a majority. Required to restart a single-member database.',
+      'Allowed permits maintenance that temporarily leaves the database without a majority. Required to restart a single-member database. Also lets a snapshot stall writes; see backup.maxWriteStall.',
     ),
 });
 export type Maintenance = DeepReadonly<z.output<typeof maintenanceSchema>>;
@@ -152,6 +152,11 @@ export const backupSchema = z.strictObject({
   drill: drillPolicySchema
     .optional()
     .describe('Scheduled restore drills, and the defaults of belay backup drill.'),
+  maxWriteStall: durationWithin({ least: SECOND, most: MINUTE, text: 'must be from 1s to 1m' })
+    .optional()
+    .describe(
+      'Let a snapshot stall writes for at most this long, from 1s to 1m, when they need the member that it locks, for example while another is down. Needs data volumes with reflinks, such as XFS. If omitted, 10s with maintenance.interruption Allowed, and otherwise no stall.',
+    ),
 });
 export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;
 

@@ -177,6 +177,12 @@ const backupSummarySchema = z.strictObject({
     })
     .optional()
     .describe('The newest snapshot that can be restored.'),
+  maxWriteStall: z
+    .string()
+    .optional()
+    .describe(
+      'How long a snapshot may stall writes that need its member. Absent if the spec sets no such limit.',
+    ),
   restorable: z
     .array(
       z.strictObject({

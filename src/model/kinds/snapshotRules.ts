@@ -1,5 +1,15 @@
 /** What a snapshot requires of its database and its storage. */
+import { type Millis, SECOND } from '../../base/units.ts';
+import { parseDuration } from '../quantity.ts';
 import { seriesOf } from '../series.ts';
+
+const DEFAULT_WRITE_STALL: Millis = 10 * SECOND;
+
+/** How long the lock for a clone may stall writes; null if the spec does not accept that. */
+export function writeStallLimit(maxWriteStall: string | undefined, interruption: boolean): Millis | null {
+  const limit = parseDuration(maxWriteStall ?? '');
+  return limit.ok ? limit.value : interruption ? DEFAULT_WRITE_STALL : null;
+}
 
 export const notEncryptedText = (storage: string, what: string): string =>
   `the password of BackupStorage ${storage} encrypts only snapshots, and not ${what}`;

@@ -71,7 +71,7 @@ type Cluster = Subject<Desired, State, 'MongoDB'>;
 export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => void): MongoDBProvider {
   const askOf: MongoDBProvider['askOf'] = (
     { uid, namespace, name },
-    { member, why, mode, priority, duration },
+    { member, why, mode, priority, duration, stallsWrites },
   ) => ({
     id: `${uid}/${member}`,
     node: memberKey(namespace, member),
@@ -80,6 +80,7 @@ export function mongodbProvider(deps: MongoDBDeps, seen: (cluster: Cluster) => v
     priority: lockPriority(priority, deps.maintenancePriority ?? ENGINE_PRIORITY),
     mode,
     duration: duration ?? LOCK_DURATION,
+    ...(stallsWrites && { stallsWrites }),
   });
   return {
     kind: 'MongoDB',

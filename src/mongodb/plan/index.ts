@@ -45,7 +45,7 @@ export {
 } from './preview/preview.ts';
 export { type DesiredSource, desiredFrom } from './spec/desired.ts';
 export { clusterOfGroup, groupNames, type NamedSpec, nameClash } from './spec/nameClash.ts';
-export { fieldChangeWarnings, fieldWarnings } from './spec/warnings.ts';
+export { fieldChangeWarnings, fieldWarnings, writeStallWarnings } from './spec/warnings.ts';
 export { eventsFor } from './status/events.ts';
 export { operationStatus } from './status/operationStatus.ts';
 export { knownStatus, type StatusInput, status } from './status/status.ts';

@@ -23,7 +23,7 @@ import {
   DRILL_FINALIZER,
   USER_FINALIZER,
 } from '../../mongodb/effects/core/names.ts';
-import { fieldChangeWarnings, fieldWarnings } from '../../mongodb/plan/index.ts';
+import { fieldChangeWarnings, fieldWarnings, writeStallWarnings } from '../../mongodb/plan/index.ts';
 import { annotationsOf } from './annotations.ts';
 import { memoryProblems } from './memory.ts';
 import { secretProblems } from './secretDocuments.ts';
@@ -115,7 +115,7 @@ export function admit(
 
 function warningsFor(spec: MongoDBSpec, current: StoredObject<'MongoDB'> | null): readonly Warning[] {
   const changes = current === null ? [] : fieldChangeWarnings(current.spec, spec);
-  return [...fieldWarnings(spec), ...changes];
+  return [...fieldWarnings(spec), ...changes, ...writeStallWarnings(current?.spec ?? null, spec)];
 }
 
 /** Checks beyond the schema: supported features and times. */

@@ -18,8 +18,10 @@ function snapshotNeed(document: unknown, storage: BackupStorage | undefined): st
     return 'a storage with a password, which you set on the Backups tab';
   const sharded = textAt(document, 'spec', 'type') === 'ShardedCluster';
   const sizes = sharded ? ['mongodsPerShardCount', 'configServerCount'] : ['members'];
+  // A second member makes a bounded stall possible.
+  const enough = textAt(document, 'spec', 'backup', 'maxWriteStall') === undefined ? 3 : 2;
   const stalls =
-    sizes.some((field) => (numberAt(document, 'spec', field) ?? 1) < 3) &&
+    sizes.some((field) => (numberAt(document, 'spec', field) ?? 1) < enough) &&
     !listAt(document, 'spec', 'memberConfig').some((member) => numberAt(member, 'votes') === 0);
   return stalls && textAt(document, 'spec', 'maintenance', 'interruption') !== 'Allowed'
     ? 'three members, or Allow downtime below'
@@ -36,7 +38,8 @@ export function snapshotAdvice(document: unknown, storage: BackupStorage | undef
 
 type Snapshot = NonNullable<NonNullable<Backup['status']>['snapshot']>;
 
-export function snapshotCost({ addedBytes, parts, member, lockedMillis }: Snapshot): string {
+export function snapshotCost({ addedBytes, parts, member, lockedMillis, ...how }: Snapshot): string {
+  const notes = `${how.method === 'reflink' ? ' (reflink)' : ''}${how.stalledWrites ? '; majority writes waited' : ''}`;
   const locked = parts ? `${parts.length} members were locked for up to` : `${member} was locked for`;
-  return `${formatBytes(addedBytes)} added; ${locked} ${formatDuration(lockedMillis)}`;
+  return `${formatBytes(addedBytes)} added; ${locked} ${formatDuration(lockedMillis)}${notes}`;
 }

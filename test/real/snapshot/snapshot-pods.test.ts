@@ -1,7 +1,8 @@
-/** Snapshot restores of three members in pods, without Kubernetes. The tests build on each other. */
+/** Snapshot restores of three members in pods, without Kubernetes, and on XFS if possible. The tests build on each other. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Secret } from '../../../src/base/secret.ts';
+import { GIB } from '../../../src/base/units.ts';
 import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
 import { namedSecret, systemPasswordSecret } from '../../../src/mongodb/effects/core/names.ts';
 import { documentOf } from '../../support/backups.ts';
@@ -11,11 +12,13 @@ import { MONGODB_8 } from '../../support/mongodb.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { PodSite, type TestPod } from '../../support/pods.ts';
 import { ENCRYPTION, PASSWORD } from '../../support/snapshots.ts';
+import { canMountXfs, XfsDisk } from '../../support/xfs.ts';
 
 const WAIT = { timeout: 200_000, interval: 200 };
 const HOSTS = ['127.0.0.24', '127.0.0.25', '127.0.0.26'];
 const mongodbResourceRef = { name: 'orders' };
 const site = new PodSite();
+let disk: XfsDisk | null = null;
 let project: string;
 let pods: readonly TestPod[];
 
@@ -59,6 +62,7 @@ async function restore(name: string): Promise<void> {
 }
 
 beforeAll(async () => {
+  if (canMountXfs) disk = new XfsDisk(site.directory, 16 * GIB);
   site.backupEnvironment = await pbmEnvironment();
   await site.start();
   project = await site.addProject('orders');
@@ -80,12 +84,17 @@ beforeAll(async () => {
   });
   await startPods();
 });
-afterAll(() => site.close());
+afterAll(async () => {
+  await Promise.all(pods.map((pod) => pod.stop()));
+  disk?.unmount();
+  await site.close();
+});
 
 test('all pods are seeded from the snapshot', async () => {
   await mark('a');
   await create('Backup', 'first', { mongodbResourceRef, type: 'snapshot' });
   await until('Backup', 'first', { state: 'Succeeded' });
+  if (disk !== null) await until('Backup', 'first', { snapshot: { method: 'reflink' } });
   expect(await mark('b')).toEqual(['a', 'b']);
   await restore('back');
   expect(await mark('c')).toEqual(['a', 'c']);

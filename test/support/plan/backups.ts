@@ -25,6 +25,7 @@ import type {
   DesiredBackup,
   ObservedStorage,
 } from '../../../src/mongodb/plan/protection/backup/types.ts';
+import type { VolumeFacts } from '../../../src/protocol/facts.ts';
 import type { Feature } from '../../../src/protocol/features.ts';
 import type { PbmFacts, PbmInventory, PbmRequest } from '../../../src/protocol/pbm.ts';
 import { desired, host, observed, running, seen } from './fixtures.ts';
@@ -52,6 +53,8 @@ export class BackupFixture {
   observed: Partial<Observed> = {};
   /** By member name, what differs in its report of PBM. */
   pbm: Record<string, Partial<PbmFacts>> = {};
+  /** What every member reports about its volume. */
+  volume: VolumeFacts | null = null;
   waitingTask: string | null = null;
   inventory: PbmInventory = {
     storage: '/main',
@@ -114,6 +117,7 @@ export class BackupFixture {
         facts: member.facts && {
           ...member.facts,
           features: FEATURES,
+          ...(this.volume && { volume: this.volume }),
           ...(!member.name.includes('-mongos-') && { pbm }),
         },
       };

@@ -23,6 +23,8 @@ export interface CheckContext {
   readonly locksPriority: boolean;
   /** Primaries step down before their locks are granted. */
   readonly stepDown: boolean;
+  /** As in `LockRequest`. */
+  readonly stallsWrites: boolean;
   readonly compat: Compat;
   /** The tentatively locked VDisks of each storage group. */
   readonly taken: VDiskCounter;

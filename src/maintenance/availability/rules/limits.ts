@@ -50,10 +50,10 @@ export function checkNodeFree(context: CheckContext, n: number): Refusal | null 
   ]);
 }
 
-/** Checks the node's limits. Locking a node that is already down changes no count. */
+/** Checks the node's limits. Locking a node that is already down, or that keeps running, changes no count. */
 export function checkLimits(context: CheckContext, n: number, kinds = NODE_LIMITS): Refusal | null {
   const { fleet } = context;
-  if (context.mode === 'force' || fleet.state(n) === 'down') return null;
+  if (context.mode === 'force' || context.stallsWrites || fleet.state(n) === 'down') return null;
   for (const kind of kinds) {
     if (kind === 'tenant' && context.ignoreTenants) continue;
     for (const set of fleet.limitSetsOf(n)) {

@@ -3,6 +3,7 @@ import type { Millis } from '../../../base/units.ts';
 import {
   type Availability,
   checkAvailability,
+  commitsWrites,
   fullyHealthy,
   isVoter,
   type ReplicaSetModel,
@@ -58,6 +59,8 @@ export function checkMembers(context: CheckContext, requested: readonly number[]
   const set = fleet.setOf(nodes[0] ?? -1);
   if (set === undefined || context.mode === 'force') return null;
   const stop: Stop = { context, set, nodes, keys: keysOf(fleet, nodes), model: modelOf(fleet, set) };
+  if (context.stallsWrites && commitsWrites(stop.model) && nodes.every((n) => fleet.isAvailable(n)))
+    return checkConfigServers(stop) ?? checkBackup(stop);
   const rest = checkAvailability(stop.model, stop.keys);
   if (set.spec.interruption && isUnavoidable(stop, 'WouldLoseMajority'))
     // The spec accepts the outage, but not the risk to the last of several copies.

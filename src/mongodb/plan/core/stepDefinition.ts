@@ -95,6 +95,8 @@ export interface Disruption {
   readonly priority?: number;
   /** When the lock expires. The default suits a restart. */
   readonly duration?: Millis;
+  /** As in `LockRequest`. */
+  readonly stallsWrites?: true;
 }
 
 /** A step as `belay plan` shows it. */

@@ -6,6 +6,7 @@ import { NO_IMPACT } from '../core/stepDefinition.ts';
 import type { Desired } from '../core/types.ts';
 import { goalSteps } from '../protection/backup/goals.ts';
 import { BASE_ATTEMPTS, needsBase } from '../protection/backup/schedules.ts';
+import { plannedStall, prefersSnapshots } from '../protection/backup/snapshots.ts';
 import { backupState } from '../protection/backup/state.ts';
 import type { DetailedPreview, PreviewStep } from './preview.ts';
 
@@ -49,7 +50,8 @@ function policySteps(input: PlannerInput): readonly Draft[] {
     add('pbmJob', `configure PBM for BackupStorage ${storage}`);
   if (needsBase(input)) {
     if ((base?.attempts ?? 0) >= BASE_ATTEMPTS) return steps;
-    add('createBackup', 'take a base backup');
+    const stall = prefersSnapshots(input) ? plannedStall(input, storage) : null;
+    add('createBackup', `take a base backup${stall === null ? '' : `; ${stall}`}`);
   }
   if (pitr !== (oplog?.enabled ?? false)) add('pbmJob', `${pitr ? 'start' : 'stop'} saving the oplog`);
   return steps;

@@ -1,6 +1,8 @@
 /** Warnings about fields of a MongoDB spec that are accepted but have no effect, or only part of it. */
 
+import { formatDuration } from '../../../base/units.ts';
 import type { MongoDBSpec, Warning } from '../../../model/index.ts';
+import { writeStallLimit } from '../../../model/kinds/snapshotRules.ts';
 import { capabilitiesOf } from '../../../model/platforms.ts';
 import { DEFAULT_VOLUME_SIZE } from '../../../model/specRevision.ts';
 import { stable } from '../core/configInputs.ts';
@@ -31,6 +33,30 @@ export function fieldChangeWarnings(before: MongoDBSpec, after: MongoDBSpec): re
       'a user created outside Belay whose password was set while SCRAM-SHA-1 was off cannot use it yet; change that password after the members have restarted',
     ),
   ];
+}
+
+/** States a stall of writes that this change of the spec permits. */
+export function writeStallWarnings(before: MongoDBSpec | null, after: MongoDBSpec): readonly Warning[] {
+  const warning = writeStallWarning(after);
+  return warning === null || stable(warning) === stable(before && writeStallWarning(before)) ? [] : [warning];
+}
+
+function writeStallWarning(spec: MongoDBSpec): Warning | null {
+  const { enabled, maxWriteStall, schedules = [] } = spec.backup ?? {};
+  const limit = writeStallLimit(maxWriteStall, spec.maintenance.interruption === 'Allowed');
+  if (enabled !== true || limit === null) return null;
+  const message = `lets a snapshot stall writes for up to ${formatDuration(limit)} when they need its member, as while another is down; this requires volumes with reflinks`;
+  if (maxWriteStall !== undefined) return { path: 'spec.backup.maxWriteStall', message };
+  const members =
+    spec.type === 'ShardedCluster'
+      ? spec.mongodsPerShardCount
+      : spec.type === 'ReplicaSet'
+        ? spec.members
+        : 1;
+  // In a smaller replica set, the setting permits a stall of any length.
+  return members >= 3 && schedules.some(({ type }) => type === 'snapshot')
+    ? { path: 'spec.maintenance.interruption', message }
+    : null;
 }
 
 const usesHostDisk = (spec: MongoDBSpec): boolean => capabilitiesOf(spec).volumesOnHostDisk === true;

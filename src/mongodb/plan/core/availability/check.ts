@@ -68,6 +68,11 @@ export function checkAvailability(set: ReplicaSetModel, stopping: readonly strin
   return later.problem === null ? current : later;
 }
 
+/** The replica set has a primary that acknowledges majority writes, whatever the default write concern is. */
+export const commitsWrites = (set: ReplicaSetModel): boolean =>
+  set.members.some(({ primary, healthy }) => primary && healthy) &&
+  checkAvailability({ ...set, writeConcern: 'majority' }).problem === null;
+
 /** The replica set without its temporary faults. Waiting does not solve a problem that remains in it. */
 export const fullyHealthy = (set: ReplicaSetModel): ReplicaSetModel => ({
   ...set,

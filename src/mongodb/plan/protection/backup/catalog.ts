@@ -3,7 +3,7 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { BackupStorage } from '../../../../model/index.ts';
 import type { PbmBackup } from '../../../../protocol/pbm.ts';
-import type { SnapshotMetadata, SnapshotPart } from '../../../../protocol/snapshot.ts';
+import { methodFieldsOf, type SnapshotMetadata, type SnapshotPart } from '../../../../protocol/snapshot.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { inventoryOf } from './goals.ts';
 import { policyOf } from './policy.ts';
@@ -53,27 +53,19 @@ export function withChecks(
 }
 
 function snapshotStatus(metadata: SnapshotMetadata): NonNullable<BackupStatus['snapshot']> {
-  const files = ({
-    id,
-    path,
-    member,
-    restoredBytes,
-    addedBytes,
-    lockedMillis,
-  }: SnapshotMetadata | SnapshotPart) => ({
-    id,
-    path,
-    member,
-    restoredBytes,
-    addedBytes,
-    lockedMillis,
-  });
+  const files = (copy: SnapshotMetadata | SnapshotPart) => {
+    const { id, path, member, restoredBytes, addedBytes, lockedMillis } = copy;
+    return { id, path, member, restoredBytes, addedBytes, lockedMillis, ...methodFieldsOf(copy) };
+  };
   const parts = metadata.cluster?.parts.map((part) => ({
     replicaSet: part.replicaSet,
     ...files(part),
     oplogId: part.oplogId,
   }));
-  return { ...files(metadata), ...(parts && { parts }) };
+  if (parts === undefined) return files(metadata);
+  const slowest = parts.find(({ method }) => method !== 'reflink') ?? parts[0];
+  const stalledWrites = parts.some((part) => part.stalledWrites);
+  return { ...files(metadata), ...methodFieldsOf({ ...slowest, stalledWrites }), parts };
 }
 
 export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({

@@ -2,7 +2,7 @@
  * The jobs of a sharded cluster's snapshot: one copies a config server, then one for each shard runs at the same time, and
  * the last completes the snapshot on that config server.
  */
-import type { SnapshotMetadata, SnapshotPart } from '../../../../protocol/snapshot.ts';
+import { methodFieldsOf, type SnapshotMetadata, type SnapshotPart } from '../../../../protocol/snapshot.ts';
 import type { RunningJob } from './types.ts';
 
 /** The job copies one replica set, so its success is not that of the Backup. */
@@ -28,6 +28,7 @@ export function withPartTaken(job: RunningJob, metadata: SnapshotMetadata): Runn
     restoredBytes,
     addedBytes,
     lockedMillis,
+    ...methodFieldsOf(metadata),
   };
   const taken = [...task.cluster.taken, part].sort((a, b) => (a.shardIndex ?? -1) - (b.shardIndex ?? -1));
   return { ...job, task: { ...task, cluster: { ...task.cluster, taken } } };

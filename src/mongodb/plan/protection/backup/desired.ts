@@ -12,8 +12,17 @@ export const keepsBackups = (
 
 export function desiredBackup({ backup }: MongoDBSpec): { readonly backup?: DesiredBackup } {
   if (backup?.enabled !== true) return {};
-  const { storage, schedules, compression, pitr } = backup;
+  const { storage, schedules, compression, pitr, maxWriteStall } = backup;
   const span = parseDuration(pitr.oplogSpan);
   const oplogSpan = span.ok ? span.value : 10 * MINUTE;
-  return { backup: { storage, schedules, compression, pitr: pitr.enabled, oplogSpan } };
+  return {
+    backup: {
+      storage,
+      schedules,
+      compression,
+      pitr: pitr.enabled,
+      oplogSpan,
+      ...(maxWriteStall && { maxWriteStall }),
+    },
+  };
 }

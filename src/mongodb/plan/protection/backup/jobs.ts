@@ -10,7 +10,7 @@ import type { State } from '../../core/types.ts';
 import { foundInStorage, succeededStatus, timeText } from './catalog.ts';
 import { isPart, withPartTaken, withShardsStarted } from './clusterSnapshot.ts';
 import { inventoryOf } from './goals.ts';
-import { lockObstacle } from './snapshots.ts';
+import { requestedLock } from './snapshotLock.ts';
 import { backupState, FAILED_JOB, taskTarget, withBackup, withUsedStorage } from './state.ts';
 import type { BackupStatus, BackupTask, RunningJob } from './types.ts';
 
@@ -33,12 +33,6 @@ export function reportOf(input: PlannerInput, job: RunningJob): JobReport | unde
   );
 }
 
-/** Why the member of a snapshot may not be locked now. */
-function lockWait(input: PlannerInput, { via }: RunningJob): string | null {
-  const view = input.all.find(({ member }) => member.name === via);
-  return view === undefined ? `${via} was removed` : lockObstacle(input, view);
-}
-
 /** The job as it is now, and its result if it has ended. */
 function follow(
   input: PlannerInput,
@@ -55,7 +49,7 @@ function follow(
     ...(report?.name === undefined || known.task.kind !== 'backup' ? {} : { pbmName: report.name }),
     ...(known.locked && report?.progress?.stage === 'confirming' && { locked: false }),
     ...(report?.progress && {
-      lockWait: report.progress.stage === 'awaitingLock' ? lockWait(input, known) : null,
+      lockWait: report.progress.stage === 'awaitingLock' ? requestedLock(input, known).obstacle : null,
     }),
     silentSince: silent?.since ?? null,
   };

@@ -26,6 +26,7 @@ import {
 } from './queue.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
+import { requestedLock } from './snapshotLock.ts';
 import { isSnapshot, snapshotTask } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
@@ -112,8 +113,10 @@ function jobSteps(input: PlannerInput, job: RunningJob): readonly BackupStep[] {
       return job.cancelSent ? [] : [{ kind: 'cancelBackup', via, requestId }];
   }
   const report = reportOf(input, job);
-  if (report?.progress?.stage === 'awaitingLock' && !job.lockWait)
-    return [{ kind: 'lockSnapshot', member: via, requestId, resend: job.locked === true }];
+  if (report?.progress?.stage === 'awaitingLock' && !job.lockWait) {
+    const stalls = requestedLock(input, job).stall === 'bounded' && ({ stallsWrites: true } as const);
+    return [{ kind: 'lockSnapshot', member: via, requestId, resend: job.locked === true, ...stalls }];
+  }
   const lost = report === undefined && Math.abs(input.now - job.startedAt) >= RESEND_AFTER;
   return lost ? [{ kind: 'pbmJob', via, requestId, task, resend: true }] : [];
 }

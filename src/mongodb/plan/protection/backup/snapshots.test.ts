@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
-import { MINUTE } from '../../../../base/units.ts';
+import { GIB, MINUTE } from '../../../../base/units.ts';
 import type { SnapshotProgress } from '../../../../protocol/snapshot.ts';
 import type { DesiredMember } from '../../core/types.ts';
 import { cancelStep, disruptionsOf, guard, startStep, underWay } from '../../steps.ts';
@@ -9,7 +9,7 @@ import { withoutBackupSteps } from './plan.ts';
 import { oplogPruning } from './retention.ts';
 import { snapshotRefusal } from './snapshots.ts';
 import { withBackup } from './state.ts';
-import { backupCondition, backupStatuses, backupWarnings } from './status.ts';
+import { backupCondition, backupStatuses, backupSummary, backupWarnings } from './status.ts';
 import type { BackupStatus, DesiredBackup } from './types.ts';
 
 const SNAPSHOT = { type: 'snapshot' } as const;
@@ -34,8 +34,12 @@ function disconnect(f: BackupFixture, index: number): void {
   f.observed = { members: f.scene().observed.members.map((m, i) => ({ ...m, connected: i !== index })) };
 }
 
-function report(f: BackupFixture, stage: SnapshotProgress['stage']): void {
-  const progress = { stage, doneBytes: 1, totalBytes: 2 };
+function report(
+  f: BackupFixture,
+  stage: SnapshotProgress['stage'],
+  method?: SnapshotProgress['method'],
+): void {
+  const progress = { stage, ...(method && { method }), doneBytes: 1, totalBytes: 2 };
   const id = f.state.backup?.job?.requestId ?? '';
   f.requests = [{ id, state: 'running', startedAt: f.now, message: stage, progress }];
 }
@@ -83,9 +87,8 @@ describe('the member', () => {
     expect(statusOf(delayed, 's')?.message).toContain('is delayed');
   });
 
-  test('is never one that majority writes need, even if interruptions are allowed', () => {
+  test('is not one that majority writes need', () => {
     const f = new BackupFixture();
-    f.desired = { ...f.desired, interruption: true };
     disconnect(f, 2);
     expect(started(f).state.backup?.job).toBeNull();
     expect(statusOf(f, 's')?.message).toContain(`writes would stall without ${nameOf(f, 1)}`);
@@ -126,6 +129,73 @@ describe('the member', () => {
     const desired = { ...scene.desired, members: scene.desired.members.slice(1) };
     expect(snapshotRefusal({ ...scene, desired }, 'main')?.message).toContain('interruption: Allowed');
     expect(snapshotRefusal({ ...scene, desired: { ...desired, interruption: true } }, 'main')).toBeNull();
+  });
+
+  test('of two voters may have a bounded stall, but not the only member', () => {
+    const scene = new BackupFixture({ maxWriteStall: '3s' }).scene();
+    const refusal = (count: number) =>
+      snapshotRefusal(
+        { ...scene, desired: { ...scene.desired, members: scene.desired.members.slice(-count) } },
+        'main',
+      );
+    expect(refusal(2)).toBeNull();
+    expect(refusal(1)?.message).toContain('cannot be kept on the only member');
+  });
+});
+
+describe('with a member down', () => {
+  const XFS = { id: 'v', totalBytes: 80 * GIB, freeBytes: 12 * GIB, usedBytes: 10 * GIB, reflinks: true };
+
+  function degraded(policy: Partial<DesiredBackup>, volume = {}, interruption = false): BackupFixture {
+    const f = new BackupFixture(policy);
+    f.desired = { ...f.desired, interruption };
+    f.volume = { ...XFS, ...volume };
+    disconnect(f, 2);
+    return started(f);
+  }
+
+  test.each([
+    [{ maxWriteStall: '3s' }, false, 3000, '3s'],
+    [{ maxWriteStall: '3s' }, true, 3000, '3s'],
+    [{}, true, 10_000, '10s'],
+  ])(
+    '%o and interruption %s permit a bounded stall, and the status says so',
+    (policy, allowed, stallLimit, text) => {
+      const f = degraded(policy, {}, allowed);
+      expect(f.state.backup?.job?.task).toMatchObject({
+        snapshot: { member: nameOf(f, 1), interrupts: false, stallLimit },
+      });
+      expect(backupSummary(f.scene(), f.plan()).backup?.maxWriteStall).toBe(text);
+      expect(backupWarnings(f.scene())).toContainEqual(expect.stringContaining('writes stall for up to'));
+    },
+  );
+
+  test.each([
+    [{}, true],
+    [{ reflinks: false }, false],
+    [{ reflinks: undefined }, false],
+    [{ freeBytes: 10.5 * GIB }, false],
+  ])('the setting is advised only if it helps: volume %o', (volume, helps) => {
+    const waiting = degraded({}, volume);
+    expect(waiting.state.backup?.job).toBeNull();
+    expect(statusOf(waiting, 's')?.message?.includes('maxWriteStall')).toBe(helps);
+    expect(degraded({ maxWriteStall: '3s' }, volume).state.backup?.job !== null).toBe(helps);
+  });
+
+  test('only a clone gets the lock, and only while the spec still accepts its limit', () => {
+    const f = degraded({ maxWriteStall: '3s' });
+    const ask = (method: SnapshotProgress['method']) => {
+      report(f, 'awaitingLock', method);
+      disconnect(f, 2);
+      return f.steps().flatMap((step) => disruptionsOf(step, f.state, f.scene().observed, f.desired));
+    };
+    expect(ask('twoPass')).toEqual([]);
+    expect(ask('reflink')).toMatchObject([{ member: nameOf(f, 1), mode: 'weak', stallsWrites: true }]);
+    f.desired = {
+      ...f.desired,
+      backup: { ...(f.desired.backup ?? expect.unreachable()), maxWriteStall: '1s' },
+    };
+    expect(ask('reflink')).toEqual([]);
   });
 });
 

@@ -1,17 +1,17 @@
-/** Chooses the member of a snapshot, and decides when it may be locked. */
+/** Chooses the member of a snapshot. */
 
-import { formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
+import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
 import { noPasswordText, shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { lacks } from '../../../../protocol/features.ts';
-import { checkAvailability, fullyHealthy } from '../../core/availability/check.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
-import { configRowOf, isHealthy, type MemberView, primaryOf, replicaSetOf } from '../../core/interpret.ts';
+import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { componentOf } from '../../core/topology.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { mountObstacle } from './mounts.ts';
+import { plannedLock, stallLimitOf } from './snapshotLock.ts';
 import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
 
 /** A member that is only restarting is back within this time. */
@@ -36,6 +36,13 @@ function seriesRefusal({ desired, state }: PlannerInput): string | null {
   return metadata ? `${metadata}; raise it, or use type logical` : null;
 }
 
+/** A replica set whose writes need every member. */
+export const alwaysStalling = (input: PlannerInput, most = 2): ReplicaSetState | undefined =>
+  setsToCopy(input).find((set) => {
+    const members = componentOf(input.desired, set)?.members ?? [];
+    return members.length > 0 && members.length <= most && members.every(({ votes }) => votes > 0);
+  });
+
 /** Why no snapshot can be taken to this storage until a spec changes. */
 export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
   const { desired } = input;
@@ -43,11 +50,13 @@ export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle 
   const series = desired.sharded && seriesRefusal(input);
   if (series !== null) return refusal(series);
   if (storageOf(input, storage)?.encrypted === false) return refusal(noPasswordText(storage));
-  const stalling = setsToCopy(input).find((set) => {
-    const members = componentOf(desired, set)?.members ?? [];
-    return members.length > 0 && members.length <= 2 && members.every(({ votes }) => votes > 0);
-  });
-  return stalling === undefined || desired.interruption
+  const stalling = alwaysStalling(input);
+  const alone = alwaysStalling(input, 1);
+  if (alone !== undefined && desired.backup?.maxWriteStall !== undefined)
+    return refusal(
+      `spec.backup.maxWriteStall cannot be kept on the only member of ${alone.name}; remove it and set spec.maintenance.interruption: Allowed, or add members`,
+    );
+  return stalling === undefined || stallLimitOf(desired) !== null
     ? null
     : refusal(
         `writes to ${desired.sharded === null ? desired.name : stalling.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`,
@@ -63,25 +72,10 @@ export function outdatedAgent({ observed, desired, all }: PlannerInput): Obstacl
     : { reason: 'AgentUnsupported', message: `the agent on ${host} cannot take snapshots; upgrade it` };
 }
 
-/** Why the member cannot be locked now; null if it can. */
-export function lockObstacle(input: PlannerInput, view: MemberView): string | null {
-  const [{ desired }, all] = [input, viewsOfSet(input, view.member.replicaSet)];
-  const { name, stage } = view.member;
-  const row = configRowOf(view, all);
-  if (stage !== 'active' || row === null || !isHealthy(view, all)) return `${name} is not healthy`;
-  if (row.secondaryDelaySecs || row.buildIndexes === false) return `${name} is delayed or has no indexes`;
-  if (view.database?.replication?.fsyncLocked) return `${name} is under fsyncLock`;
-  const set = replicaSetOf(view, all);
-  const { problem, writeProblem, copies } = checkAvailability(set, [name]);
-  const unavoidable = checkAvailability(fullyHealthy(set), [name]).problem;
-  if (primaryOf(all) === view && unavoidable !== 'WouldLoseMajority') return `${name} is the primary`;
-  if (problem === null) return null;
-  const accepted =
-    desired.interruption && problem === unavoidable && (copies > 0 || set.members.length === 1);
-  return accepted ? null : `writes would stall without ${name}${writeProblem ? `: ${writeProblem}` : ''}`;
-}
-
-/** The files of two members have little in common, so within a class the member of the last snapshot comes first. */
+/**
+ * Members that writes do not need come first. The files of two members have little in common, so within a class the member
+ * of the last snapshot comes first.
+ */
 function candidates(input: PlannerInput, storage: string, set: string): readonly MemberView[] {
   const all = viewsOfSet(input, set);
   const used = storedBackups(input).flatMap(({ status }) =>
@@ -94,8 +88,10 @@ function candidates(input: PlannerInput, storage: string, set: string): readonly
     return primaryOf(all) === view ? 2 : row?.hidden || row?.votes === 0 ? 0 : 1;
   };
   const priorityOf = (view: MemberView): number => configRowOf(view, all)?.priority ?? 0;
+  const stalls = (view: MemberView): number => Number(plannedLock(input, view).stall !== undefined);
   return all.toSorted(
     (a, b) =>
+      stalls(a) - stalls(b) ||
       classOf(a) - classOf(b) ||
       used.lastIndexOf(b.member.name) - used.lastIndexOf(a.member.name) ||
       priorityOf(a) - priorityOf(b),
@@ -103,7 +99,7 @@ function candidates(input: PlannerInput, storage: string, set: string): readonly
 }
 
 const memberObstacle = (input: PlannerInput, view: MemberView, storage: string): string | null =>
-  lockObstacle(input, view) ??
+  plannedLock(input, view).obstacle ??
   mountObstacle(input, storage, [view])?.message ??
   (view.facts?.pbm === undefined ? `${view.member.name} is starting` : null);
 
@@ -112,7 +108,40 @@ export function snapshotWait(input: PlannerInput, storage: string): string | nul
   const obstacle = snapshotRefusal(input, storage) ?? outdatedAgent(input);
   if (obstacle !== null) return obstacle.message;
   const waits = setsToCopy(input).map(({ name }) => memberWait(input, storage, name));
-  return waits.find((reason) => reason !== null) ?? null;
+  const wait = waits.find((reason) => reason !== null);
+  if (wait === undefined) return null;
+  const advice = stallAdvice(input, storage);
+  return `${advice === null ? wait : `${advice}; now ${wait}`}; a logical backup needs no lock`;
+}
+
+const chosenMember = (input: PlannerInput, storage: string, set: string): MemberView | undefined =>
+  candidates(input, storage, set).find((view) => memberObstacle(input, view, storage) === null);
+
+/** The change of `maxWriteStall` with which a waiting snapshot would start; null if there is none. */
+export function stallAdvice(input: PlannerInput, storage: string): string | null {
+  const { desired } = input;
+  if (desired.backup === undefined) return null;
+  const { maxWriteStall, ...rest } = desired.backup;
+  const backup = maxWriteStall === undefined ? { ...rest, maxWriteStall: '10s' } : rest;
+  const changed = { ...input, desired: { ...desired, backup } };
+  if ((snapshotRefusal(changed, storage) ?? outdatedAgent(changed)) !== null) return null;
+  if (!setsToCopy(input).every(({ name }) => chosenMember(changed, storage, name))) return null;
+  return maxWriteStall === undefined
+    ? 'set spec.backup.maxWriteStall, such as 10s, to accept a short stall of writes'
+    : 'remove spec.backup.maxWriteStall to accept a longer stall of writes';
+}
+
+/** The bounded stall that a snapshot would cause now; null if it would cause none. */
+export function plannedStall(input: PlannerInput, storage: string): string | null {
+  const limit = stallLimitOf(input.desired);
+  if (limit === null) return null;
+  const members = setsToCopy(input).flatMap(({ name }) => {
+    const view = chosenMember(input, storage, name);
+    return view && plannedLock(input, view).stall === 'bounded' ? view.member.name : [];
+  });
+  return members.length === 0
+    ? null
+    : `writes stall for up to ${formatDuration(limit)}, because they need ${members.join(', ')}`;
 }
 
 function memberWait(input: PlannerInput, storage: string, set: string): string | null {
@@ -127,7 +156,7 @@ function memberWait(input: PlannerInput, storage: string, set: string): string |
     reasons.set(key, known === undefined ? reason : `${known}, also ${name}`);
   }
   const member = input.desired.sharded === null ? 'member' : `member of ${set}`;
-  return `no ${member} can be locked (${[...reasons.values()].join('; ')}); a logical backup needs no lock`;
+  return `no ${member} can be locked (${[...reasons.values()].join('; ')})`;
 }
 
 const snapshotName = (uid: string, now: Millis): string =>
@@ -150,12 +179,13 @@ export function snapshotTask(
 }
 
 function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetState): SnapshotTask | null {
-  const { desired, all } = input;
+  const { desired } = input;
   const storage = storageNameOf(input, backup);
-  const view = candidates(input, storage, set.name).find(
-    (one) => memberObstacle(input, one, storage) === null,
-  );
+  const view = chosenMember(input, storage, set.name);
   if (view === undefined) return null;
+  const interrupts = plannedLock(input, view).stall === 'unbounded';
+  // Another member can fail at any time, so the limit also applies while writes do not need this one.
+  const stallLimit = interrupts ? null : stallLimitOf(desired);
   const last = storedBackups(input).findLast((one) => isSnapshot(one) && one.status.storage === storage);
   return {
     name: snapshotName(backup.uid, backup.createdAt),
@@ -166,7 +196,8 @@ function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetS
       type: desired.type,
       fileLayout: fileLayoutOf(componentOf(desired, set)?.mongodConfig),
     },
-    interrupts: checkAvailability(replicaSetOf(view, all), [view.member.name]).writeProblem !== null,
+    interrupts,
+    ...(stallLimit !== null && { stallLimit }),
     readData: last?.status.problem !== undefined,
   };
 }

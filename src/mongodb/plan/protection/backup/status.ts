@@ -1,8 +1,8 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
-import { formatMoment } from '../../../../base/units.ts';
+import { formatMoment, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
-import { manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedy.ts';
 import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import { brief } from '../../core/brief.ts';
 import type { Plan } from '../../core/decisions.ts';
@@ -30,13 +30,17 @@ import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
+import { stallLimitOf } from './snapshotLock.ts';
 import {
+  alwaysStalling,
   isSnapshot,
   outdatedAgent,
+  plannedStall,
   prefersSnapshots,
   SNAPSHOT_PATIENCE,
   snapshotRefusal,
   snapshotWait,
+  stallAdvice,
 } from './snapshots.ts';
 import { backupState, isBackupAction } from './state.ts';
 import type { BackupRequest, BackupStatus, Obstacle } from './types.ts';
@@ -128,6 +132,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
   const last = goodBackups(input).at(-1);
   const snapshot = goodBackups(input).findLast(isSnapshot)?.status.snapshot;
   const members = snapshotMembers(input.state);
+  const stallLimit = input.desired.backup?.maxWriteStall ?? impliedStallLimit(input);
   return {
     backup: {
       ...(running === null ? {} : { running }),
@@ -139,6 +144,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(snapshot && {
         lastSnapshot: { addedBytes: snapshot.addedBytes, lockedMillis: snapshot.lockedMillis },
       }),
+      ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable: restorableRanges(input),
       pitr: pitrState(input),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped }) => ({
@@ -148,6 +154,12 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       })),
     },
   };
+}
+
+/** `interruption` puts no limit on the stall of a replica set that always needs the member. */
+function impliedStallLimit(input: PlannerInput): string | null {
+  const limit = stallLimitOf(input.desired);
+  return limit === null || alwaysStalling(input) !== undefined ? null : `${limit / SECOND}s`;
 }
 
 function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
@@ -202,8 +214,17 @@ function unreachableStorage(input: PlannerInput): Notice | null {
 
 export const backupWarnings = (input: PlannerInput): readonly StatusWarning[] => [
   ...protectionWarnings(input),
+  ...stallWarnings(input),
   ...encryptionWarnings(input),
 ];
+
+function stallWarnings(input: PlannerInput): readonly StatusWarning[] {
+  const { schedules = [], storage: main = '' } = input.desired.backup ?? {};
+  const next =
+    unfinishedBackups(input).find(isSnapshot)?.spec ?? schedules.find(({ type }) => type === 'snapshot');
+  const stall = next && plannedStall(input, next.storage ?? main);
+  return stall ? [`during a snapshot, ${stall}`] : [];
+}
 
 function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
   const { backup, name, deleting } = input.desired;
@@ -224,14 +245,16 @@ function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; r
 }
 
 function snapshotWarnings(input: PlannerInput): readonly StatusWarning[] {
-  const { name } = stuckSnapshot(input)?.backup ?? {};
-  if (name === undefined) return [];
+  const backup = stuckSnapshot(input)?.backup;
+  if (backup === undefined) return [];
+  const advice = stallAdvice(input, storageNameOf(input, backup));
   return [
-    warning('SnapshotWaiting', `snapshot ${name} cannot start, and its status says why`, {
-      action: 'CreateBackup',
-      backupType: 'logical',
-      description: 'take a logical backup',
-    }),
+    warning(
+      'SnapshotWaiting',
+      `snapshot ${backup.name} cannot start, and its status says why`,
+      ...(advice === null ? [] : [editSpec(advice, 'spec.backup.maxWriteStall')]),
+      { action: 'CreateBackup', backupType: 'logical', description: 'take a logical backup' },
+    ),
   ];
 }
 

@@ -26,7 +26,7 @@ import { policyOf } from './policy.ts';
 import { withRenewal } from './renewal.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
-import { lockObstacle } from './snapshots.ts';
+import { requestedLock } from './snapshotLock.ts';
 import { backupState, taskTarget, withBackup, withSentJob, withUsedStorage } from './state.ts';
 import type { BackupStep } from './types.ts';
 
@@ -80,8 +80,14 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
       locksHeld: (state) => sentJobs(state).flatMap(({ locked, via }) => (locked ? via : [])),
     },
     // The agent unlocks at once if another member fails, so one that is already down need not prevent a snapshot.
-    disruptions: ({ member }) => [
-      { member, why: 'fsyncLock for a snapshot', mode: 'weak', duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE },
+    disruptions: ({ member, stallsWrites }) => [
+      {
+        member,
+        why: 'fsyncLock for a snapshot',
+        mode: 'weak',
+        duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE,
+        ...(stallsWrites && { stallsWrites }),
+      },
     ],
     onIntent: (state, { member }) => withSentJob(state, member, { locked: true }),
     onCancel: withoutUnsentLock,
@@ -135,11 +141,12 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
   },
 };
 
-function guardLock({ member }: StepOf<'lockSnapshot'>, input: GuardInput): Refusal | null {
-  const plannerInput = sceneOf(input);
-  const view = plannerInput.all.find((one) => one.member.name === member);
-  const obstacle = view === undefined ? `${member} was removed` : lockObstacle(plannerInput, view);
-  return obstacle === null ? null : refuse('WouldInterrupt', obstacle);
+function guardLock({ member, stallsWrites }: StepOf<'lockSnapshot'>, input: GuardInput): Refusal | null {
+  const job = sentJobs(input.state).find(({ via }) => via === member);
+  if (job === undefined) return refuse('Stale', `the snapshot of ${member} has ended`);
+  const { obstacle, stall } = requestedLock(sceneOf(input), job);
+  if (obstacle !== null) return refuse('WouldInterrupt', obstacle);
+  return stall === 'bounded' && !stallsWrites ? refuse('Stale', `writes have come to need ${member}`) : null;
 }
 
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {

@@ -14,7 +14,8 @@ export interface UnreportedBackup {
   readonly metadata: PbmBackup;
 }
 
-export interface DesiredBackup extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression'> {
+export interface DesiredBackup
+  extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression' | 'maxWriteStall'> {
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
 }
@@ -127,6 +128,7 @@ export interface SnapshotTask {
   readonly member: string;
   readonly source: SnapshotSource;
   readonly interrupts: boolean;
+  readonly stallLimit?: Millis;
   readonly readData: boolean;
   readonly part?: 'first' | 'later';
 }
@@ -224,6 +226,8 @@ export type BackupStep =
       readonly member: string;
       readonly requestId: string;
       readonly resend: boolean;
+      /** Writes need the member, and wait for at most the job's `stallLimit`. */
+      readonly stallsWrites?: true;
     }
   | { readonly kind: 'cancelBackup'; readonly via: string; readonly requestId: string }
   | {
