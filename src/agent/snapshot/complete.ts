@@ -134,6 +134,11 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
 async function checkCluster({ job: { parts }, collections }: Completion): Promise<void> {
   const copied = parts.flatMap(({ replicaSet, shardIndex }) => (shardIndex === undefined ? [] : replicaSet));
   const shards = await collections.shards();
+  const removed = copied.find((name) => !shards.includes(name));
+  if (removed !== undefined)
+    throw new Inconsistent(
+      `${removed} is no longer a shard of the cluster, and Belay does not support removing one; add it again with addShard`,
+    );
   if (shards.toSorted().join() !== copied.toSorted().join())
     throw new Inconsistent(
       `the cluster has the shards ${shards.join(', ')}, and the snapshot has ${copied.join(', ')}`,

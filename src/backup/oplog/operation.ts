@@ -60,8 +60,6 @@ const COMMANDS: ReadonlySet<string> = new Set([
   'abortTransaction',
 ]);
 
-export const SHARD_ADDED = 'a shard was added';
-
 /** The collection of `config` from which DDL commands resume. */
 export const DDL_COORDINATORS = 'system.sharding_ddl_coordinators';
 /** MongoDB 8.3 resumes these commands too. A copy would then connect to a shard of its source. */
@@ -74,7 +72,7 @@ function ownClusterBreak({ entry, op, db, collection }: Operation): string | nul
   const resharded = (name: string): string =>
     `a collection of ${name} was resharded or moved, which no restore can replay`;
   if (db === 'config' && collection === 'shards')
-    return op === 'i' ? SHARD_ADDED : op === 'd' ? 'a shard was removed' : null;
+    return op === 'i' ? 'a shard was added' : op === 'd' ? 'a shard was removed' : null;
   if (db === 'config' && collection === DDL_COORDINATORS && op === 'i')
     return SHARD_LIST_CHANGES.get(entry.document('o').document('_id').text('operationType')) ?? null;
   if (db === 'config' && collection === 'reshardingOperations' && op === 'i')

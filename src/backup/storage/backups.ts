@@ -10,7 +10,6 @@ import {
   readOplogCheck,
   withChangedChunks,
 } from '../oplog/breaks.ts';
-import { SHARD_ADDED } from '../oplog/operation.ts';
 import { type BackupMetadata, backupOf, rangesOf } from '../pbmMetadata.ts';
 import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
@@ -105,14 +104,19 @@ async function withLastChunks(
   return check;
 }
 
-/** When the shards that the oldest backup lacks had been added. `backups` are newest first. */
+/**
+ * For each shard that earlier backups lack, the time at which their ranges end. That break may have another reason than the
+ * new shard, because a chunk records only its first. `backups` are newest first.
+ */
 function addedShards(backups: readonly PbmBackup[], { breaks }: OplogCheck): ReadonlyMap<string, Millis> {
-  const added = breaks.filter(({ reason }) => reason === SHARD_ADDED).map(({ from }) => from);
+  const ends = breaks.flatMap(({ from, pbmOnly }) => (pbmOnly ? [] : from)).sort((a, b) => a - b);
   return new Map(
     (backups[0]?.replicaSets ?? []).flatMap(({ name }) => {
-      const first = backups.findLast(({ replicaSets }) => replicaSets.some((set) => set.name === name));
-      const at = added.findLast((time) => time <= (first?.startedAt ?? 0));
-      return first === backups.at(-1) || at === undefined ? [] : [[name, at] as const];
+      const index = backups.findLastIndex(({ replicaSets }) => replicaSets.some((set) => set.name === name));
+      const [first, earlier] = backups.slice(index);
+      const at =
+        first && earlier && ends.find((time) => time >= earlier.restoreTo && time <= first.startedAt);
+      return at === undefined ? [] : [[name, at] as const];
     }),
   );
 }
