@@ -134,7 +134,8 @@ const retryLater = (message: string | undefined): Verdict =>
 /** Reviews without side effects. The chart sends only the control plane's pod here: its eviction, and its deletion by a rollout. */
 export async function reviewReadOnly(context: Context, request: Loose): Promise<Verdict> {
   if (textAt(request, 'resource', 'resource') !== 'pods') return reviewResource(context, request);
-  const [risk] = (await context.release?.findRisks()) ?? [];
+  const { release } = context;
+  const [risk] = (await release?.findRisks().catch(() => release.risks)) ?? [];
   if (risk !== undefined || request['subResource'] !== 'eviction') return retryLater(risk && riskText(risk));
   const pod = await context.client.get(
     'Pod',

@@ -59,7 +59,11 @@ test.runIf(ownCluster())(
     const ready = () => belay.cli('get', 'mongodb', 'orders', '-n', belay.namespace).catch(String);
     await expect.poll(ready, { timeout: 400_000, interval: 3_000 }).toMatch(/orders .* Ready/);
 
+    const back = async () => (await belay.get('restores.belay.dev/back')).status;
+    await until('the undo to be offered', async () => (await back())?.['undoUntil']);
     await run('Restore', 'undo', { undo: 'back' });
+    await until('the undo to be withdrawn', async () => (await back())?.['undoUntil'] === undefined);
+    expect(await back()).toMatchObject({ phase: 'Succeeded' });
     expect(await (await items()).distinct('written')).toEqual(['before', 'later']);
   },
 );

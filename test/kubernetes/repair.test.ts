@@ -195,7 +195,7 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
   });
 
   // It leaves the claims Terminating, so it comes last. claims.test.ts follows the remedies.
-  test('a rollout and an eviction do not complete the deletion of the claims', async () => {
+  test('a rollout, an eviction and a Replace do not complete the deletion of the claims', async () => {
     const pods = () => belay.kubectl('get', 'pods', ...PODS, '-o=jsonpath={.items[*].metadata.uid}');
     const before = await pods();
     await belay.kubectl('delete', 'pvc', ...PODS.map((pod) => `data-${pod}`), '--wait=false');
@@ -205,6 +205,12 @@ describe.skipIf(ownCluster() === undefined)('repairs in pods', () => {
     expect((await belay.phase('mdb/orders', 'Failed')).status?.message).toContain('The rollout is held');
     expect(await belay.evict('orders-1')).toContain('data-orders-1 is being deleted');
     expect(await advised(belay, 'orders', 'KeepVolume')).toContain('kubectl patch pv');
+    await belay.apply(
+      resource('Operation', 'held', { mongodbResourceRef, type: 'Replace', member: 'orders-2' }),
+    );
+    expect((await belay.phase('operation/held', 'Pending')).status?.message).toContain(
+      'is not replaced while',
+    );
     expect(await pods()).toBe(before);
     await write('held');
   });

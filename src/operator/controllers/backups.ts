@@ -4,7 +4,7 @@ import type { BackupStorage } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { goneStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
+import { finishedStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
 import { hashOf } from '../plan/certificates.ts';
 import { idOf, isDeleting, type KubeObject, RESOURCES } from '../plan/objects.ts';
 import { DEFAULT_PROJECT } from '../plan/recoveryResources.ts';
@@ -178,14 +178,14 @@ function mirror(scope: Scope, remote: Loose): Outcome {
   return jobOutcome(remote);
 }
 
-/** A finished Restore keeps its result, but the data for its undo expires or is deleted. */
+/** The data for the undo of a finished Restore expires, or is deleted. */
 async function followKeptData(scope: Scope, ref: ProjectRef): Promise<Outcome> {
   const { resource } = scope;
   const { status = {} } = resource;
   try {
     const project = await reconnect(scope, resource, ref);
     const stored = await project.call('GET', pathOf(resource)).catch(ignoreNotFound);
-    return mirror(scope, stored === undefined ? goneStatus(status) : mapAt(withoutNulls(stored), 'status'));
+    return mirror(scope, finishedStatus(status, stored && mapAt(withoutNulls(stored), 'status')));
   } catch (error) {
     if (status['undoUntil'] !== undefined)
       scope.warnings.push(`undoUntil may be out of date: ${messageOf(error)}`);

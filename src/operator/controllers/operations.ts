@@ -1,10 +1,12 @@
 /** Sends Operation resources to the control plane, and deletes the pod and claim of a member that it has released. */
 import { SECOND } from '../../base/units.ts';
 import { listAt, textAt } from '../../model/paths.ts';
-import { RELEASE_ANNOTATION } from '../plan/claims.ts';
+import { CLAIM_TERMINATING, RELEASE_ANNOTATION, replacementHold } from '../plan/claims.ts';
 import { isDeleting, OWNER_LABEL } from '../plan/objects.ts';
-import type { Outcome } from '../plan/status.ts';
+import { type Outcome, pending } from '../plan/status.ts';
+import { databaseOf } from '../plan/users.ts';
 import { reconcileJob } from './backups.ts';
+import { cachedTerminating } from './risks.ts';
 import type { Scope } from './scope.ts';
 
 /** The member is outside its replica set and its data is discarded, so it needs no clean shutdown. */
@@ -13,10 +15,23 @@ const GRACE_SECONDS = 20;
 const FORCE_AFTER = 10 * SECOND;
 
 export async function reconcileOperation(scope: Scope): Promise<Outcome> {
+  const hold = holdBeforeSubmission(scope);
+  if (hold !== undefined) return pending(CLAIM_TERMINATING, hold);
   const outcome = await reconcileJob(scope);
   const pod = textAt(scope.status, 'releasedPod');
   if (pod === undefined || outcome.phase !== 'Running') return outcome;
   return { ...outcome, message: await deleteReleased(scope, pod) };
+}
+
+function holdBeforeSubmission(scope: Scope): string | undefined {
+  const { spec, status } = scope.resource;
+  if (
+    spec?.['type'] !== 'Replace' ||
+    (status?.['submittedGeneration'] ?? status?.['finishedAt']) !== undefined
+  )
+    return undefined;
+  const database = scope.get('MongoDB', databaseOf(scope.resource));
+  return database && replacementHold(textAt(spec, 'member') ?? '', cachedTerminating(scope, database));
 }
 
 /** Returns what the replacement waits for. */

@@ -18,11 +18,19 @@ export function jobOutcome(status: Loose): Outcome {
   return (state === 'Waiting' || state === 'Deleting' ? pending : failed)(state, message);
 }
 
-/** The status of a finished Restore that the control plane no longer has. */
-export const goneStatus = (status: Loose): Loose => ({
-  state: status['state'],
-  message: withoutUndo(textAt(status, 'message') ?? '', 'the Restore was deleted in the control plane'),
-});
+/** A finished Restore keeps its result, which a recovered control plane may not know. `remote` is absent if it is gone. */
+export function finishedStatus({ state, message = '' }: Loose, remote: Loose | undefined): Loose {
+  if (remote === undefined)
+    return { state, message: withoutUndo(String(message), 'the control plane no longer has this Restore') };
+  const { undoUntil, safetyBackup, warnings, finishedAt } = remote;
+  return {
+    state,
+    message: finishedAt === undefined ? message : remote['message'],
+    undoUntil,
+    safetyBackup,
+    warnings,
+  };
+}
 
 export function storageOutcome(status: Loose): Outcome {
   const condition = listAt(status, 'conditions').find((item) => textAt(item, 'type') === 'Ready');

@@ -120,6 +120,24 @@ export function scaleDownHold(
   return undefined;
 }
 
+/** A Replace discards the member's copy, and relies on those of its running peers. */
+export function replacementHold(
+  member: string,
+  terminating: readonly TerminatingClaim[],
+): string | undefined {
+  const setOf = (pod: string): string => pod.replace(/-\d+$/, '');
+  const isPeer = (pod: KubeObject): boolean =>
+    nameOf(pod) !== member && setOf(nameOf(pod)) === setOf(member) && isReady(pod);
+  const peer = terminating.find(
+    ({ claim, pods, released }) =>
+      !released && pods.some((pod) => isPeer(pod) && nameOf(claim) === `data-${nameOf(pod)}`),
+  );
+  return (
+    peer &&
+    `${member} is not replaced while PersistentVolumeClaim ${nameOf(peer.claim)} is being deleted; see status.remedies of the MongoDB`
+  );
+}
+
 /**
  * A deletion cannot be withdrawn, so the remedy reserves the volume for the next claim of that name. `rolls`: the operator
  * replaces the pod of a released claim.
