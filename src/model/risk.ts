@@ -21,7 +21,12 @@ export type Risk = DeepReadonly<z.output<typeof riskSchema>>;
 
 export function risksOf(annotations: Readonly<Record<string, string>>): readonly Risk[] {
   const stored = annotations[RISKS_ANNOTATION];
-  return stored === undefined ? [] : (risksSchema.safeParse(JSON.parse(stored)).data ?? []);
+  if (stored === undefined) return [];
+  try {
+    return risksSchema.parse(JSON.parse(stored));
+  } catch {
+    return [];
+  }
 }
 
 const PREFIX = 'data is at risk: ';

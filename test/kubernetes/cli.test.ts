@@ -1,6 +1,7 @@
 /** What Belay's CLI does to a database of the operator appears in the resources. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { auditedWrites, ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { paste, resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
@@ -53,7 +54,7 @@ describe.skipIf(ownCluster() === undefined)("the CLI in the control plane's pod"
   });
 
   test('a Restore stops promising an undo when its data expires', async () => {
-    await run('Restore', 'back', { backup: 'first', keepFor: '1m' });
+    await run('Restore', 'back', { backup: 'first', keepFor: '20s' });
     const restore = 'restores.belay.dev/back';
     expect(await field(restore, '.status.undoUntil')).not.toBe('');
     await until('the expiry', async () => (await field(restore, '.status.undoUntil')) === '');
@@ -61,6 +62,17 @@ describe.skipIf(ownCluster() === undefined)("the CLI in the control plane's pod"
       phase: 'Succeeded',
       message: expect.stringContaining('it can no longer be undone'),
     });
+  });
+
+  test('B2.12 polling a finished Backup and Restore writes nothing', async () => {
+    const writes = () =>
+      auditedWrites(`system:serviceaccount:${belay.namespace}:belay-operator`).filter(({ requestURI }) =>
+        /\/(backups|restores)\//.test(requestURI),
+      );
+    const before = writes();
+    await Promise.all(['backups.belay.dev/first', 'restores.belay.dev/back'].map(reconcile));
+    await sleep(6_000);
+    expect(writes()).toEqual(before);
   });
 
   test('a deleted backup is Gone, and leaves the contents of its storage', async () => {

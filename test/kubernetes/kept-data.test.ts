@@ -61,6 +61,7 @@ test.runIf(ownCluster())(
 
     const back = async () => (await belay.get('restores.belay.dev/back')).status;
     await until('the undo to be offered', async () => (await back())?.['undoUntil']);
+    expect(await belay.kubectl('get', 'events', '--field-selector=reason=Gone', '-o=name')).toBe('');
     await run('Restore', 'undo', { undo: 'back' });
     await until('the undo to be withdrawn', async () => (await back())?.['undoUntil'] === undefined);
     expect(await back()).toMatchObject({ phase: 'Succeeded' });

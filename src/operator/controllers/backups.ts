@@ -150,7 +150,11 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   if (kind !== 'Backup' && status['finishedAt'] !== undefined)
     return kind === 'Restore' && saved !== undefined ? followKeptData(scope, saved) : jobOutcome(status);
   const project = await open(scope, saved ?? projectRefOf(publishedDatabase(scope, databaseOf(resource))));
-  let stored = await project.call('GET', pathOf(resource)).catch(ignoreNotFound);
+  let stored = await readJob(project, resource).catch((error: unknown) => {
+    if (kind !== 'Backup' || status['phase'] !== 'Succeeded') throw error;
+    scope.warnings.push(`the status may be out of date: ${messageOf(error)}`);
+    throw new Halt(jobOutcome(status));
+  });
   if (stored === undefined && submitted !== undefined) {
     Object.assign(scope.status, CLEARED, { state: kind === 'Backup' ? 'Missing' : 'Unknown' });
     return failed('Gone', `The ${kind} has expired or was deleted in the control plane`);
@@ -172,6 +176,15 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   return mirror(scope, mapAt(withoutNulls(stored), 'status'));
 }
 
+/** Undefined if the project does not have the job. Fails while a control plane that lost its store lacks the project too. */
+const readJob = (project: Project, resource: KubeObject): Promise<Loose | undefined> =>
+  project.call('GET', pathOf(resource)).catch(async (error: unknown) => {
+    ignoreNotFound(error);
+    await project.call('GET', '');
+    // The project may have been recovered between the two requests.
+    return project.call('GET', pathOf(resource)).catch(ignoreNotFound);
+  });
+
 function mirror(scope: Scope, remote: Loose): Outcome {
   Object.assign(scope.status, CLEARED, remote);
   scope.warnings.push(...listAt(remote, 'warnings').map(String));
@@ -184,7 +197,7 @@ async function followKeptData(scope: Scope, ref: ProjectRef): Promise<Outcome> {
   const { status = {} } = resource;
   try {
     const project = await reconnect(scope, resource, ref);
-    const stored = await project.call('GET', pathOf(resource)).catch(ignoreNotFound);
+    const stored = await readJob(project, resource);
     return mirror(scope, finishedStatus(status, stored && mapAt(withoutNulls(stored), 'status')));
   } catch (error) {
     if (status['undoUntil'] !== undefined)

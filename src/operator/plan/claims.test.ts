@@ -127,12 +127,17 @@ test('a claim that is not replicated holds its pods', () => {
   );
 });
 
-test("with Ops Manager, the StatefulSet's own rollout is stopped", () => {
+test("with Ops Manager, the StatefulSet's own rollout is stopped until the claim is gone", () => {
   const observed = observe(database(), 'D - -', false);
   expect(plan(database(), observed).actions).toMatchObject([
     { object: { spec: { updateStrategy: { type: 'OnDelete' } } } },
   ]);
   expect(holdOf(observed.pods[0]!, observed)?.needsUser).toBe(true);
+  const statefulSets = plan(database(), observed).actions.map(({ object }) => stored(object));
+  expect(plan(database(), { ...observed, statefulSets }).actions).toEqual([]);
+  expect(plan(database(), { ...observed, statefulSets, terminating: [] }).actions).toMatchObject([
+    { object: { spec: { updateStrategy: { type: 'RollingUpdate' } } } },
+  ]);
 });
 
 test.each([

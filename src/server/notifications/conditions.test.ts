@@ -69,6 +69,10 @@ test('a risk that the operator reports is a finding, also for a suspended databa
     ]);
 });
 
+test.each(['{', '[1]'])('the unreadable risks %s are no finding', (risks) =>
+  expect(found(statusWith({}), {}, { 'belay.dev/risks': risks })).toEqual([]),
+);
+
 test('a planned restart is no finding, but a crash during one is', () => {
   expect(found(statusWith({ 1: RESTARTING }))).toEqual([]);
   expect(found(statusOf(situation({ 1: RESTARTING, 2: EXITED }, 5)))).toEqual(['Degraded 0']);
