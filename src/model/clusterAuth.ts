@@ -28,13 +28,12 @@ export const subjectAttributes = (subject = ''): string =>
 export const issuedAttributes = (uid: string): string => `O=Belay,OU=${uid}`;
 
 /**
- * Whether MongoDB may take a certificate with this subject for a member's. From 7.0 on it accepts more than an exact
- * match, such as a second OU, so one common value of each of the members' types counts.
+ * Whether MongoDB may take a certificate with this subject for a member's. 6.0 wants the same attributes, and later
+ * releases accept any subject that includes them.
  */
 export function mayPassAsMember(name: string, attributes: string): boolean {
   const [own, members] = [attributesIn(name), attributesIn(attributes)];
-  const shared = members.filter((part) => own.includes(part)).map(typeOf);
-  return members.length > 0 && members.every((part) => shared.includes(typeOf(part)));
+  return members.length > 0 && members.every((part) => own.includes(part));
 }
 
 /** Why a certificate with `attributes` cannot be a member's beside those with `expected`; null if it can. */
@@ -45,3 +44,6 @@ export function attributeProblem(attributes: string, expected: string, other: st
     ? null
     : `the certificate's subject has ${attributes}, but ${other} has ${expected}; with X.509 between members, O, OU and DC must match`;
 }
+
+export const hasUnit = (attributes: string): boolean =>
+  attributesIn(attributes).some((part) => typeOf(part) === 'OU');

@@ -18,6 +18,14 @@ import { MajorityWriter } from '../../support/writer.ts';
 const SEVERAL_ROLLOUTS = { timeout: 900_000 };
 const env = { BELAY_QUIESCE_MILLIS: '1000' };
 const REPLICA_SET = { type: 'ReplicaSet', members: 3 };
+const SMALL_CLUSTER = {
+  type: 'ShardedCluster',
+  shardCount: 1,
+  mongodsPerShardCount: 1,
+  configServerCount: 1,
+  mongosCount: 1,
+  maintenance: { interruption: 'Allowed' },
+};
 const [X509, KEYFILE] = [internalCluster('X509'), internalCluster('keyFile')];
 
 async function started(starting: Promise<Stack>): Promise<Stack> {
@@ -59,6 +67,24 @@ async function toKeyfile(db: Database): Promise<void> {
   await changeTo(db, KEYFILE, ['sendX509', 'sendKeyFile', undefined]);
   await expectAuthMode(db, 'keyFile');
   expect(await usersOf(db, memberPem(db.stack))).not.toContain('__system');
+}
+
+/** Ends with the contents of the snapshot, after those of the logical backup. No member leaves mode x509. */
+async function backUpAndRestore(db: Database): Promise<void> {
+  await insert(db, 'shop.orders', [1]);
+  await backUp(db, 'logical');
+  await insert(db, 'shop.orders', [2]);
+  await new Backups(db).take('files', { type: 'snapshot' });
+  await insert(db, 'shop.orders', [3]);
+  for (const [backup, ids] of [
+    ['logical', [1]],
+    ['files', [1, 2]],
+  ] as const) {
+    await restore(db, `from-${backup}`, { backup });
+    await expectAuthMode(db, 'x509');
+    expect(await contents(db)).toEqual({ 'shop.orders': ids });
+  }
+  expect((await db.journal()).filter(({ step }) => step === 'reload')).toEqual([]);
 }
 
 const memberPem = (stack: Stack): string =>
@@ -134,20 +160,7 @@ test(
       ...X509,
       backup: { storage: 'disk' },
     });
-    await insert(db, 'shop.orders', [1]);
-    await backUp(db, 'logical');
-    await insert(db, 'shop.orders', [2]);
-    await new Backups(db).take('files', { type: 'snapshot' });
-    await insert(db, 'shop.orders', [3]);
-    for (const [backup, ids] of [
-      ['logical', [1]],
-      ['files', [1, 2]],
-    ] as const) {
-      await restore(db, `from-${backup}`, { backup });
-      await expectAuthMode(db, 'x509');
-      expect(await contents(db)).toEqual({ 'shop.orders': ids });
-    }
-    expect((await db.journal()).filter(({ step }) => step === 'reload')).toEqual([]);
+    await backUpAndRestore(db);
 
     // The member keeps running on the replaced data, with a valid certificate.
     const absent = await db.member({ state: 'SECONDARY' });
@@ -204,12 +217,7 @@ test(
     const [first, second] = await Promise.all([makeCertificate('first'), makeCertificate('second')]);
     await supply(first);
     const db = await Database.create(stack, 'live', {
-      type: 'ShardedCluster',
-      shardCount: 1,
-      mongodsPerShardCount: 1,
-      configServerCount: 1,
-      mongosCount: 1,
-      maintenance: { interruption: 'Allowed' },
+      ...SMALL_CLUSTER,
       ...internalCluster('X509', { tls: { certsSecretPrefix: 'prod' } }),
     });
     const pids = stack.mongods();
@@ -229,5 +237,18 @@ test(
       attributes: 'O=Example, OU=apps',
     });
     expect(await usersOf(db, key + cert)).toEqual(Array(3).fill('refused'));
+  },
+);
+
+test(
+  'B2.14 a sharded cluster restores a snapshot and a logical backup with X.509',
+  SEVERAL_ROLLOUTS,
+  async () => {
+    const db = await Database.create(await started(startWithPassword()), 'wide', {
+      ...SMALL_CLUSTER,
+      ...X509,
+      backup: { storage: 'disk' },
+    });
+    await backUpAndRestore(db);
   },
 );

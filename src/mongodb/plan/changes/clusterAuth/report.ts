@@ -1,4 +1,5 @@
 /** Says why the members do not authenticate to each other as the spec asks. */
+import { hasUnit } from '../../../../model/clusterAuth.ts';
 import { editSpec } from '../../../../model/remedy.ts';
 import { isAdopting } from '../../core/activity/adoption.ts';
 import { clusterAuthModeOf } from '../../core/clusterAuth.ts';
@@ -20,10 +21,22 @@ export const planClusterAuth: Planner = (input) => {
   return verdict(waits.slice(0, 1), false);
 };
 
+function broadAttributes({ observed }: PlannerInput): readonly string[] {
+  const attributes = observed.certificates?.memberAttributes;
+  return attributes === undefined || hasUnit(attributes)
+    ? []
+    : [
+        `${FIELD}: the members' certificates have no OU, so every certificate from their CA with ${attributes} can have full access; give them an OU of their own`,
+      ];
+}
+
 export function clusterAuthWarnings(input: PlannerInput): readonly StatusWarning[] {
   const { state, desired } = input;
   if (clusterAuthModeOf(state) !== 'keyFile')
-    return impostors(input).map(({ message, remedy }) => warning('X509Unavailable', message, remedy));
+    return [
+      ...impostors(input).map(({ message, remedy }) => warning('X509Unavailable', message, remedy)),
+      ...broadAttributes(input),
+    ];
   if (desired.internalCluster === 'deferred')
     return [
       warning(
