@@ -1,4 +1,4 @@
-/** Commands before and after a restore. Afterwards, the keyfile is the only credential that is known to work. */
+/** Commands before and after a restore. Afterwards, the member's own credentials are the only ones known to work. */
 
 import type { Db, Document } from 'mongodb';
 import { publicName, splitNamespace } from '../../backup/oplog/operation.ts';

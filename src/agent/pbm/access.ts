@@ -19,7 +19,7 @@ interface Options {
   readonly storageCaPem: () => string | undefined;
   readonly storagePaths: () => readonly string[] | undefined;
   readonly storageMarkers: () => readonly StorageMarker[] | undefined;
-  /** Logs in to `host:port` with the keyfile. */
+  /** Logs in to `host:port` as a member. */
   readonly connect: (peer: string) => MongoClient;
 }
 

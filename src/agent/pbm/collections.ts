@@ -1,6 +1,6 @@
 /**
  * PBM's control collections on the primary. Reading them needs no process per poll, shows the heartbeats that the CLI
- * hides, and works with the keyfile while a restore replaces the users.
+ * hides, and logs in as a member, which works while a restore replaces the users.
  */
 
 import { type Document, type FindOptions, type MongoClient, type ObjectId, Timestamp } from 'mongodb';

@@ -3,6 +3,7 @@ import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import { CLUSTER_AUTH_MODES } from '../../../model/clusterAuth.ts';
 import type { Feature } from '../../../protocol/features.ts';
+import { updateClusterAuth } from '../changes/clusterAuth/mode.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
 import { assignedAuthMode } from '../core/clusterAuth.ts';
 import { configFingerprint } from '../core/configInputs.ts';
@@ -42,6 +43,11 @@ class Change extends Play {
 
   get modes(): readonly string[] {
     return this.state.members.map(assignedAuthMode);
+  }
+
+  get warnings(): readonly unknown[] {
+    const [observed, { state, now, desired }] = [this.reading(), this];
+    return clusterAuthWarnings({ observed, state, now, desired, all: views(state, observed) });
   }
 
   /** Any two members can connect at all times, and each can start. */
@@ -133,10 +139,7 @@ test('no member restarts while an agent is too old, or other certificates would 
 test('a database that has run without the field only warns', () => {
   const set = new Change({ ...desired(), internalCluster: 'deferred' });
   expect(set.end('keyFile')).toBe(0);
-  const [observed, { state, now }] = [set.reading(), set];
-  expect(
-    clusterAuthWarnings({ observed, state, now, desired: set.desired, all: views(state, observed) }),
-  ).toMatchObject([{ reason: 'NotEnforced' }]);
+  expect(set.warnings).toMatchObject([{ reason: 'NotEnforced' }]);
 });
 
 test('a store from before the change continues from the mode that the members have', () => {
@@ -178,4 +181,22 @@ test('a restore starts the members with a keyfile if one is unreachable or does 
     expect(state.clusterAuth).toEqual({ mode: 'keyFile', from: 'keyFile' });
     expect(state.members.map((m) => m.activated?.configHash)).toEqual(Array(3).fill(configFingerprint(X509)));
   }
+});
+
+test('a replaced member that missed a restore holds the return to X.509', () => {
+  const set = new Change();
+  const retired = {
+    ...set.state.members[2]!,
+    name: 'orders-9',
+    index: 9,
+    host: 'gone',
+    address: 'gone',
+    stage: 'removing',
+    awaitsStart: true,
+  } as const;
+  set.state = { ...set.state, retired: [retired] };
+  expect(updateClusterAuth(set.state, X509, set.reading(), set.now)).toBe(set.state);
+  expect(set.warnings).toEqual([expect.stringContaining('a restore could not stop orders-9')]);
+  set.state = { ...set.state, retired: [] };
+  set.end('x509');
 });

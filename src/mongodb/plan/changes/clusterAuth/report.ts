@@ -1,10 +1,13 @@
 /** Says why the members do not authenticate to each other as the spec asks. */
+
 import { hasUnit } from '../../../../model/clusterAuth.ts';
 import { editSpec } from '../../../../model/remedy.ts';
 import { isAdopting } from '../../core/activity/adoption.ts';
+import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { clusterAuthModeOf } from '../../core/clusterAuth.ts';
 import { type StatusWarning, warning } from '../../core/notices.ts';
 import { type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
+import { everyMember } from '../../core/state.ts';
 import { unconfirmedMembers, wantedAuthMode } from './mode.ts';
 import { FIELD, impostors, x509Obstacle } from './obstacles.ts';
 
@@ -45,7 +48,13 @@ export function clusterAuthWarnings(input: PlannerInput): readonly StatusWarning
         editSpec(`set ${FIELD} to X509, which restarts each member three times`, FIELD),
       ),
     ];
-  return desired.internalCluster === 'X509' && isAdopting(state)
-    ? [`${FIELD}: takes effect after the adoption; until then the members use the keyfile`]
-    : [];
+  if (desired.internalCluster !== 'X509') return [];
+  if (isAdopting(state))
+    return [`${FIELD}: takes effect after the adoption; until then the members use the keyfile`];
+  const missed = everyMember(state).filter(({ awaitsStart }) => awaitsStart);
+  return missed.length === 0 || exclusiveRestore(state) !== null
+    ? []
+    : [
+        `${FIELD}: the members use a keyfile, because a restore could not stop ${missed.map(({ name }) => name).join(', ')}; they return to X.509 when no member has the replaced data`,
+      ];
 }
