@@ -175,3 +175,12 @@ export async function startWithDisk(agents: readonly string[] = ['local']): Prom
   );
   return stack;
 }
+
+/** The users `backup` and `databaseAdmin` can still write. */
+export const underWriteBlock = <T>(db: Database, work: () => Promise<T>): Promise<T> =>
+  db.withClient(async (client) => {
+    const block = (global: boolean): Promise<unknown> =>
+      client.db('admin').command({ setUserWriteBlockMode: 1, global });
+    await block(true);
+    return work().finally(() => block(false));
+  }, 'backup');

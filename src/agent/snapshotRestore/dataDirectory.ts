@@ -68,6 +68,18 @@ async function dropSourceState(client: MongoClient): Promise<void> {
   await client.db('local').dropDatabase();
 }
 
+/** Another restore blocks user writes while it takes its safety backup. Nothing would lift that block on this data. */
+async function removeWriteBlock(context: RecoveryContext, client: MongoClient): Promise<void> {
+  const config = client.db('config');
+  await config
+    .collection('sharding_configsvr_coordinators')
+    .deleteMany({ '_id.coordinatorType': 'setUserWriteBlockMode' });
+  const blocks = config.collection('user_writes_critical_sections');
+  if ((await blocks.findOne()) === null) return;
+  await blocks.drop();
+  context.warn('user writes were blocked at that time, and are allowed now');
+}
+
 /** The server refuses every write and every reconfiguration while the default write concern names a mode that it lacks. */
 async function resetUndefinedWriteConcern(
   context: RecoveryContext,
@@ -129,6 +141,7 @@ export async function prepareDirectory(
       throw new RecoveryFailure('source', `the restored data does not match the source: ${difference}`);
     await removeRecordFile(dataPathOf(context));
     await resetUndefinedWriteConcern(context, client, job.seed);
+    await removeWriteBlock(context, client);
     await dropSourceState(client);
     if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
     await correctCounts(context, client, recovered.written);

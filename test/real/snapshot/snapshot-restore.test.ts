@@ -3,7 +3,14 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
-import { contents, insert, range, timeBetweenMarks } from '../../support/restores.ts';
+import {
+  contents,
+  insert,
+  range,
+  timeBetweenMarks,
+  underWriteBlock,
+  untilRestore,
+} from '../../support/restores.ts';
 import {
   initialSyncs,
   nextBackup,
@@ -44,11 +51,14 @@ async function expectServing(marks: readonly number[]): Promise<void> {
   expect(await initialSyncs(db)).toEqual([0, 0, 0]);
 }
 
-test('every member is seeded to a point in time', async () => {
-  const time = await timeBetweenMarks(db, base);
+test('every member is seeded to a point in time, at which user writes were blocked', async () => {
+  const time = await underWriteBlock(db, () => timeBetweenMarks(db, base));
   const restore = ['restore', 'create', 'orders', '--time', time];
   expect((await stack.belay([...restore, '--plan'])).out).toMatch(/prepare data.*open snapshot/s);
-  expect(await stack.run(...restore, '--name', 'back', '--yes')).not.toContain('warning');
+  await stack.run(...restore, '--name', 'back', '--yes');
+  expect((await untilRestore(stack, 'back')).message?.match(/warning: [^;]*/g)).toEqual([
+    'warning: user writes were blocked at that time, and are allowed now',
+  ]);
   await expectServing([1]);
 });
 

@@ -43,6 +43,11 @@ export const ALLOWED: readonly Allowed[] = [
     when: oneIsAbsent,
   },
   {
+    reason: 'MongoDB 7.0 derives this limit from the memory when it is first needed, and reports 0 until then',
+    keys: / parameter timeseriesIdleBucketExpiryMemoryUsageThreshold$/,
+    when: (expected, found) => expected === '0' || found === '0',
+  },
+  {
     reason: 'counts of elections and reconfigurations',
     keys: /^\w+ (replSetConfig (term|version)|config\.shards document \S+ replSetConfigVersion)$/,
   },
