@@ -43,7 +43,8 @@ export const ALLOWED: readonly Allowed[] = [
     when: oneIsAbsent,
   },
   {
-    reason: 'MongoDB 7.0 derives this limit from the memory when it is first needed, and reports 0 until then',
+    reason:
+      'MongoDB 7.0 derives this limit from the memory when it is first needed, and reports 0 until then',
     keys: / parameter timeseriesIdleBucketExpiryMemoryUsageThreshold$/,
     when: (expected, found) => expected === '0' || found === '0',
   },
