@@ -173,6 +173,10 @@ export async function withPbm<T>(
     await retried('config', '--file', config, '--wait');
     return await work(async () => {
       const output = await retried('backup', '--compression=s2', '--wait');
+      // --wait returns before every pbm-agent has released its lock.
+      const idle = async (): Promise<boolean> =>
+        JSON.parse(await retried('status', '--sections=running', '--out=json')).running?.type === undefined;
+      await until('the end of the backup', idle, stack.patience / 10, SECOND / 2);
       const millis = await orders.timeRestore(() =>
         pbm('restore', /\d{4}-\d\d-\d\dT[\d:]+Z/.exec(output)?.[0] ?? '', '--wait'),
       );
