@@ -144,7 +144,10 @@ async function unchanged(belay: Installation, vault?: TestVault): Promise<readon
   const created = async () => (await belay.kubectl('get', 'pods')).match(/^idle/gm)?.length === 3 * RESOURCES;
   await until('all pods to exist', created, 600_000, 5_000);
   say(`${RESOURCES} resources applied`);
-  await sleep(45_000);
+  // The last write of a creation, which can follow up to two minutes later.
+  const recorded = async () =>
+    (await belay.kubectl('get', 'secrets')).match(/^idle\d+-recovery-record/gm)?.length === RESOURCES;
+  await Promise.all([until('all recovery records', recorded, 300_000, 5_000), sleep(45_000)]);
 
   const [before, firstPeak] = [writes().length, await peakMebibytes()];
   const [requested, began] = [vault?.requests().length, performance.now()];

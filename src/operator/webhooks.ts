@@ -1,5 +1,6 @@
 /** The verdicts of the validating and eviction webhooks. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { belay, commandLine } from '../base/commandLine.ts';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
 import { isMap, type Loose, listAt, numberAt, textAt } from '../model/paths.ts';
@@ -22,6 +23,7 @@ import { riskText } from './plan/risks.ts';
 import { DOMAIN_ANNOTATION } from './plan/statefulSet.ts';
 import { describeProblem } from './plan/validate.ts';
 import { changeProblems, changeWarnings } from './plan/volumes.ts';
+import { VaultFault } from './vault/fault.ts';
 
 /** Below the webhook's timeout, after which kubectl drain would fail instead of retrying. */
 const EVICTION_LIMIT = 12 * SECOND;
@@ -181,7 +183,13 @@ async function evictionRefusal(context: Context, request: Loose): Promise<string
   if (pod === undefined || isDeleting(pod)) return undefined;
   const hold = await claimRefusal(context, database, pod);
   if (hold !== undefined || !isRunning(pod)) return hold;
-  const project = await reconnect(new Reader(context), database);
+  const project = await reconnect(new Reader(context), database).catch((error: unknown) => {
+    if (error instanceof VaultFault) return error;
+    throw error;
+  });
+  // Vault's own repair may be waiting for this drain.
+  if (project instanceof VaultFault)
+    return `the eviction cannot be checked without the API key: ${project.message}. To move the pod without the check, make sure that the other members are healthy (${belay(namespace, 'describe', 'mongodb', database.metadata.name)}), and run: ${commandLine('kubectl', '-n', namespace, 'delete', 'pod', name)}`;
   if (!project.isBelay) return undefined;
   const set = pod.metadata.labels?.[STATEFULSET_LABEL];
   const stopping = context.cache

@@ -194,9 +194,13 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
     earlierLogs += await operatorLogs();
     await belay.kubectl('delete', 'pods', '--selector=app.kubernetes.io/component=operator');
     await belay.kubectl('rollout', 'status', 'deployment/belay-operator', '--timeout=3m');
-    await until('the refusal', async () =>
-      /TooManyRequests.*is sealed/s.test(String(await belay.evict(other))),
+    const refusal = await until('the refusal', () =>
+      belay.evict(other).then((text) => text?.includes('is sealed') && text),
     );
+    const [, check = '', bypass = ''] = /healthy \(belay (.*)\), and run: (kubectl .*)/.exec(refusal) ?? [];
+    expect(await belay.cli(...check.split(' '))).toContain(other);
+    await shell.run(bypass);
+    await client.db('shop').collection('items').insertOne({}, { writeConcern });
     await until('the health to be unknown', async () => {
       const { status } = await belay.get('mdb/payments');
       return textAt(status, 'health', 'state') === 'Unknown' && status?.message?.includes('is sealed');
@@ -301,7 +305,7 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
     });
     const auth = { username: 'app', password: String(values.get('password')) };
     const client = await belay.connect('payments-connection', { auth, ca: ca.cert });
-    expect(await client.db('shop').collection('items').countDocuments()).toBe(1);
+    expect(await client.db('shop').collection('items').countDocuments()).toBe(2);
 
     const output = [
       earlierLogs,
