@@ -33,6 +33,14 @@ export async function readCertificates(scope: Scope, database: Database): Promis
   );
   const problems = secrets.flatMap(({ group, data }) => certificateProblem(database, group, data) ?? []);
   if (x509) problems.push(...memberCertificateProblems(database, secrets));
+  // A cluster certificate is optional, so one that was not moved to Vault would be replaced without notice.
+  for (const { group, cluster } of x509 && scope.context.vault !== undefined ? secrets : []) {
+    const name = clusterCertificateSecret(database, group);
+    if (cluster === undefined && scope.get('Secret', `${scope.namespace}/${name}`) !== undefined)
+      problems.push(
+        `Secret ${name} is not in Vault; copy it there, or delete it to use the member certificate`,
+      );
+  }
   if (problems.length > 0) {
     const folder = await scope.context.vault?.folderOf('database', scope.namespace);
     const where = folder === undefined ? [] : [`Certificates are read from Vault, in ${folder}`];

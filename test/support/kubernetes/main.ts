@@ -41,12 +41,14 @@ async function provideImage(directory: string, { image, archive }: RunOptions): 
 async function start(directory: string, detached: boolean, options: RunOptions = {}): Promise<string> {
   checkRequirements();
   await installTools();
-  // Tests cannot download anything from inside the cluster's network. Only the upgrade test needs the release.
+  // Tests cannot download anything from inside the cluster's network. Only the upgrade tests need the releases.
   await Promise.all([
     pbmBuild(),
     installWeed(),
     installVault(),
-    installRelease(UPGRADE_FROM).catch(() => {}),
+    ...[...new Set([UPGRADE_FROM, '0.2.0-d9a6a3c'] as const)].map((release) =>
+      installRelease(release).catch(() => {}),
+    ),
   ]);
   await Promise.all([installMonitoring(), installLua()]);
   startCluster(directory, detached);
