@@ -36,7 +36,7 @@ export async function run(): Promise<readonly BenchResult[]> {
       type: 'ReplicaSet',
       members: 2,
       version: MONGODB_8,
-      maintenance: { interruption: 'Allowed' },
+      memberConfig: [{}, { votes: 0, priority: 0 }],
       backup: { storage: 'disk' },
       ...MONGOD,
     });
