@@ -1,6 +1,5 @@
 /** The Vault settings, from the ConfigMap that MongoDB's operator documents. */
-import { mapAt } from '../../model/paths.ts';
-import { decodeSecret } from '../controllers/reader.ts';
+import { mapAt, textAt } from '../../model/paths.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { StringMap } from '../plan/objects.ts';
 import { misconfigured } from './fault.ts';
@@ -55,7 +54,8 @@ export async function readSettings(
   const caSecret = text('TLS_SECRET_REF');
   if (caSecret !== '' && !address.startsWith('https:'))
     throw invalid('VAULT_SERVER_ADDRESS', 'must be an https URL, because TLS_SECRET_REF is set');
-  const ca = caSecret ? decodeSecret(await client.get('Secret', namespace, caSecret))['ca.crt'] : undefined;
+  const encoded = caSecret && textAt(await client.get('Secret', namespace, caSecret), 'data', 'ca.crt');
+  const ca = encoded ? Buffer.from(encoded, 'base64').toString() : undefined;
   if (caSecret !== '' && !ca)
     throw misconfigured(`Secret ${namespace}/${caSecret} must exist and have Vault's CA in the key ca.crt`);
   return {
