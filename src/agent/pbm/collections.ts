@@ -345,6 +345,12 @@ export class PbmCollections {
     return this.#chunks.merged;
   }
 
+  /** Where the oldest chunk of any replica set begins; 0 without chunks. */
+  async oplogStart(): Promise<Millis> {
+    const starts = (await this.#mergedChunks()).map(({ start_ts }) => start_ts.t * SECOND);
+    return starts.length === 0 ? 0 : Math.min(...starts);
+  }
+
   async inventory(): Promise<PbmInventory> {
     const configs = await this.#configs();
     const main = configs.find(({ profile }) => !profile);

@@ -42,18 +42,20 @@ async function save(from: number, to: number): Promise<void> {
 }
 
 /** Starts a check as a new primary does. The result reads the ranges. */
-function start(): () => Promise<readonly PbmRange[]> {
+function start(firstRange = 0): () => Promise<readonly PbmRange[]> {
   const collections = {
     storage: async () => ({ type: 'filesystem', path }),
     chunkFiles: async (after: Readonly<Record<string, { readonly end: string }>>) =>
       parseOplogFiles(keys).flatMap(({ key, end_ts }) =>
         end_ts.toBigInt() > BigInt(after['rs']?.end ?? 0) ? key : [],
       ),
+    oplogStart: async () => rangesOf(parseOplogFiles(keys))[0]?.start,
   } as unknown as PbmCollections;
   const access = { withStorage: (work) => work(files) } as PbmAccess;
   const check = new RangeCheck(path, collections, access, () => {});
   return async () => {
-    const pitr = { enabled: true, running: true, ranges: rangesOf(parseOplogFiles(keys)) };
+    const ranges: readonly PbmRange[] = rangesOf(parseOplogFiles(keys)).slice(firstRange);
+    const pitr = { enabled: true, running: true, ranges };
     return (await check.apply({ pitr } as PbmInventory)).pitr.ranges;
   };
 }
@@ -94,4 +96,18 @@ test('a listing tells oplog that was never saved from chunks that were lost', as
     LOST,
     undefined,
   ]);
+});
+
+test('a break is kept while its chunks are, also if no range has them', async () => {
+  const breaks = async (): Promise<unknown> =>
+    JSON.parse(String(await files.read('belay-oplog.json')))?.breaks;
+  await save(10, 15);
+  await save(20, 25);
+  await save(30, 35);
+  await start(2)();
+  await expect.poll(breaks).toMatchObject([{ to: 20_000 }, { to: 30_000 }]);
+  keys = keys.slice(2);
+  await save(35, 40);
+  await start()();
+  await expect.poll(breaks).toMatchObject([{ to: 30_000 }]);
 });

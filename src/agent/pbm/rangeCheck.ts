@@ -47,12 +47,12 @@ export class RangeCheck {
 
   async apply(inventory: PbmInventory): Promise<PbmInventory> {
     const { ranges, enabled } = inventory.pitr;
-    const [first, last] = [ranges[0], ranges.at(-1)];
-    if (first === undefined || last === undefined) return inventory;
+    const last = ranges.at(-1);
+    if (last === undefined) return inventory;
     // A clone reads its source's folder without ever saving oplog there.
     this.#writable ||= enabled;
     if (last.end !== this.#checkedUntil && Date.now() >= this.#nextScan)
-      await Promise.race([this.#scan(first.start, last.end), sleep(PROMPT, undefined, { ref: false })]);
+      await Promise.race([this.#scan(last.end), sleep(PROMPT, undefined, { ref: false })]);
     const withheld = this.#behindSince !== null && Date.now() - this.#behindSince < WITHHOLD_LIMIT;
     const limit = this.#stuckAt ?? (withheld ? this.#checkedUntil : null) ?? last.end;
     const shown = ranges
@@ -62,7 +62,7 @@ export class RangeCheck {
     return { ...inventory, pitr: { ...inventory.pitr, ...pitr } };
   }
 
-  async #scan(oldest: Millis, until: Millis): Promise<void> {
+  async #scan(until: Millis): Promise<void> {
     this.#nextScan = Number.POSITIVE_INFINITY;
     this.#behindSince ??= Date.now();
     let unread: OplogFile[] | undefined;
@@ -79,6 +79,8 @@ export class RangeCheck {
           this.#check = await checkChunk(files, this.#check, chunk);
           unread.pop();
         }
+        // The chunks can begin before the first range, which needs the oplog of every shard.
+        const oldest = await this.#collections.oplogStart();
         this.#check = { ...this.#check, breaks: this.#check.breaks.filter(({ to }) => to >= oldest) };
         if (chunks.length > 0) await files.write(OPLOG_CHECK_FILE, JSON.stringify(this.#check));
       });

@@ -7,8 +7,10 @@ import type { PbmRequest } from '../../../../protocol/pbm.ts';
 import type { SnapshotMetadata } from '../../../../protocol/snapshot.ts';
 import { sentJobs } from '../../core/activity/backup.ts';
 import { underWay } from '../../steps.ts';
+import { succeededStatus, timeText } from './catalog.ts';
 import { discoveredBackups } from './discovery.ts';
 import { restorableRanges } from './ranges.ts';
+import { withBackup } from './state.ts';
 import { backupStatuses, backupSummary } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
@@ -174,3 +176,20 @@ test.each([
     expect(restorableRanges(f.scene()).map((range) => range.cloneOnly)).toEqual([cloneOnly]);
   },
 );
+
+test('an ended range that only the listing knows is offered until its oplog is pruned', () => {
+  const f = new BackupFixture({ pitr: true }, sharded);
+  f.add('old', 'Succeeded', { type: 'snapshot' });
+  const taken = succeededStatus(
+    snapshotBackup({ ...filesOf(CONFIG), cluster: { restoreTo: f.now, parts: [] } }),
+  );
+  f.backups = f.backups.map((backup) => ({ ...backup, status: { ...backup.status, ...taken } }));
+  f.configure();
+  const [to, endReason] = [timeText(f.now + MINUTE), 'a shard was added'];
+  f.storage = { findings: [{ uid: 'old', restorableUntil: to, rangeEndReason: endReason }] };
+  const ranges = [{ start: f.now + HOUR, end: f.now + 2 * HOUR }];
+  f.inventory = { ...f.inventory, pitr: { ...f.inventory.pitr, ranges } };
+  expect(restorableRanges(f.scene())).toMatchObject([{ to, endReason }]);
+  f.state = withBackup(f.state, { oplogPrunedTo: f.now + HOUR });
+  expect(restorableRanges(f.scene())).toEqual([]);
+});

@@ -73,6 +73,13 @@ function reportedRangeEnd(input: PlannerInput, { uid, spec, status }: BackupRequ
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
   const reported = rangeAfter(rangesFor(pitr, spec.type), timeOf(status.restoreTo));
+  // The agent cannot tell since when a shard needs oplog once it has been removed or added again. The listing can.
+  const onlyListed =
+    status.snapshot?.parts !== undefined &&
+    reported.restorableUntil === undefined &&
+    listed?.rangeEndReason !== undefined &&
+    timeOf(status.restoreTo) >= backupState(input.state).oplogPrunedTo;
+  if (onlyListed) return withListedRange({}, listed);
   return timeOf(listed?.restorableUntil) > timeOf(reported.restorableUntil)
     ? reported
     : withListedRange(reported, listed);
