@@ -88,7 +88,7 @@ test('A13.1 --no-wait prints how to wait and cancel; cancel stops it; wait exits
   expect((await cli.belay(['describe', `operation/${name}`])).out).toContain(
     'State        Waiting: the cluster is paused',
   );
-  const late = await cli.belay(['wait', 'operation', name, '--timeout', '50ms']);
+  const late = await cli.belay(['wait', 'operation', name, '--timeout', '2s']);
   expect(late.code).toBe(3);
   expect(late.err).toContain('Waiting: the cluster is paused');
   const stopped = await following(['cancel', `operations/${name}`]);
