@@ -55,7 +55,7 @@ test('a plan and an unconfirmed drain change nothing', async () => {
 test('A13.7 a move avoids a failure domain, or is refused', async () => {
   const member = (await live.members()).find(({ hostName }) => hostName === 'db3')?.name ?? '';
   const move = (zone: string) => stack.belay(['move', 'live', member, '--avoid-domain', zone, '--plan']);
-  expect(await move('zone=a')).toMatchObject({ code: 0, out: expect.stringContaining('db2') });
+  expect(await move('zone=a')).toMatchObject({ code: EXIT.changes, out: expect.stringContaining('db2') });
   expect(await move('zone=b')).toMatchObject({ code: EXIT.refused });
   expect((await move('zone=x')).err).toContain('no host is in zone=x; available: zone=a, zone=b, zone=c');
 });
