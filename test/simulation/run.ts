@@ -281,6 +281,8 @@ class Run {
       return left.length === 0 ? null : `is reported as Suspended with ${left.length} runtimes`;
     }
     if (status.phase !== 'Ready') return `is ${shown}`;
+    const retrying = status.conditions.find(({ reason }) => reason === 'ConfigurationFailed');
+    if (retrying !== undefined) return `waits for a retry: ${retrying.message}`;
     const why = differs(this.ctx, object);
     return why === null ? null : `is reported as Ready though ${why}`;
   }

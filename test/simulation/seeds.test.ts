@@ -44,7 +44,7 @@ describe('the invariants hold', { timeout: 120_000 }, () => {
     'L6 S18 with snapshots, run-time settings, switchovers and long outages: %s, extended seed %i',
     (kind, offset) => expectToPass(EXTENDED_FROM + offset, kind),
   );
-  test.each(REGRESSION_SEEDS)('for regression seed $seed: $showed', ({ seed, kind = 'replicaSets' }) =>
+  test.each(REGRESSION_SEEDS)('for regression seed $seed: $found', ({ seed, kind = 'replicaSets' }) =>
     expectToPass(seed, kind),
   );
 });

@@ -354,6 +354,8 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     seed: 132_000_616,
     found: 'heartbeats about a restarted primary made a database without a majority writable',
   },
+  { seed: 133_000_114, found: 'the S18 check missed that a member was up for less than a second' },
+  { seed: 133_000_824, found: 'the L2 check began before a failed configuration of PBM was retried' },
   { seed: 920_198, kind: 'damaged', found: 'a backup that finished without a report was not advised' },
   { seed: 920_642, kind: 'damaged', found: 'a restore began before a lost host had timed out' },
   { seed: 920_693, kind: 'damaged', found: 'a restore began on a lost host that still appeared connected' },

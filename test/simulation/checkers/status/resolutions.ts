@@ -40,15 +40,20 @@ export function resolutions({ sim }: { readonly sim: Simulation }): Watcher {
     const [member] = fired.members;
     return member === undefined ? null : `${member} is still down`;
   };
+  const forgetRecovered = (): void => {
+    for (const { uid, members } of open.values()) {
+      const down = members.size === 0 ? [] : downMembers(sim, uid);
+      for (const member of members) if (!down.includes(member)) members.delete(member);
+    }
+  };
   return {
     second: () => {
       second++;
       outages.update();
-      for (const { uid, members } of open.values()) {
-        const down = members.size === 0 ? [] : downMembers(sim, uid);
-        for (const member of members) if (!down.includes(member)) members.delete(member);
-      }
+      forgetRecovered();
     },
+    // A member may be up for less than a second, and Belay may see it then.
+    committed: forgetRecovered,
     alert: (alert) => {
       const database = clusterNamed(sim, alert.name);
       const fired = open.get(alert.key);
