@@ -148,6 +148,9 @@ export const KUBERNETES_OPERATIONS = [
   'StartBalancer',
   'StopBalancer',
   'ResumeExpiry',
+  'FinishAdoption',
+  'AbortAdoption',
+  'ResumeAdoption',
 ] as const satisfies readonly OperationType[];
 
 /** On Kubernetes, cancelling is an operation too, because scheduled backups have no resource to delete. */
