@@ -1,5 +1,6 @@
 /** Lag without the noise of an idle set. Pure; the played agent of the deterministic world judges by it too. */
 import { type Millis, SECOND } from '../base/units.ts';
+import type { PeerFacts } from '../protocol/facts.ts';
 
 /**
  * On an idle set the primary writes a no-op every 10 s, and heartbeats carry it up to 2 s later. Just after an election
@@ -31,4 +32,33 @@ export function settleLag(memory: LagMemory, read: Millis | null, now: Millis): 
   const since = memory.doubtSince ?? now;
   if (now - since >= (jumps ? JUMP_CONFIRM : LAG_CONFIRM)) return { shown: read, doubtSince: null };
   return { shown: memory.shown, doubtSince: since };
+}
+
+/** Holds back a rise in a peer's lag until it has lasted. */
+export class PeerLags {
+  readonly #byId = new Map<number, LagMemory>();
+
+  /** Some lag is being held back. */
+  get unconfirmed(): boolean {
+    return [...this.#byId.values()].some((lag) => lag.doubtSince !== null);
+  }
+
+  /** `first`: what to do with the first reading of a peer. */
+  settle<T extends { readonly peers: readonly PeerFacts[] }>(
+    facts: T,
+    now: Millis,
+    first: 'doubt' | 'believe' = 'doubt',
+  ): T {
+    const peers = facts.peers.map((peer) => {
+      const shown = first === 'believe' ? peer.lagMillis : null;
+      const settled = settleLag(this.#byId.get(peer.id) ?? { shown, doubtSince: null }, peer.lagMillis, now);
+      this.#byId.set(peer.id, settled);
+      return { ...peer, lagMillis: settled.shown };
+    });
+    return { ...facts, peers };
+  }
+
+  clear(): void {
+    this.#byId.clear();
+  }
 }

@@ -1,5 +1,5 @@
 /** From the server's replies to facts. Pure. */
-import type { Document } from 'mongodb';
+import { BSON, type Document } from 'mongodb';
 import type { Millis } from '../base/units.ts';
 import type { MemberStateName, PeerFacts, ReplSetConfig } from '../protocol/facts.ts';
 
@@ -112,6 +112,10 @@ function percentOf(status: unknown): number | null {
 }
 
 const textOf = (value: unknown): string | null => (typeof value === 'string' && value !== '' ? value : null);
+
+/** The configuration in a reply to `replSetGetConfig`, as relaxed Extended JSON. */
+export const plainConfig = (reply: Document): ReplSetConfig =>
+  BSON.EJSON.serialize(reply['config'], { relaxed: true }) as ReplSetConfig;
 
 /** Id of the set, as hex, from a configuration in plain form. */
 export function replicaSetIdOf(config: ReplSetConfig): string | null {

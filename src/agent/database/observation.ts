@@ -1,28 +1,10 @@
 /** What has been read from a member over one connection, and the facts that follow from it. */
-import type { Millis } from '../../base/units.ts';
-import { type LagMemory, settleLag } from '../../driver/lag.ts';
-import { type HelloReading, knownPrimary, replicaSetIdOf, type StatusReading } from '../../driver/replies.ts';
-import {
-  type DatabaseFacts,
-  type IndexBuild,
-  type ReplicationFacts,
-  type ReplSetConfig,
-  ROUTER_UNREACHED,
-  type RouterFacts,
-} from '../../protocol/facts.ts';
+import { firstReading, type MemberReading, memberFacts, type Reachable } from '../../driver/member.ts';
+import { type HelloReading, knownPrimary } from '../../driver/replies.ts';
+import { type IndexBuild, ROUTER_UNREACHED, type RouterFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 
-type Reachable = Extract<DatabaseFacts, { readonly kind: 'reachable' }>;
-
-export interface Observation {
-  binaryVersion: string;
-  hello: HelloReading;
-  status: StatusReading | null;
-  config: ReplSetConfig | null;
-  replication?: ReplicationFacts;
-  fcv: string | null;
-  authenticated: boolean | null;
-  usersExist: boolean | null;
+export interface Observation extends MemberReading {
   router: RouterFacts | null;
   indexBuilds?: readonly IndexBuild[];
   clusterAuthMode?: string;
@@ -33,13 +15,7 @@ export const firstObservation = (
   binaryVersion: string,
   hello: HelloReading,
 ): Observation => ({
-  binaryVersion,
-  hello,
-  status: null,
-  config: null,
-  fcv: null,
-  authenticated: null,
-  usersExist: null,
+  ...firstReading(binaryVersion, hello),
   router: product === 'mongos' ? ROUTER_UNREACHED : null,
 });
 
@@ -53,54 +29,10 @@ export function isQuiet({ hello, status, router, authenticated }: Observation): 
   );
 }
 
-export function factsOf(seen: Observation): Reachable {
-  const { hello, status } = seen;
-  return {
-    kind: 'reachable',
-    binaryVersion: seen.binaryVersion,
-    featureCompatibilityVersion: seen.fcv,
-    initiated: hello.initiated,
-    setName: hello.setName,
-    replicaSetId: seen.config ? replicaSetIdOf(seen.config) : null,
-    state: hello.state ?? status?.state ?? null,
-    term: status?.term ?? null,
-    // A router reports isWritablePrimary too.
-    writablePrimary: seen.router === null && hello.writablePrimary,
-    primary: knownPrimary(hello, status),
-    peers: hello.initiated ? (status?.peers ?? []) : [],
-    config: seen.config,
-    ...(status?.tooStale && { tooStale: true }),
-    ...(seen.replication === undefined ? {} : { replication: seen.replication }),
-    initialSyncPercent: status?.initialSyncPercent ?? null,
-    ...(status?.lastAppliedAt == null ? {} : { lastAppliedAt: status.lastAppliedAt }),
-    authenticated: seen.authenticated,
-    usersExist: seen.usersExist,
-    ...(seen.clusterAuthMode ? { clusterAuthMode: seen.clusterAuthMode } : {}),
-    ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
-    ...(seen.router === null ? {} : { router: seen.router }),
-  };
-}
-
-/** Holds back a rise in a peer's lag until it has lasted. */
-export class PeerLags {
-  readonly #byId = new Map<number, LagMemory>();
-
-  /** Some lag is being held back. */
-  get unconfirmed(): boolean {
-    return [...this.#byId.values()].some((lag) => lag.doubtSince !== null);
-  }
-
-  settle(facts: Reachable, now: Millis): Reachable {
-    const peers = facts.peers.map((peer) => {
-      const memory = this.#byId.get(peer.id) ?? { shown: null, doubtSince: null };
-      const settled = settleLag(memory, peer.lagMillis, now);
-      this.#byId.set(peer.id, settled);
-      return { ...peer, lagMillis: settled.shown };
-    });
-    return { ...facts, peers };
-  }
-
-  clear(): void {
-    this.#byId.clear();
-  }
-}
+export const factsOf = (seen: Observation): Reachable => ({
+  ...memberFacts(seen),
+  ...(seen.clusterAuthMode ? { clusterAuthMode: seen.clusterAuthMode } : {}),
+  ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
+  // A router reports isWritablePrimary too.
+  ...(seen.router === null ? {} : { router: seen.router, writablePrimary: false }),
+});

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Document, MongoClient } from 'mongodb';
 import type { Millis } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
-import { LAG_CONFIRM } from '../../driver/lag.ts';
+import { LAG_CONFIRM, PeerLags } from '../../driver/lag.ts';
 import { readHello } from '../../driver/replies.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -23,7 +23,7 @@ import {
   STATUS_FIRST,
 } from '../limits.ts';
 import { dropClient, endpointOf, listens, openClient, refusal } from './mongo.ts';
-import { factsOf, firstObservation, isQuiet, type Observation, PeerLags } from './observation.ts';
+import { factsOf, firstObservation, isQuiet, type Observation } from './observation.ts';
 import { AUTHENTICATION_FAILED, type ReaderOptions, StatusReader } from './statusReader.ts';
 
 export interface ObserverOptions extends ReaderOptions {

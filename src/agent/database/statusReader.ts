@@ -1,15 +1,15 @@
 /** The commands that read a member's status into an `Observation`. They throw if the server does not respond. */
-import type { Document, MongoClient } from 'mongodb';
+import type { MongoClient } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import type { Millis } from '../../base/units.ts';
 import { type Ask, codeOf } from '../../driver/command.ts';
+import { readFcv, versionOf } from '../../driver/member.ts';
 import { ReplicationMonitor } from '../../driver/replication.ts';
-import { readStatus, replicaSetIdOf } from '../../driver/replies.ts';
+import { plainConfig, readStatus, replicaSetIdOf } from '../../driver/replies.ts';
 import { seriesOf } from '../../model/index.ts';
-import { type ReplSetConfig, ROUTER_UNREACHED } from '../../protocol/facts.ts';
+import { ROUTER_UNREACHED } from '../../protocol/facts.ts';
 import type { MemberRole } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';
-import { plain } from '../commands/members.ts';
 import { FCV_EVERY, STATUS_CAP } from '../limits.ts';
 import { readIndexBuilds } from './indexBuilds.ts';
 import type { Observation } from './observation.ts';
@@ -60,8 +60,7 @@ export class StatusReader {
   /** After 8.0, buildInfo needs authentication. */
   async readVersion(client: MongoClient): Promise<string> {
     try {
-      const build = await this.#ask(client)('admin', { buildInfo: 1 });
-      return String(build['psmdbVersion'] ?? build['version'] ?? '');
+      return versionOf(await this.#ask(client)('admin', { buildInfo: 1 }));
     } catch (failure) {
       if (codeOf(failure) !== UNAUTHORIZED) throw failure;
       return this.#options.executableVersion() ?? '';
@@ -90,9 +89,7 @@ export class StatusReader {
       const status = readStatus(reply);
       const reconfigured = seen.config === null || status.configVersion !== seen.config.version;
       if (reconfigured || status.term !== seen.status?.term) {
-        seen.config = plain<ReplSetConfig>(
-          (await ask('admin', { replSetGetConfig: 1 }))['config'] as Document,
-        );
+        seen.config = plainConfig(await ask('admin', { replSetGetConfig: 1 }));
         seen.fcv = await readFcv(ask);
         const id = replicaSetIdOf(seen.config);
         if (id !== null) identified(id);
@@ -149,11 +146,4 @@ export class StatusReader {
   #ask(client: MongoClient): Ask {
     return (database, command) => bounded(this.#options.clock, client.db(database).command(command));
   }
-}
-
-/** The FCV in effect, ignoring the `targetVersion` of a change in progress. */
-async function readFcv(ask: Ask): Promise<string | null> {
-  const reply = await ask('admin', { getParameter: 1, featureCompatibilityVersion: 1 });
-  const version: unknown = reply['featureCompatibilityVersion']?.version;
-  return typeof version === 'string' ? version : null;
 }

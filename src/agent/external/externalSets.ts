@@ -3,19 +3,19 @@ import type { Db, Document } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
+import { readExternalMember } from '../../driver/member.ts';
 import { ReplicationMonitor } from '../../driver/replication.ts';
-import { readHello, readStatus, replicaSetIdOf } from '../../driver/replies.ts';
+import { readHello } from '../../driver/replies.ts';
 import type {
   ExternalCommand,
   ExternalMemberFacts,
   InspectRequest,
   SetDetails,
 } from '../../protocol/external.ts';
-import type { DatabaseFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';
 import { type Connection, unless } from '../commands/context.ts';
-import { plain, reconfig, stepDown } from '../commands/members.ts';
+import { reconfig, stepDown } from '../commands/members.ts';
 import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
@@ -25,8 +25,6 @@ import { readClients } from './clients.ts';
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
-/** The member is uninitiated, or has been removed. */
-const NO_CONFIGURATION = [93, 94, 13436];
 
 type Report = Omit<ExternalMemberFacts, 'host'>;
 
@@ -154,73 +152,15 @@ async function readMember(admin: Db, depth: InspectRequest['depth']): Promise<Re
   const hello = await admin.command({ hello: 1 });
   const topology = wrongTopology(hello);
   if (topology !== null) return topology;
-  if (hello['arbiterOnly'] === true) return { database: arbiterOf(hello) };
-  const database = await readDatabase(admin, hello);
+  const ask = (name: string, command: Document): Promise<Document> => admin.client.db(name).command(command);
+  const { database } = await readExternalMember(ask, hello, new ReplicationMonitor());
+  if (hello['arbiterOnly'] === true) return { database };
   if (depth === 'clients') return { database, clients: await readClients(admin, hello['localTime']) };
   if (depth !== 'details' || !database.writablePrimary) return { database };
   const { parsed } = await admin.command({ getCmdLineOpts: 1 });
   if (parsed?.sharding?.clusterRole !== undefined)
     return unreachable('it belongs to a sharded cluster', 'sharded');
   return { database, details: await readDetails(admin) };
-}
-
-/** The driver does not authenticate to an arbiter, so only its hello is available. */
-function arbiterOf(reply: Document): DatabaseFacts {
-  const { initiated, setName, state, primary } = readHello(reply);
-  return {
-    kind: 'reachable',
-    binaryVersion: '',
-    featureCompatibilityVersion: null,
-    initiated,
-    setName,
-    replicaSetId: null,
-    state,
-    term: null,
-    writablePrimary: false,
-    primary,
-    peers: [],
-    config: null,
-    initialSyncPercent: null,
-    authenticated: null,
-    usersExist: null,
-  };
-}
-
-async function readDatabase(admin: Db, reply: Document): Promise<DatabaseFacts & { kind: 'reachable' }> {
-  const hello = readHello(reply);
-  const build = await admin.command({ buildInfo: 1 });
-  const statusReply = await unless(NO_CONFIGURATION, admin.command({ replSetGetStatus: 1 }));
-  const configReply = statusReply && (await unless(NO_CONFIGURATION, admin.command({ replSetGetConfig: 1 })));
-  const status = statusReply && readStatus(statusReply);
-  const config = configReply && plain<ReplSetConfig>(configReply['config']);
-  const ask = (name: string, command: Document): Promise<Document> => admin.client.db(name).command(command);
-  const replication =
-    statusReply &&
-    (await new ReplicationMonitor().read(ask, {
-      status: statusReply,
-      config,
-      isShard: false,
-      now: reply['localTime'].getTime(),
-    }));
-  return {
-    kind: 'reachable',
-    binaryVersion: String(build['psmdbVersion'] ?? build['version']),
-    featureCompatibilityVersion: null,
-    initiated: hello.initiated,
-    setName: hello.setName,
-    replicaSetId: config && replicaSetIdOf(config),
-    state: status?.state ?? hello.state,
-    term: status?.term ?? null,
-    writablePrimary: hello.writablePrimary && status?.state === 'PRIMARY',
-    primary: hello.primary,
-    peers: status?.peers ?? [],
-    config,
-    ...(status?.tooStale && { tooStale: true }),
-    ...(replication && { replication }),
-    initialSyncPercent: status?.initialSyncPercent ?? null,
-    authenticated: true,
-    usersExist: null,
-  };
 }
 
 const USERS_BY_MODE = [

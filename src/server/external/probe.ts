@@ -1,25 +1,22 @@
 /** Reads the state of a watched replica set. Every command only reads, and needs no more than clusterMonitor. */
-import { BSON, type Document, type MongoClient } from 'mongodb';
+import type { Document, MongoClient } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
-import { SECOND } from '../../base/units.ts';
-import { type LagMemory, settleLag } from '../../driver/lag.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+import { PeerLags } from '../../driver/lag.ts';
+import { readExternalMember } from '../../driver/member.ts';
 import { ReplicationMonitor } from '../../driver/replication.ts';
-import { knownPrimary, readHello, readStatus, replicaSetIdOf } from '../../driver/replies.ts';
+import { readHello } from '../../driver/replies.ts';
 import { readActivity, readOplog } from '../../driver/statistics.ts';
 import type { Reading, WatchObservation } from '../../mongodb/plan/external/watch/health.ts';
-import type { PeerFacts, ReplSetConfig } from '../../protocol/facts.ts';
+import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
 import {
   type Access,
-  adminCommand,
   closeMember,
   connectMember,
   describeFailure,
   openMember,
 } from './access.ts';
-
-export const plainConfig = (reply: Document): ReplSetConfig =>
-  BSON.EJSON.serialize(reply['config'], { relaxed: true }) as ReplSetConfig;
 
 /** One connection to one process. A failure discards it, with everything remembered about the process. */
 class Connection {
@@ -27,8 +24,8 @@ class Connection {
   readonly #connected: Promise<unknown>;
   readonly #clock: Clock;
   readonly #replication = new ReplicationMonitor();
-  readonly #lags = new Map<string, LagMemory>();
-  #process: { readonly version: string; readonly startedAt: number } | undefined;
+  readonly #lags = new PeerLags();
+  #startedAt: Millis = 0;
 
   constructor(client: MongoClient, clock: Clock) {
     this.client = client;
@@ -39,7 +36,8 @@ class Connection {
   async read(setName: string, fresh: boolean): Promise<Reading> {
     await this.#connected;
     const ask = (db: string, command: Document): Promise<Document> => this.client.db(db).command(command);
-    const hello = readHello(await ask('admin', { hello: 1 }));
+    const reply = await ask('admin', { hello: 1 });
+    const hello = readHello(reply);
     if (hello.setName !== setName)
       throw new Error(
         hello.setName === null
@@ -47,53 +45,13 @@ class Connection {
           : `it belongs to the replica set ${hello.setName}, not ${setName}`,
       );
     if (hello.state === 'ARBITER') return { kind: 'arbiter' };
-    const reply = await ask('admin', { replSetGetStatus: 1 });
-    const config = plainConfig(await ask('admin', { replSetGetConfig: 1 }));
-    const fcv = await ask('admin', { getParameter: 1, featureCompatibilityVersion: 1 });
     if (fresh) this.#replication.invalidate();
-    const now = this.#clock.now();
-    const replication = await this.#replication.read(ask, { status: reply, config, isShard: false, now });
-    const { version, startedAt } = await this.#identify(reply);
-    const status = readStatus(reply);
-    const database = {
-      kind: 'reachable',
-      binaryVersion: version,
-      featureCompatibilityVersion: fcv['featureCompatibilityVersion']?.version ?? null,
-      initiated: true,
-      setName,
-      replicaSetId: replicaSetIdOf(config),
-      state: status.state,
-      term: status.term,
-      writablePrimary: hello.writablePrimary && status.state === 'PRIMARY',
-      primary: knownPrimary(hello, status),
-      peers: status.peers.map((peer) => this.#settled(peer, now)),
-      config,
-      initialSyncPercent: status.initialSyncPercent,
-      authenticated: true,
-      usersExist: true,
-      replication,
-    } as const;
-    return { kind: 'data', database, startedAt };
-  }
-
-  /** The uptime has whole seconds, so the start time is replaced only if it has clearly moved. */
-  async #identify(status: Document): Promise<{ readonly version: string; readonly startedAt: number }> {
-    const uptime = Number(status['members']?.find((member: Document) => member['self'])?.uptime ?? 0);
-    const startedAt = Number(status['date']) - uptime * SECOND;
-    if (this.#process === undefined || Math.abs(this.#process.startedAt - startedAt) > 2 * SECOND)
-      this.#process = { version: (await adminCommand(this.client, { buildInfo: 1 }))['version'], startedAt };
-    return this.#process;
-  }
-
-  #settled(peer: PeerFacts, now: number): PeerFacts {
-    const before = this.#lags.get(peer.host);
+    const { database, startedAt } = await readExternalMember(ask, reply, this.#replication);
+    if (startedAt === null || database.config === null) throw new Error(`it was removed from ${setName}`);
+    if (Math.abs(this.#startedAt - startedAt) > 2 * SECOND) this.#startedAt = startedAt;
     // A first reading has nothing to wait for: a lock may depend on it.
-    const memory =
-      before === undefined
-        ? { shown: peer.lagMillis, doubtSince: null }
-        : settleLag(before, peer.lagMillis, now);
-    this.#lags.set(peer.host, memory);
-    return { ...peer, lagMillis: memory.shown };
+    const settled = this.#lags.settle(database, this.#clock.now(), 'believe');
+    return { kind: 'data', database: settled, startedAt: this.#startedAt };
   }
 }
 
@@ -143,7 +101,12 @@ export class SetProbe {
     } catch (error) {
       if (this.#connections.get(host) === connection) this.#discard(host);
       const { cause, message } = describeFailure(error);
-      return { kind: 'failed', message, ...(cause === 'refused' && { refused: true }) };
+      return {
+        kind: 'failed',
+        message,
+        ...(cause === 'refused' && { refused: true }),
+        ...(cause === 'credentials' && { loginRejected: true }),
+      };
     }
   }
 

@@ -1,7 +1,7 @@
 /** Reads what discovery needs from an external deployment. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
 import type { Secret } from '../../base/secret.ts';
-import { readHello, readStatus } from '../../driver/replies.ts';
+import { plainConfig, readHello, readStatus } from '../../driver/replies.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import { referenceOf } from '../../mongodb/plan/external/discovery/report.ts';
@@ -19,7 +19,6 @@ import {
   describeFailure,
   openMember,
 } from './access.ts';
-import { plainConfig } from './probe.ts';
 
 const PARAMETERS = {
   tlsMode: 1,

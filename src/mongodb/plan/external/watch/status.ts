@@ -14,6 +14,7 @@ import { lockStatus } from '../../core/maintenanceLocks.ts';
 import { settingsOf } from '../../core/memberSettings.ts';
 import type { InMaintenance } from '../../core/types.ts';
 import {
+  isKnownByHeartbeats,
   isStopped,
   type WatchedHealth,
   type WatchObservation,
@@ -196,8 +197,11 @@ function memberStatus(
   const view = health.views.get(row.host);
   const lagMillis = view?.database ? lagOf(view, [...health.views.values()]) : null;
   const stopped = isStopped(row.host, input.observation, health);
-  const known = stopped || (reading !== undefined && reading.kind !== 'failed');
-  const unread = stopped ? 'DOWN' : row.arbiterOnly && known ? 'ARBITER' : 'UNKNOWN';
+  const heard = isKnownByHeartbeats(row, reading);
+  const known = stopped || heard || reading?.kind === 'data';
+  const heardAs = row.arbiterOnly ? 'ARBITER' : traits?.healthy ? 'SECONDARY' : 'UNKNOWN';
+  const unread = stopped ? 'DOWN' : heard ? heardAs : 'UNKNOWN';
+  const delayed = heard ? '; a new user reaches this member only after its delay, and heartbeats show its health' : '';
   return {
     name,
     index: row._id,
@@ -221,7 +225,7 @@ function memberStatus(
     ...(traits?.fsyncLocked && { fsyncLocked: true }),
     ...(traits?.syncBlocked && { syncBlocked: true }),
     ...(lagMillis !== null && { lagMillis }),
-    ...(reading?.kind === 'failed' && { message: reading.message }),
+    ...(reading?.kind === 'failed' && { message: reading.message + delayed }),
     ...lockOf(name, input),
   };
 }
