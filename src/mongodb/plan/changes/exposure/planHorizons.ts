@@ -5,7 +5,8 @@ import type { Step } from '../../core/decisions.ts';
 import { configOf, isConfigStale, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, blocked, type Planner, soon, verdict, wait } from '../../core/planner.ts';
 import { horizonConflict, withHorizons } from '../../lifecycle/membership/horizons.ts';
-import { healthyMajorities } from '../../lifecycle/membership/membership.ts';
+import { managedSet } from '../../lifecycle/membership/membership.ts';
+import { keepsMajority } from '../../lifecycle/membership/reconfiguration.ts';
 
 /** Sets the horizons of all members in one reconfiguration, which changes no vote and no `host`. */
 export const planHorizons: Planner = (input) => {
@@ -35,7 +36,7 @@ export const planHorizons: Planner = (input) => {
       false,
     );
   }
-  if (!healthyMajorities(state, all, config.members, members))
+  if (!keepsMajority(managedSet(state, all, config), members))
     return verdict(
       [wait('WouldLoseMajority', soon(input), 'the horizons will change when a majority is healthy')],
       false,

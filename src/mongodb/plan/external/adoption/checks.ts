@@ -15,7 +15,8 @@ import type { Block, Decision } from '../../core/decisions.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import { about, blocked, freeDisk, type PlannerInput, soon, wait } from '../../core/planner.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
-import { externalRows, fingerprintOf, isDown, reportsOf, type SharedSet, votersOf } from './sharedSet.ts';
+import { votersOf } from '../../lifecycle/membership/reconfiguration.ts';
+import { externalRows, fingerprintOf, isDown, reportsOf, type SharedSet } from './sharedSet.ts';
 
 /** Initial sync also needs room for index builds and the oplog. */
 const SPACE_MARGIN = 1.2;

@@ -7,17 +7,16 @@ import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { majority } from '../../core/availability/check.ts';
 import { MAX_VOTERS } from '../../core/limits.ts';
 import {
-  availabilityWith,
-  brokenLink,
-  isDown,
-  isUp,
-  nameOf,
-  rowOf,
-  type SharedSet,
+  changeTo,
+  firstSafe,
+  type Reconfiguration,
+  removal,
   settingsOf,
+  update,
   votersOf,
-  withoutVote,
-} from './sharedSet.ts';
+  withFreeId,
+} from '../../lifecycle/membership/reconfiguration.ts';
+import { availabilityWith, brokenLink, isDown, isUp, nameOf, rowOf, type SharedSet, withoutVote } from './sharedSet.ts';
 
 export interface Direction {
   /** The final entries of the incoming members. */
@@ -27,11 +26,6 @@ export interface Direction {
   readonly votes: number;
   /** The incoming members can carry the replica set, so working members may give up their votes. */
   readonly ready: boolean;
-}
-
-export interface Reconfiguration {
-  readonly members: readonly ConfigMember[];
-  readonly text: string;
 }
 
 export const isReady = (set: SharedSet, host: string): boolean =>
@@ -63,11 +57,9 @@ export function nextVoteChange(set: SharedSet, direction: Direction): Reconfigur
     ...(ready ? down : []),
     ...absent,
   ];
-  return (
-    candidates.find(
-      ({ members }) =>
-        votersOf(members).length <= MAX_VOTERS && availabilityWith(set, members).problem === null,
-    ) ?? null
+  return firstSafe(
+    set,
+    candidates.filter(({ members }) => availabilityWith(set, members).problem === null),
   );
 }
 
@@ -96,59 +88,21 @@ function withCappedPriorities(set: SharedSet, incoming: readonly ConfigMember[])
 }
 
 function promotion(set: SharedSet, wanted: ConfigMember): Reconfiguration {
-  const { members } = set.config;
-  const row = rowOf(set, wanted.host);
   const name = nameOf(set, wanted.host);
-  if (row === undefined)
-    return described(set, [...members, withFreeId(set, wanted)], `add the arbiter ${name}`);
-  const gainsVote = wanted.votes > row.votes;
-  // MongoDB refuses a second electable member in one step while the primary and an arbiter are the only voters.
-  const [voters, arbiters] = [votersOf(members), members.filter((m) => m.arbiterOnly)];
-  const lone = gainsVote && arbiters.length > 0 && voters.length - arbiters.length === 1;
-  const next = { ...wanted, _id: row._id, ...(lone && { priority: 0 }) };
-  const text = gainsVote ? `make ${name} a voting member` : `update the settings of ${name}`;
-  return described(
-    set,
-    members.map((m) => (m === row ? next : m)),
-    text,
-  );
+  return rowOf(set, wanted.host) ? update(set, wanted, name) : addition(set, wanted, `add the arbiter ${name}`);
 }
 
 function demotion(set: SharedSet, row: ConfigMember): Reconfiguration {
   const name = nameOf(set, row.host);
-  if (row.arbiterOnly) return removal(set, [row], `remove the arbiter ${name}`);
-  const members = set.config.members.map((m) => (m.host === row.host ? withoutVote(m) : m));
-  return described(set, members, `make ${name} a hidden member without a vote`);
+  return row.arbiterOnly ? removal(set, [row], `remove the arbiter ${name}`) : update(set, withoutVote(row), name);
 }
 
-export const removal = (set: SharedSet, rows: readonly ConfigMember[], text: string): Reconfiguration =>
-  described(
-    set,
-    set.config.members.filter((m) => !rows.some(({ host }) => host === m.host)),
-    text,
-  );
-
-export const joining = (set: SharedSet, row: ConfigMember): Reconfiguration => ({
-  members: [...set.config.members, withFreeId(set, withoutVote(row))],
-  text: `add ${nameOf(set, row.host)} as a hidden member without a vote`,
-});
+export const joining = (set: SharedSet, row: ConfigMember): Reconfiguration =>
+  addition(set, withoutVote(row), `add ${nameOf(set, row.host)} as a hidden member without a vote`);
 
 /** The ids of the original members stay reserved for an abort. */
-function withFreeId(set: SharedSet, row: ConfigMember): ConfigMember {
-  const others = [...set.config.members, ...(set.state.adoption?.original ?? [])];
-  const used = new Set(others.filter(({ host }) => host !== row.host).map(({ _id }) => _id));
-  let id = used.has(row._id) ? 0 : row._id;
-  while (used.has(id)) id++;
-  return { ...row, _id: id };
-}
-
-function described(set: SharedSet, members: readonly ConfigMember[], text: string): Reconfiguration {
-  const [a, b] = [votersOf(set.config.members).length, votersOf(members).length];
-  return {
-    members,
-    text: a === b ? text : `${text}: votes ${a} → ${b}, majority ${majority(a)} → ${majority(b)}`,
-  };
-}
+const addition = (set: SharedSet, row: ConfigMember, text: string): Reconfiguration =>
+  changeTo(set, [...set.rows, withFreeId(row, [...set.rows, ...(set.state.adoption?.original ?? [])])], text);
 
 /** The default write concern of a replica set without an explicit one. */
 export function implicitWriteConcern(members: readonly ConfigMember[]): 1 | 'majority' {

@@ -6,16 +6,16 @@ import type { ConfigMember, DatabaseFacts, PeerFacts, ReplSetConfig } from '../.
 import { type Availability, checkAvailability } from '../../core/availability/check.ts';
 import { observedReplicaSet } from '../../core/availability/observed.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';
-import { stable } from '../../core/configInputs.ts';
 import { isAboutToRestart, isStopping } from '../../core/interpret.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
 import { everyMember } from '../../core/state.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
+import { type Membership, settingsOf } from '../../lifecycle/membership/reconfiguration.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
-export interface SharedSet extends Cluster {
+export interface SharedSet extends Cluster, Membership {
   /** `host:port`. */
   readonly primary: string;
   /** The primary's report and configuration. */
@@ -48,7 +48,13 @@ export function sharedSetOf({ state, desired, observed }: Cluster): SharedSet | 
     [...reports].find(([host, db]) => db.writablePrimary && db.primary === host && db.term === term) ?? [];
   if (primary === undefined || database?.config == null) return null;
   const managed = new Map(everyMember(state).map((member) => [memberHost(member), member]));
-  return { state, desired, observed, primary, database, config: database.config, reports, managed };
+  const { config } = database;
+  // A member that is not in the configuration is an arbiter that rejoins. `availabilityWith` is stricter.
+  const isAvailable = (host: string): boolean =>
+    host === primary || (rowOf(set, host) === undefined ? reports.has(host) : !isDown(set, host));
+  const rows = config.members;
+  const set: SharedSet = { state, desired, observed, primary, database, config, rows, reports, managed, isAvailable };
+  return set;
 }
 
 export const nameOf = (set: SharedSet, host: string): string => set.managed.get(host)?.name ?? host;
@@ -123,21 +129,6 @@ export function availabilityWith(set: SharedSet, members: readonly ConfigMember[
     observedReplicaSet(reports, writeConcern, timingOf(set.desired).maxReplicationLag),
   );
 }
-
-export const votersOf = (members: readonly ConfigMember[]): readonly ConfigMember[] =>
-  members.filter((row) => row.votes === 1);
-
-/** A member's entry with the server's defaults, for comparisons. */
-export const settingsOf = (row: ConfigMember): string =>
-  stable([
-    row.host,
-    row.votes,
-    row.priority,
-    row.hidden ?? false,
-    row.arbiterOnly ?? false,
-    row.secondaryDelaySecs ?? 0,
-    row.tags ?? {},
-  ]);
 
 export const fingerprintOf = (members: readonly ConfigMember[]): number =>
   hash(members.map(settingsOf).sort().join());

@@ -22,6 +22,7 @@ import {
 } from '../../core/stepDefinition.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
+import { votersOf } from '../../lifecycle/membership/reconfiguration.ts';
 import {
   availabilityWith,
   fingerprintOf,
@@ -30,7 +31,6 @@ import {
   nameOf,
   rowOf,
   sharedSetOf,
-  votersOf,
 } from './sharedSet.ts';
 import { withAdoption } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';

@@ -11,6 +11,7 @@ import { about, act, backingOff, blocked, type PlannerInput, soon, wait } from '
 import { pendingOf } from '../../core/state.ts';
 import { configRow, isBeingReplaced, memberHost, wantedMember } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
+import { type Reconfiguration, removal, votersOf } from '../../lifecycle/membership/reconfiguration.ts';
 import {
   ABORT,
   conflict,
@@ -29,8 +30,6 @@ import {
   joining,
   mayMovePrimary,
   nextVoteChange,
-  type Reconfiguration,
-  removal,
 } from './moves.ts';
 import {
   availabilityWith,
@@ -41,7 +40,6 @@ import {
   rowOf,
   type SharedSet,
   sharedSetOf,
-  votersOf,
 } from './sharedSet.ts';
 import type { AdoptionStep } from './types.ts';
 

@@ -8,13 +8,13 @@ import { views } from '../../core/interpret.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
+import { settingsOf } from '../../lifecycle/membership/reconfiguration.ts';
 import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
 import {
   externalRows,
   fingerprintOf,
   rowOf,
   type SharedSet,
-  settingsOf,
   sharedSetOf,
   withoutVote,
 } from './sharedSet.ts';

@@ -2,7 +2,7 @@ import type { Bytes } from '../../../../base/units.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { isDamaged } from '../../core/damage.ts';
-import type { Decision, Reason, Step } from '../../core/decisions.ts';
+import type { Decision, Reason, Step, Wait } from '../../core/decisions.ts';
 import {
   configOf,
   isAboutToRestart,
@@ -10,12 +10,11 @@ import {
   isHealthy,
   isOnlyElectable,
   type MemberView,
-  majority,
   primaryOf,
   runsAssignedConfig,
   stateOf,
 } from '../../core/interpret.ts';
-import { CATCH_UP_RECHECK, MAX_VOTERS } from '../../core/limits.ts';
+import { CATCH_UP_RECHECK } from '../../core/limits.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
 import { holdsMembership } from '../../core/operations/membership.ts';
 import { isUnderWay } from '../../core/pendingChange.ts';
@@ -41,6 +40,18 @@ import {
 } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
 import { withJoined } from './horizons.ts';
+import {
+  changeTo,
+  firstSafe,
+  keepsMajority,
+  type Membership,
+  type Reconfiguration,
+  removal,
+  settingsOf,
+  update,
+  votingLimit,
+  withFreeId,
+} from './reconfiguration.ts';
 
 /**
  * Makes one reconfiguration at a time, based on the primary's configuration and changing at most one vote:
@@ -74,35 +85,53 @@ export const planRepairsDuringBootstrap: Planner = (input) => {
   );
 };
 
-function change(input: PlannerInput, set: ReplicaSetState, nextWork: typeof workOn): readonly Decision[] {
-  const members = input.all.filter((v) => v.member.replicaSet === set.name);
+/** One replica set's members and configuration. */
+interface ManagedSet extends Membership {
+  readonly views: readonly MemberView[];
+  readonly config: ReplSetConfig;
+}
+
+export function managedSet(state: State, views: readonly MemberView[], config: ReplSetConfig): ManagedSet {
+  const primary = primaryOf(views);
+  const isAvailable = (host: string): boolean =>
+    views.some((v) => memberHost(v.member) === host && isHealthy(v, views) && !isAboutToRestart(v, state));
+  return { views, config, rows: config.members, primary: primary && memberHost(primary.member), isAvailable };
+}
+
+function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof workOn): readonly Decision[] {
+  const members = input.all.filter((v) => v.member.replicaSet === state.name);
   const config = configOf(members);
   const primary = primaryOf(members);
-  if (isConfigStale(set, members)) return [behind(input, set.name)];
-  const work = config === null ? null : nextWork(input, members, config);
-  if (work === null || config === null || primary === null) return [];
-  if (work.kind === 'wait') return [work.decision];
+  if (isConfigStale(state, members)) return [behind(input, state.name)];
+  if (config === null || primary === null) return [];
+  const set = managedSet(input.state, members, config);
+  const work = nextWork(input, set);
+  if (work === null || !isChange(work)) return work === null ? [] : [work];
   // Checked before a step-down too, to avoid a pointless election.
-  const unsafe = majorities(input, members, config, work.members);
-  if (unsafe !== null) return [unsafe];
-  if (work.kind === 'handOver') return [stepDown(input, set, primary, members, work.because)];
-  const held = backingOff(input, 'reconfig', set.name);
+  if (!keepsMajority(set, work.members)) {
+    const down = members.filter((v) => !set.isAvailable(memberHost(v.member) ?? '')).map((v) => v.member.name);
+    const detail = `membership changes are waiting for unavailable members: ${down.join(', ')}`;
+    return [wait('WouldLoseMajority', soon(input), detail)];
+  }
+  if (work.afterStepDown) return [stepDown(input, state, primary, members, work.because)];
+  const held = backingOff(input, 'reconfig', state.name);
   if (held !== null) return [held];
   const step: Step = {
     kind: 'reconfig',
-    replicaSet: set.name,
+    replicaSet: state.name,
     via: primary.member.name,
     config: { ...config, version: config.version + 1, members: work.members },
-    change: work.change,
+    change: work.text,
     ...(work.syncs && { syncs: true }),
     ...(work.copies === undefined ? {} : { copies: work.copies }),
   };
-  return [act(work.because, [step], work.change)];
+  return [act(work.because, [step], work.text)];
 }
 
 /** The first change of a repair that is safe now. It overtakes other changes and operations, which may be waiting for it. */
-function repairWork(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function repairWork(input: PlannerInput, set: ManagedSet): Work | null {
   const { state, desired } = input;
+  const { views: members, config } = set;
   const held = holdsMembership(state, desired, config._id);
   const isBroken = (name: string): boolean =>
     members.every((v) => v.member.name !== name || isDamaged(input, v));
@@ -118,95 +147,63 @@ function repairWork(input: PlannerInput, members: readonly MemberView[], config:
       rowOf(config, member) !== undefined &&
       (member.resync?.phase === 'leaving' || (member.stage === 'removing' && member.lost)),
   );
-  const remove = (v: MemberView): Work => removal(v, config, v.member.resync ? 'Resyncing' : 'Replacing');
+  const remove = (v: MemberView): Change => leaves(set, v, v.member.resync ? 'Resyncing' : 'Replacing');
   const changes = [
     ...leaving.filter((v) => !isHealthy(v, members)).map(remove),
-    join(input, [...substitutes, ...rebuilt], config),
-    ...substitutes.map((v) => replaceMember(input, members, config, v)),
-    promote(input, rebuilt, config),
+    join(input, set, [...substitutes, ...rebuilt]),
+    ...substitutes.map((v) => replaceMember(input, set, v)),
+    promote(input, set, rebuilt),
     // The lock on a healthy member may need the votes that the changes above add.
     ...leaving.filter((v) => isHealthy(v, members)).map(remove),
   ];
-  const isSafe = (work: Work | null): boolean =>
-    work !== null &&
-    work.kind !== 'wait' &&
-    votersOf(work.members) <= MAX_VOTERS &&
-    healthyMajorities(state, members, config.members, work.members);
-  return changes.find(isSafe) ?? null;
+  return firstSafe(set, changes.filter(isChange));
 }
 
-function workOn(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function workOn(input: PlannerInput, set: ManagedSet): Work | null {
   // Settings are corrected even during an operation, which may be waiting for a vote.
-  const { state, desired } = input;
-  const group = members[0]?.member.replicaSet ?? '';
-  if (holdsMembership(state, desired, group)) return settle(input, members, config);
-  const moving = leave(input.state, members, config) ?? join(input, members, config);
-  const substitute = members.find((v) => v.member.replacement && v.member.stage !== 'removing');
-  if (moving === null && substitute === undefined) return settle(input, members, config);
+  if (holdsMembership(input.state, input.desired, set.views[0]?.member.replicaSet ?? '')) return settle(input, set);
+  const moving = leave(set) ?? join(input, set);
   // A remaining member may have to become electable first.
-  if (moving?.kind === 'handOver' && !hasSuccessor(members, config)) {
-    const ways = [adjust, join, promote].map((way) => way(input, members, config));
-    return ways.find((way) => way?.kind === 'reconfig') ?? moving;
-  }
-  return moving ?? replaceMember(input, members, config, substitute as MemberView);
+  if (moving?.afterStepDown && !hasSuccessor(set))
+    return [adjust, join, promote].map((way) => way(input, set)).find(isImmediate) ?? moving;
+  const substitute = set.views.find((v) => v.member.replacement && v.member.stage !== 'removing');
+  return moving ?? (substitute === undefined ? settle(input, set) : replaceMember(input, set, substitute));
 }
 
 /** Applies the spec's member settings. Promotions come before a step-down. */
-function settle(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
-  const adjusted = adjust(input, members, config);
-  if (adjusted?.kind === 'reconfig') return adjusted;
-  const promoted = promote(input, members, config);
-  const first = promoted?.kind === 'reconfig' || !hasSuccessor(members, config);
-  return first ? (promoted ?? adjusted) : (adjusted ?? promoted);
+function settle(input: PlannerInput, set: ManagedSet): Work | null {
+  const adjusted = adjust(input, set);
+  if (isImmediate(adjusted)) return adjusted;
+  const promoted = promote(input, set);
+  return isImmediate(promoted) || !hasSuccessor(set) ? (promoted ?? adjusted) : (adjusted ?? promoted);
 }
 
-type Work =
-  | {
-      readonly kind: 'reconfig';
-      readonly members: readonly ConfigMember[];
-      readonly change: string;
-      readonly because: Reason;
-      readonly syncs?: true;
-      readonly copies?: Bytes;
-    }
-  /** `members`: the configuration after the step-down. */
-  | { readonly kind: 'handOver'; readonly members: readonly ConfigMember[]; readonly because: Reason }
-  | { readonly kind: 'wait'; readonly decision: Decision };
+type Change = Reconfiguration & { readonly because: Reason; readonly syncs?: true; readonly copies?: Bytes };
+type Work = Change | Wait;
+
+const isChange = (work: Work | null): work is Change => work !== null && 'members' in work;
+const isImmediate = (work: Work | null): boolean => isChange(work) && !work.afterStepDown;
 
 const rowOf = (config: ReplSetConfig, member: MemberState): ConfigMember | undefined =>
   config.members.find((row) => row.host === memberHost(member));
-const votersOf = (members: readonly ConfigMember[]): number => members.filter((m) => m.votes === 1).length;
-const votes = (before: ReplSetConfig, after: readonly ConfigMember[]): string => {
-  const [a, b] = [votersOf(before.members), votersOf(after)];
-  return a === b ? '' : `: votes ${a} → ${b}, majority ${majority(a)} → ${majority(b)}`;
-};
 
 /** Removes the last member whose removal keeps a healthy majority. */
-function leave(state: State, members: readonly MemberView[], config: ReplSetConfig): Removal | null {
-  const leaving = members
-    .filter((v) => v.member.stage === 'removing' && rowOf(config, v.member) !== undefined)
+function leave(set: ManagedSet): Change | null {
+  const leaving = set.views
+    .filter((v) => v.member.stage === 'removing' && rowOf(set.config, v.member) !== undefined)
     .sort((a, b) => positionOf(b.member) - positionOf(a.member))
-    .map((v) => removal(v, config, v.member.replacement?.because ?? 'ScaleDown'));
-  const isSafe = (work: Removal): boolean => healthyMajorities(state, members, config.members, work.members);
-  return leaving.find(isSafe) ?? leaving[0] ?? null;
+    .map((v) => leaves(set, v, v.member.replacement?.because ?? 'ScaleDown'));
+  return firstSafe(set, leaving) ?? leaving[0] ?? null;
 }
 
-type Removal = Exclude<Work, { readonly kind: 'wait' }>;
-
-function removal(view: MemberView, config: ReplSetConfig, because: Reason): Removal {
-  const rest = config.members.filter((row) => row.host !== memberHost(view.member));
-  if (stateOf(view) === 'PRIMARY') return { kind: 'handOver', members: rest, because };
-  return {
-    kind: 'reconfig',
-    members: rest,
-    change: `remove ${view.member.name} from the replica set${votes(config, rest)}`,
-    because,
-  };
+function leaves(set: ManagedSet, { member }: MemberView, because: Reason): Change {
+  const rows = set.rows.filter(({ host }) => host === memberHost(member));
+  return { ...removal(set, rows, `remove ${member.name} from the replica set`), because };
 }
 
 /** A remaining secondary is electable in the current configuration. */
-const hasSuccessor = (members: readonly MemberView[], config: ReplSetConfig): boolean =>
-  members.some(
+const hasSuccessor = ({ views, config }: ManagedSet): boolean =>
+  views.some(
     (v) =>
       v.member.stage !== 'removing' &&
       stateOf(v) !== 'PRIMARY' &&
@@ -249,8 +246,9 @@ function stepDown(
 }
 
 /** Adds all new members at once, since no vote changes. */
-function join(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function join(input: PlannerInput, set: ManagedSet, members = set.views): Change | null {
   const { state } = input;
+  const { config } = set;
   const joining = members.filter(
     (v) =>
       v.member.stage === 'healthy' &&
@@ -261,15 +259,17 @@ function join(input: PlannerInput, members: readonly MemberView[], config: ReplS
       rowOf(config, v.member) === undefined,
   );
   const substitute = joining.find((v) => isReplacement(state, v.member));
-  const rows = joining.flatMap(({ member }): ConfigMember[] => {
+  const rows: ConfigMember[] = [];
+  for (const { member } of joining) {
     const host = memberHost(member);
-    return host === null ? [] : [{ _id: freeId(config, member.index), host, priority: 0, votes: 0 }];
-  });
+    // A manual reconfiguration may have used the index as an id.
+    if (host !== null)
+      rows.push(withFreeId({ _id: member.index, host, priority: 0, votes: 0 }, [...set.rows, ...rows]));
+  }
   if (rows.length === 0) return null;
+  const text = `${joining.map((v) => v.member.name).join(', ')} join without vote and priority`;
   return {
-    kind: 'reconfig',
-    members: withJoined(input, config.members, rows),
-    change: `${joining.map((v) => v.member.name).join(', ')} join without vote and priority`,
+    ...changeTo(set, withJoined(input, set.rows, rows), text),
     syncs: true,
     ...copiesFrom(input.all, config),
     because:
@@ -287,78 +287,46 @@ function copiesFrom(members: readonly MemberView[], config: ReplSetConfig): { re
   return copies === 0 ? {} : { copies };
 }
 
-/** A manual reconfiguration may have used the index as an id. */
-function freeId(config: ReplSetConfig, index: number): number {
-  const used = new Set(config.members.map((m) => m._id));
-  return used.has(index) ? Math.max(...used) + 1 : index;
-}
-
-function adjust(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
-  const settled = members.filter(
-    (v) => v.member.stage !== 'removing' && v.member.stage !== 'syncing' && v.member.stage !== 'healthy',
-  );
-  let rows = config.members;
+/** Changes the settings of as many members as one reconfiguration can. */
+function adjust(input: PlannerInput, set: ManagedSet): Change | null {
+  const because = 'MemberConfigChanged';
   const changed: string[] = [];
-  let [voteChanged, stepsDown] = [false, false];
-  for (const view of settled) {
-    const [row, wanted] = [rowOf(config, view.member), wantedMember(input.state, input.desired, view.member)];
-    if (row === undefined || wanted === null) continue;
-    const next = { ...row, ...settings(configRow(view.member, wanted, row.host)) };
-    if (same(row, next)) continue;
-    if (row.votes !== next.votes && voteChanged) continue; // one vote change at a time
-    if (next.votes > row.votes && votersOf(rows) >= MAX_VOTERS) continue; // first another loses its vote
-    // A primary must step down before it gets priority 0.
-    if (stateOf(view) === 'PRIMARY' && next.priority === 0) {
-      stepsDown = true;
-      continue;
-    }
-    voteChanged ||= row.votes !== next.votes;
-    rows = rows.map((r) => (r.host === row.host ? next : r));
-    changed.push(view.member.name);
+  let { rows } = set;
+  let stepsDown = false;
+  for (const { member } of set.views) {
+    const [row, wanted] = [rowOf(set.config, member), wantedRow(input, set, member)];
+    if (['removing', 'syncing', 'healthy'].includes(member.stage)) continue;
+    if (row === undefined || wanted === null || settingsOf(row) === settingsOf(wanted)) continue;
+    const { members, afterStepDown } = update({ ...set, rows }, wanted, member.name);
+    stepsDown ||= afterStepDown;
+    if (afterStepDown || votingLimit(set, members) !== null) continue;
+    rows = members;
+    changed.push(member.name);
   }
-  if (changed.length === 0 && stepsDown)
-    return { kind: 'handOver', members: config.members, because: 'MemberConfigChanged' };
-  return changed.length === 0
-    ? null
-    : {
-        kind: 'reconfig',
-        members: rows,
-        change: `update the settings of ${changed.join(', ')}${votes(config, rows)}`,
-        because: 'MemberConfigChanged',
-      };
+  if (changed.length === 0 && !stepsDown) return null;
+  const text = `update the settings of ${changed.join(', ')}`;
+  return { ...changeTo(set, rows, text), afterStepDown: changed.length === 0, because };
 }
 
-/** The settings that Belay manages. Other fields are preserved. */
-const settings = (row: ConfigMember): Omit<ConfigMember, '_id' | 'host'> => ({
-  priority: row.priority,
-  votes: row.votes,
-  hidden: row.hidden ?? false,
-  secondaryDelaySecs: row.secondaryDelaySecs ?? 0,
-  tags: row.tags ?? {},
-});
-const same = (a: ConfigMember, b: ConfigMember): boolean => {
-  const [x, y] = [settings(a), settings(b)];
-  const tags = (row: typeof x): string => JSON.stringify(Object.entries(row.tags ?? {}).sort());
-  return (
-    x.priority === y.priority &&
-    x.votes === y.votes &&
-    x.hidden === y.hidden &&
-    x.secondaryDelaySecs === y.secondaryDelaySecs &&
-    tags(x) === tags(y)
-  );
-};
+/** The member's entry with the settings that Belay manages. Other fields are preserved. */
+function wantedRow({ state, desired }: PlannerInput, set: ManagedSet, member: MemberState): ConfigMember | null {
+  const [row, wanted] = [rowOf(set.config, member), wantedMember(state, desired, member)];
+  if (row === undefined || wanted === null) return null;
+  const { priority, votes, hidden = false, secondaryDelaySecs = 0, tags = {} } = configRow(member, wanted, row.host);
+  return { ...row, priority, votes, hidden, secondaryDelaySecs, tags };
+}
 
-function promote(input: PlannerInput, members: readonly MemberView[], config: ReplSetConfig): Work | null {
+function promote(input: PlannerInput, set: ManagedSet, members = set.views): Work | null {
   const joined = members
-    .filter((v) => v.member.stage === 'syncing' && rowOf(config, v.member) !== undefined)
+    .filter((v) => v.member.stage === 'syncing' && rowOf(set.config, v.member) !== undefined)
     // A member that is about to restart must not get a vote.
     .filter((v) => pendingOf(input.state, v.member.name) === null && runsAssignedConfig(v))
     .sort((a, b) => a.member.index - b.member.index);
   const ready = joined.find((v) => mayVote(input, v));
   const next = ready ?? joined[0];
   if (next === undefined) return null;
-  if (ready === undefined) return { kind: 'wait', decision: syncing(input, next) };
-  return promotion(input, next, config, next.member.resync ? 'Resyncing' : 'ScaleUp');
+  if (ready === undefined) return syncing(input, next);
+  return promotion(input, set, next, next.member.resync ? 'Resyncing' : 'ScaleUp');
 }
 
 /** Caught up in two observations, and not under a lock that was granted because it had no vote. */
@@ -368,26 +336,13 @@ const mayVote = (input: PlannerInput, view: MemberView): boolean =>
   view.member.caughtUpSince !== input.now &&
   isHealthy(view, input.all);
 
-function promotion(
-  input: PlannerInput,
-  view: MemberView,
-  config: ReplSetConfig,
-  because: Reason,
-): Work | null {
-  const [row, wanted] = [rowOf(config, view.member), wantedMember(input.state, input.desired, view.member)];
-  if (row === undefined || wanted === null) return null;
-  const promoted = { ...row, ...settings(configRow(view.member, wanted, row.host)) };
-  const rows = config.members.map((r) => (r.host === row.host ? promoted : r));
-  return {
-    kind: 'reconfig',
-    members: rows,
-    change: `make ${view.member.name} a voting member${votes(config, rows)}`,
-    because,
-  };
+function promotion(input: PlannerInput, set: ManagedSet, { member }: MemberView, because: Reason): Change | null {
+  const wanted = wantedRow(input, set, member);
+  return wanted && { ...update(set, wanted, member.name), because };
 }
 
 /** No event triggers the second observation, so it is scheduled. */
-function syncing(input: PlannerInput, view: MemberView): Decision {
+function syncing(input: PlannerInput, view: MemberView): Wait {
   const { name, caughtUpSince } = view.member;
   if (holderOf(input.observed, name) !== null)
     return wait(
@@ -407,54 +362,18 @@ function syncText(view: MemberView): string {
   return `${view.member.name} ${how}; it becomes a voting member when its replication lag is at most ${view.lagLimit / 1000} s in two consecutive checks`;
 }
 
-function replaceMember(
-  input: PlannerInput,
-  members: readonly MemberView[],
-  config: ReplSetConfig,
-  view: MemberView,
-): Work | null {
+function replaceMember(input: PlannerInput, set: ManagedSet, view: MemberView): Work | null {
+  const { views: members, config } = set;
   const { member } = view;
   const { of, because } = member.replacement ?? { of: '', because: 'Replacing' as const };
   const row = rowOf(config, member);
   if (row === undefined || member.stage !== 'syncing') return null; // other planners report its progress
   const settled = pendingOf(input.state, member.name) === null && runsAssignedConfig(view);
-  if (!settled || !mayVote(input, view)) return { kind: 'wait', decision: syncing(input, view) };
+  if (!settled || !mayVote(input, view)) return syncing(input, view);
   const old = members.find((v) => v.member.name === of);
   const oldRow = old === undefined ? undefined : rowOf(config, old.member);
   const first = oldRow !== undefined && row.votes === 0 && isOnlyElectable(config, oldRow, row);
-  if (oldRow === undefined || first) return promotion(input, view, config, because);
-  return removal(old as MemberView, config, because);
-}
-
-/** Both the old and the new configuration have a healthy majority. */
-export function healthyMajorities(
-  state: State,
-  members: readonly MemberView[],
-  before: readonly ConfigMember[],
-  after: readonly ConfigMember[],
-): boolean {
-  const healthy = new Set(
-    members.filter((v) => isAvailable(v, members, state)).map((v) => memberHost(v.member)),
-  );
-  const enough = (rows: readonly ConfigMember[]): boolean =>
-    rows.filter((r) => r.votes === 1 && healthy.has(r.host)).length >= majority(votersOf(rows));
-  return enough(before) && enough(after);
-}
-
-const isAvailable = (view: MemberView, members: readonly MemberView[], state: State): boolean =>
-  isHealthy(view, members) && !isAboutToRestart(view, state);
-
-function majorities(
-  input: PlannerInput,
-  members: readonly MemberView[],
-  config: ReplSetConfig,
-  after: readonly ConfigMember[],
-): Decision | null {
-  if (healthyMajorities(input.state, members, config.members, after)) return null;
-  const unhealthy = members.filter((v) => !isAvailable(v, members, input.state)).map((v) => v.member.name);
-  return wait(
-    'WouldLoseMajority',
-    soon(input),
-    `membership changes are waiting for unavailable members: ${unhealthy.join(', ')}`,
-  );
+  return old === undefined || oldRow === undefined || first
+    ? promotion(input, set, view, because)
+    : leaves(set, old, because);
 }

@@ -4,7 +4,6 @@ import { peerInContact } from '../../core/damage.ts';
 import type { StepOf } from '../../core/decisions.ts';
 import { guardPrimary, predatesReconfig, type Refusal, refuse } from '../../core/guard.ts';
 import { configOf, hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
-import { MAX_VOTERS } from '../../core/limits.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
 import { runningWork } from '../../core/operations/running.ts';
 import {
@@ -27,8 +26,9 @@ import {
 } from '../../core/stepDefinition.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
-import { healthyMajorities } from './membership.ts';
+import { managedSet } from './membership.ts';
 import { lostQuorum } from './quorum.ts';
+import { keepsMajority, votersOf, votingLimit } from './reconfiguration.ts';
 import type { MembershipStep } from './types.ts';
 
 type Reconfig = StepOf<'reconfig'>;
@@ -71,7 +71,7 @@ export const MEMBERSHIP_STEPS: StepTable<MembershipStep> = {
 };
 
 const votingHosts = (config: ReplSetConfig | null): readonly string[] =>
-  (config?.members ?? []).filter((row) => row.votes === 1).map((row) => row.host);
+  votersOf(config?.members ?? []).map((row) => row.host);
 
 const contains = (config: ReplSetConfig, member: MemberState): boolean =>
   config.members.some((row) => row.host === memberHost(member));
@@ -85,15 +85,13 @@ function guardReconfig(step: Reconfig, cluster: Cluster): Refusal | null {
     predatesReconfig(cluster, step.replicaSet)
   )
     return refuse('Stale', 'the replica set configuration has changed');
-  const [before, after] = [votingHosts(config), votingHosts(step.config)];
-  if ([...before, ...after].filter((host) => before.includes(host) !== after.includes(host)).length > 1)
-    return refuse('VotesChanged', 'a reconfiguration can change only one voting member at a time');
-  if (after.length > MAX_VOTERS)
-    return refuse('VotesChanged', `a replica set can have at most ${MAX_VOTERS} voting members`);
+  const set = managedSet(cluster.state, members, config);
+  const limit = votingLimit(set, step.config.members);
+  if (limit !== null) return refuse('VotesChanged', limit);
   const primary = primaryOf(members);
   if (primary !== null && !contains(step.config, primary.member))
     return refuse('NotSecondary', `${primary.member.name} is primary and must step down first`);
-  const safe = healthyMajorities(cluster.state, members, config.members, step.config.members);
+  const safe = keepsMajority(set, step.config.members);
   return safe ? null : refuse('WouldLoseMajority', 'no healthy majority before or after the change');
 }
 
