@@ -62,6 +62,9 @@ export function memberFacts(seen: MemberReading): Reachable {
   };
 }
 
+export const servesClients = ({ state }: Pick<Reachable, 'state'>): boolean =>
+  state === 'PRIMARY' || state === 'SECONDARY';
+
 /** The member is uninitiated, or has been removed. */
 const NO_CONFIGURATION = [93, 94, 13436];
 
@@ -89,7 +92,6 @@ export async function readExternalMember(
   const configReply = await ifConfigured({ replSetGetConfig: 1 });
   const config = configReply && plainConfig(configReply);
   const now = helloReply['localTime'].getTime();
-  const hasData = status.state === 'PRIMARY' || status.state === 'SECONDARY';
   const database = memberFacts({
     ...seen,
     // The status is the later reply.
@@ -101,7 +103,7 @@ export async function readExternalMember(
     },
     status,
     config,
-    fcv: hasData ? await readFcv(ask) : null,
+    fcv: servesClients(status) ? await readFcv(ask) : null,
     replication: await monitor.read(ask, { status: reply, config, isShard: false, now }),
     usersExist: true,
   });

@@ -62,6 +62,14 @@ export async function readDatabaseNames(client: MongoClient): Promise<readonly s
 }
 
 export async function readOplog(client: MongoClient): Promise<Oplog> {
+  const { first, last, usedRatio } = await readOplogRange(client);
+  return { oplogSeconds: finite(last - first), oplogUsedRatio: finite(usedRatio) };
+}
+
+/** The oldest and the newest entry, in seconds since the epoch. A value is NaN if the member has no oplog. */
+export async function readOplogRange(
+  client: MongoClient,
+): Promise<Readonly<Record<'first' | 'last' | 'usedRatio', number>>> {
   const oplog = client.db('local').collection<{ ts: Timestamp }>('oplog.rs');
   const limit = { maxTimeMS: OBSERVE_TIMEOUT };
   const edge = async ($natural: 1 | -1): Promise<number> =>
@@ -71,8 +79,5 @@ export async function readOplog(client: MongoClient): Promise<Oplog> {
   const [stats] = await oplog
     .aggregate([{ $collStats: { storageStats: {} } }, { $project }], limit)
     .toArray();
-  return {
-    oplogSeconds: finite(last - first),
-    oplogUsedRatio: finite(Math.round((1000 * stats?.['size']) / stats?.['max']) / 1000),
-  };
+  return { first, last, usedRatio: Math.round((1000 * stats?.['size']) / stats?.['max']) / 1000 };
 }

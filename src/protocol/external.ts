@@ -1,11 +1,12 @@
 /** Requests with which an agent inspects and changes a replica set that has members on other machines. */
 import { z } from 'zod';
-import type { Bytes } from '../base/units.ts';
+import type { Bytes, Millis } from '../base/units.ts';
 import type { AuthMode, TlsMode } from '../model/kinds/security.ts';
+import { type Client, type DirectClient, MOST_CLIENTS } from './clients.ts';
 import { databaseFacts } from './facts.ts';
 import { type DatabaseCommand, memberCommand } from './goalConfig.ts';
 import { login } from './login.ts';
-import { list, type ObjectOf, object, opaque, secretText, text } from './schema.ts';
+import { flag, list, type ObjectOf, object, opaque, secretText, text } from './schema.ts';
 
 const accessFields = {
   /** `__system`, with the key of the keyfile. */
@@ -22,6 +23,9 @@ export const inspectRequest = object({
    * the other members. `details`: adds the primary's details. `clients`: lists the clients of these hosts.
    */
   depth: z.enum(['connection', 'status', 'details', 'clients']),
+  /** With `status` or `details`, each adds the members' field of its name. */
+  oplog: flag.exactOptional(),
+  directClients: flag.exactOptional(),
 });
 export type InspectRequest = z.output<typeof inspectRequest>;
 
@@ -32,7 +36,10 @@ export const externalMemberFacts = object({
   /** Why the member counts as unreachable, if more is known than the message. */
   problem: z.enum(['unresolved', 'keyRejected', 'noAuthentication', 'standalone', 'sharded']).exactOptional(),
   details: opaque<SetDetails>().exactOptional(),
-  clients: list(opaque<ExternalClient>(), 50).exactOptional(),
+  clients: list(opaque<ExternalClient>(), MOST_CLIENTS).exactOptional(),
+  /** Of a primary or secondary. */
+  oplog: opaque<OplogFacts>().exactOptional(),
+  directClients: list(opaque<DirectClient>(), MOST_CLIENTS).exactOptional(),
 });
 export type ExternalMemberFacts = z.output<typeof externalMemberFacts>;
 
@@ -44,9 +51,16 @@ export interface SetDetails {
   readonly requiredModes: readonly { readonly mode: AuthMode; readonly user: string }[];
 }
 
-export interface ExternalClient {
-  readonly address: string;
-  readonly application?: string;
+export interface OplogFacts {
+  /** The time of the oldest entry, by the clock of the primary that wrote it. */
+  readonly startsAt: Millis;
+  /** By the member's clock. */
+  readonly readAt: Millis;
+  /** Of its maximum size. */
+  readonly usedRatio: number;
+}
+
+export interface ExternalClient extends Client {
   readonly connected: boolean;
 }
 

@@ -28,6 +28,8 @@ export const FEATURES = [
   'twoKeys',
   /** Connects to the members of an external replica set. */
   'adoption',
+  /** Reports the oplog and the direct clients of external members. */
+  'externalOplog',
   'applySettings',
   'switchover',
   /** Does not depend on the order in which PBM lists oplog files. */

@@ -2,10 +2,13 @@
 import type { Db, Document } from 'mongodb';
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import { readClients, readConnected } from '../../driver/clients.ts';
 import { codeOf } from '../../driver/command.ts';
-import { readExternalMember } from '../../driver/member.ts';
+import { readExternalMember, servesClients } from '../../driver/member.ts';
 import { ReplicationMonitor } from '../../driver/replication.ts';
 import { readHello } from '../../driver/replies.ts';
+import { readOplogRange } from '../../driver/statistics.ts';
+import { type Client, type DirectClient, directClients } from '../../protocol/clients.ts';
 import type {
   ExternalCommand,
   ExternalMemberFacts,
@@ -20,9 +23,10 @@ import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
 import { probe } from '../database/peers.ts';
-import { readClients } from './clients.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
+/** Listing the connections of a busy member is expensive. */
+const CLIENTS_KEPT: Millis = 10 * SECOND;
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 
@@ -39,6 +43,8 @@ const endpointOf = (peer: string, tls: InspectRequest['tls']): PeerEndpoint =>
 export class ExternalSets {
   readonly #clock: Clock;
   readonly #clients: ClientPool;
+  /** By the members that were compared. */
+  readonly #direct = new Map<string, { readonly at: Millis; readonly found: readonly DirectClient[] }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -56,7 +62,38 @@ export class ExternalSets {
       database.kind === 'reachable' ? (database.config?.members ?? []) : [],
     );
     const others = new Set(listed.map(({ host }) => host).filter((host) => !request.hosts.includes(host)));
-    return [...given, ...(await this.#inspectAll(request, [...others]))];
+    const all = [...given, ...(await this.#inspectAll(request, [...others]))];
+    return request.directClients ? this.#withDirectClients(request, all) : all;
+  }
+
+  /** Adds nothing if a member cannot be read: the clients of the others would look direct. */
+  async #withDirectClients(
+    { login, tls }: InspectRequest,
+    members: readonly ExternalMemberFacts[],
+  ): Promise<readonly ExternalMemberFacts[]> {
+    const now = this.#clock.now();
+    for (const [key, { at }] of this.#direct) if (Math.abs(now - at) >= CLIENTS_KEPT) this.#direct.delete(key);
+    // A seed may be another name for a member, so only the name in the configuration counts.
+    const hosts = members.flatMap(({ host, database }) =>
+      database.kind === 'reachable' && servesClients(database) && database.config?.members.some((row) => row.host === host)
+        ? host
+        : [],
+    );
+    const read = async (host: string): Promise<readonly [string, readonly Client[]]> => [
+      host,
+      await readConnected(this.#clients.get(endpointOf(host, tls), login).db('admin')),
+    ];
+    const key = hosts.toSorted().join();
+    if (!this.#direct.has(key)) {
+      const lists = await bounded(this.#clock, Promise.all(hosts.map(read)), MEMBER_TIMEOUT).catch(() => null);
+      if (lists !== null) this.#direct.set(key, { at: now, found: directClients(new Map(lists)) });
+    }
+    const found = this.#direct.get(key)?.found;
+    return members.map((facts) =>
+      found && hosts.includes(facts.host)
+        ? { ...facts, directClients: found.filter(({ member }) => member === facts.host) }
+        : facts,
+    );
   }
 
   async run(
@@ -100,9 +137,10 @@ export class ExternalSets {
     return (await Promise.all(hosts.map(inspectOne))).flat();
   }
 
-  async #inspectMember({ login, tls, depth }: InspectRequest, host: string): Promise<Report> {
+  async #inspectMember(request: InspectRequest, host: string): Promise<Report> {
+    const { login, tls } = request;
     const endpoint = endpointOf(host, tls);
-    const attempt = (): Promise<Report> => readMember(this.#clients.get(endpoint, login).db('admin'), depth);
+    const attempt = (): Promise<Report> => readMember(this.#clients.get(endpoint, login).db('admin'), request);
     const read = attempt().catch((failure: unknown) => {
       if (codeOf(failure) === AUTHENTICATION_FAILED)
         return explainRejection(this.#clients.get(endpoint, null).db('admin'));
@@ -148,7 +186,7 @@ async function explainRejection(anonymous: Db): Promise<Report> {
     : unreachable('it runs without authentication', 'noAuthentication');
 }
 
-async function readMember(admin: Db, depth: InspectRequest['depth']): Promise<Report> {
+async function readMember(admin: Db, { depth, oplog }: InspectRequest): Promise<Report> {
   const hello = await admin.command({ hello: 1 });
   const topology = wrongTopology(hello);
   if (topology !== null) return topology;
@@ -156,11 +194,19 @@ async function readMember(admin: Db, depth: InspectRequest['depth']): Promise<Re
   const { database } = await readExternalMember(ask, hello, new ReplicationMonitor());
   if (hello['arbiterOnly'] === true) return { database };
   if (depth === 'clients') return { database, clients: await readClients(admin, hello['localTime']) };
-  if (depth !== 'details' || !database.writablePrimary) return { database };
+  const report = { database, ...(oplog && servesClients(database) && (await oplogOf(admin, hello))) };
+  if (depth !== 'details' || !database.writablePrimary) return report;
   const { parsed } = await admin.command({ getCmdLineOpts: 1 });
   if (parsed?.sharding?.clusterRole !== undefined)
     return unreachable('it belongs to a sharded cluster', 'sharded');
-  return { database, details: await readDetails(admin) };
+  return { ...report, details: await readDetails(admin) };
+}
+
+async function oplogOf(admin: Db, hello: Document): Promise<Pick<Report, 'oplog'>> {
+  const { first, usedRatio } = await readOplogRange(admin.client);
+  const readAt = hello['localTime'].getTime();
+  // An entry has whole seconds, so only the next second is known to be complete.
+  return Number.isNaN(first) ? {} : { oplog: { startsAt: (first + 1) * SECOND, readAt, usedRatio: usedRatio || 0 } };
 }
 
 const USERS_BY_MODE = [

@@ -5,7 +5,7 @@ import type { MongoDBStatus } from '../../model/index.ts';
 import { confirm } from '../backup/confirm.ts';
 import { remove } from '../commands/delete.ts';
 import { type OperationOptions, requestOperation } from '../commands/operations.ts';
-import { getObject } from '../connection/client.ts';
+import { getObject, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { inLine, table } from '../display/output.ts';
 
@@ -16,6 +16,11 @@ export async function finish(context: Context, name: string, options: Options): 
   const object = await getObject(context.client, 'mongodb', context.namespace, name);
   const { adoption, connectionString } = object.status ?? {};
   if (adoption?.stage === 'AwaitingFinish') {
+    // A refusal comes before the question.
+    const body = { spec: { type: 'FinishAdoption', mongodbResourceRef: { name } } };
+    const path = objectPath('operations', context.namespace);
+    if (!options.yes && !options.plan)
+      await context.client.request('POST', path, { body, query: { dryRun: 'validate' } });
     if (!context.quiet) context.terminal.err(clientsText(adoption));
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;
     if (!options.yes && !options.plan) await confirm(context, consequence, 'add --yes to confirm');

@@ -2,7 +2,8 @@
 import { z } from 'zod';
 import { LAST_PORT } from '../../base/address.ts';
 import type { Problem } from '../../base/error.ts';
-import { checkedText, type DeepReadonly, secretKeyReference } from '../fields.ts';
+import { DAY } from '../../base/units.ts';
+import { checkedText, type DeepReadonly, durationWithin, secretKeyReference } from '../fields.ts';
 import { isIpv6 } from '../network.ts';
 import { booleanAt, isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
 import { seriesOf } from '../series.ts';
@@ -35,6 +36,11 @@ export const adoptionSchema = z.strictObject({
     .describe(
       'Default write concern to set: 1 or majority. If omitted, the current one is kept, and made explicit if removing an arbiter would change it.',
     ),
+  minOplogWindow: durationWithin({ least: 0, most: 30 * DAY, text: 'must be between 0s and 720h' })
+    .optional()
+    .describe(
+      'The votes move only when the oplog of every new member covers this time, so that change streams can resume from that far back. If omitted, they move at once, with a warning.',
+    ),
 });
 export type AdoptionSpec = DeepReadonly<z.output<typeof adoptionSchema>>;
 
@@ -49,6 +55,11 @@ export const ADOPTION_STAGES = [
 ] as const;
 export type AdoptionStage = (typeof ADOPTION_STAGES)[number];
 
+const clientFields = {
+  address: z.string().describe('IP address of the client.'),
+  application: z.string().optional().describe('Application or driver name that the client sent.'),
+};
+
 export const adoptionStatusSchema = z.strictObject({
   stage: z.enum(ADOPTION_STAGES).describe('Stage of the adoption. During Checking, the set is unchanged.'),
   externalMembers: z
@@ -57,13 +68,18 @@ export const adoptionStatusSchema = z.strictObject({
   clients: z
     .array(
       z.strictObject({
-        address: z.string().describe('IP address of the client.'),
-        application: z.string().optional().describe('Application or driver name that the client sent.'),
+        ...clientFields,
         connected: z.boolean().describe('False if it connected in the last hour and has disconnected.'),
       }),
     )
     .optional()
     .describe('Clients of the seed during AwaitingFinish. Absent if the seed does not respond.'),
+  directClients: z
+    .array(z.strictObject({ ...clientFields, member: z.string().describe('The member, as host:port.') }))
+    .optional()
+    .describe(
+      'Until the first vote moves: clients that are connected to only one old member, and may not follow the replica set.',
+    ),
 });
 
 export function adoptionProblems(spec: Loose): readonly Problem[] {

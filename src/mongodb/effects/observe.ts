@@ -33,7 +33,7 @@ import {
   userObjects,
 } from './changes/users/userObjects.ts';
 import { needsServices, observePlatform, type PlatformDeps } from './core/observePlatform.ts';
-import { type OperationIndex, requestOf } from './core/operationObjects.ts';
+import { hasEnded, type OperationIndex, requestOf } from './core/operationObjects.ts';
 import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { externalLocks } from './external/adoption/locks.ts';
 import { observeAdoption } from './external/adoption/observe.ts';
@@ -72,8 +72,10 @@ export async function observe(
   // First, because it takes longest and the cached reports must not be older.
   const read = (name: string) => (pending ? pending.get(name) : deps.userSecrets.password(name));
   const reports = (): Observed['members'] => state.members.map((member) => readMember(deps.agents, member));
+  const finishes = (): boolean =>
+    deps.operationIndex.open(object).some((one) => one.spec.type === 'FinishAdoption' && !hasEnded(one));
   const adoption =
-    isAdopting(state) && (await observeAdoption(deps, { ...cluster, members: reports() }, read, everywhere));
+    isAdopting(state) && (await observeAdoption(deps, { ...cluster, members: reports() }, read, everywhere || finishes()));
   // A preview must not start an installation.
   const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();

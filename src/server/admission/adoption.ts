@@ -1,14 +1,31 @@
-/** Deleting a half-adopted database gives its replica set back, which must be possible. */
+/** Admission of a database that adopts a replica set. */
 
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
+import type { BelayObject, Warning } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { adoptionObstacle } from '../../mongodb/plan/core/activity/adoption.ts';
+import type { Notice } from '../../mongodb/plan/core/notices.ts';
 import { abortRefusal } from '../../mongodb/plan/external/adoption/operations.ts';
 import { sharesReplicaSet } from '../../mongodb/plan/external/adoption/state.ts';
+import { OPLOG_HISTORY } from '../../mongodb/plan/external/adoption/status.ts';
 import type { ApiDeps } from '../deps.ts';
 import { sceneOf } from './operationDocuments.ts';
 
+export const asAdoptionWarning = ({ message, remedies = [] }: Notice): Warning => ({
+  path: 'spec.adoption',
+  message: `${message}; ${remedies.map(({ description }) => description).join(', or ')}`,
+});
+
+/** Not stored, because it ends with the takeover. */
+export function oplogWindowWarnings({ kind, spec }: BelayObject, current: StoredObject | null): readonly Warning[] {
+  const adoption = kind === 'MongoDB' && spec.type === 'ReplicaSet' ? spec.adoption : undefined;
+  const starts = adoption !== undefined && (current === null || isWatched(current));
+  return starts && adoption.minOplogWindow === undefined ? [asAdoptionWarning(OPLOG_HISTORY)] : [];
+}
+
+/** Deleting a half-adopted database gives its replica set back, which must be possible. */
 export async function refuseStrandingDeletion(
   deps: ApiDeps,
   object: StoredObject,

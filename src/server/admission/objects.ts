@@ -11,7 +11,7 @@ import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/
 import type { ApiDeps, Identity } from '../deps.ts';
 import { presentObject } from '../rest/present.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
-import { refuseStrandingDeletion } from './adoption.ts';
+import { oplogWindowWarnings, refuseStrandingDeletion } from './adoption.ts';
 import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
 import { reservedDomainProblems } from './certificateDomains.ts';
 import { diskWarnings } from './disks.ts';
@@ -217,6 +217,7 @@ async function applyOver(
         ...ungrantable,
         ...missing,
         ...unrestored,
+        ...oplogWindowWarnings(object, current),
         ...(noCertificates ? missingCertificateWarnings(admitted) : []),
       ],
     };

@@ -5,14 +5,17 @@ import { isKind } from '../../engine/store.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { isMap } from '../../model/paths.ts';
 import { NO_IMPACT } from '../../mongodb/plan/core/stepDefinition.ts';
+import { clientWarnings, finishWarnings } from '../../mongodb/plan/external/adoption/status.ts';
 import {
   type DetailedPreview,
   detailedPreview,
   operationWait,
   type State,
+  views,
 } from '../../mongodb/plan/index.ts';
 import { withBackupPreview } from '../../mongodb/plan/preview/backup.ts';
 import type { PlanAnswer, PlannedSteps } from '../../protocol/responses.ts';
+import { asAdoptionWarning } from '../admission/adoption.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -71,7 +74,8 @@ export async function planDocument(
       converges: true,
     };
   }
-  return { ...base, generation: { from, to }, ...(await previewOf(deps, object, current, to)) };
+  const { warnings, ...steps } = await previewOf(deps, object, current, to);
+  return { ...base, warnings: [...base.warnings, ...warnings], generation: { from, to }, ...steps };
 }
 
 /** Previews an operation. */
@@ -121,12 +125,16 @@ async function previewOf(
   object: StoredObject<'MongoDB'>,
   current: StoredObject | null,
   generation: number,
-): Promise<PlannedSteps> {
+): Promise<PlannedSteps & Pick<PlanAnswer, 'warnings'>> {
   const uid = current?.metadata.uid ?? 'new';
   const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
   const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
   const preview = withBackupPreview(detailedPreview(observed, desired, state, now), desired, now);
-  return annotatePlan(deps, { ...object, metadata }, state, preview);
+  const warnings = [
+    ...clientWarnings({ observed, desired, state }),
+    ...finishWarnings({ ...preview, desired, now, all: views(preview.state, preview.observed) }),
+  ].map(asAdoptionWarning);
+  return { ...(await annotatePlan(deps, { ...object, metadata }, state, preview)), warnings };
 }
 
 /** Adds duration estimates and blocking maintenance tasks. */

@@ -28,7 +28,7 @@ export function Adoption({ database }: DatabaseProps): ReactNode {
   const [job, setJob] = useState<Job>();
   const [deleting, setDeleting] = useState(false);
   if (adoption === undefined || adoption.stage === 'Finished') return null;
-  const { stage, externalMembers, clients } = adoption;
+  const { stage, externalMembers, clients, directClients } = adoption;
   const start = (type: string, title: string) => () => setJob({ title, kind: 'Operation', spec: { type } });
   const paused = remedies.some(({ action }) => action === 'ResumeAdoption');
   const actions = (
@@ -79,6 +79,18 @@ export function Adoption({ database }: DatabaseProps): ReactNode {
             'Client of the old member': ({ address }) => address,
             Application: ({ application }) => application,
             Connected: ({ connected }) => (connected ? 'now' : 'in the last hour'),
+          }}
+        />
+      )}
+      {directClients && (
+        <Table
+          rows={directClients}
+          rowKey={({ address, application }) => `${address} ${application}`}
+          empty={null}
+          columns={{
+            'Client that may not follow the set': ({ address }) => address,
+            Application: ({ application }) => application,
+            'Connected only to': ({ member }) => member,
           }}
         />
       )}

@@ -110,6 +110,8 @@ export type WaitReason =
   | 'ClientsLookAgain'
   | 'OperationInProgress'
   | 'MaintenanceWindow'
+  /** The new members of an adoption collect oplog. */
+  | 'OplogWindow'
   /** The member is unreachable during host maintenance. */
   | 'InMaintenance'
   /** A maintenance lock has not been granted. */
@@ -129,6 +131,7 @@ export type BlockReason =
   | 'SplitIdentity'
   | 'CannotAdopt'
   | 'CannotAbort'
+  | 'OplogTooSmall'
   | 'AdoptionAborted'
   | 'MembersUnreachable'
   | 'ConfigurationConflict'

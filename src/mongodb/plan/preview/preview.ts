@@ -10,6 +10,7 @@ import type { Model } from '../core/prediction/model.ts';
 import { type PreviewVotes, votesOf } from '../core/prediction/votes.ts';
 import { type Disruption, effectOf } from '../core/stepDefinition.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
+import { withoutOplogWait } from '../external/adoption/oplogWindow.ts';
 import { planSequential } from '../plan.ts';
 import { definitionOf, guard, predictStep, targetOf } from '../steps.ts';
 import { advance } from '../updateState.ts';
@@ -55,7 +56,7 @@ const MAX_ROUNDS = 200;
 /** A plan that needs more rounds than this per member is looping. */
 const ROUNDS_PER_MEMBER = 30;
 /** Waits that only the passing of time ends. */
-const TIMED: ReadonlySet<WaitReason> = new Set(['MaintenanceWindow', 'ClientsLookAgain']);
+const TIMED: ReadonlySet<WaitReason> = new Set(['MaintenanceWindow', 'ClientsLookAgain', 'OplogWindow']);
 
 export function preview(observed: Observed, desired: Desired, state: State, now: Millis): Preview {
   const { steps, refusals, waits, converges } = detailedPreview(observed, desired, state, now);
@@ -104,8 +105,9 @@ export function detailedPreview(
     }
     const timed = next.waits.find((w) => TIMED.has(w.on) && w.until > at);
     if (timed !== undefined) {
-      if (timed.on === 'MaintenanceWindow')
+      if (timed.on !== 'ClientsLookAgain')
         waits = [...waits, { on: timed.on, detail: `from step ${number} on: ${timed.detail}` }];
+      if (timed.on === 'OplogWindow') model = { ...model, desired: withoutOplogWait(model.desired) };
       at = timed.until;
       continue;
     }

@@ -137,6 +137,7 @@ const POLICIES: Readonly<Record<WaitReason, Policy>> = {
   RepairRetrying: 'retried',
   ClientsLookAgain: 'scheduled',
   MaintenanceWindow: 'scheduled',
+  OplogWindow: 'scheduled',
   InMaintenance: 'scheduled',
   MaintenanceGrant: 'scheduled',
 };

@@ -9,6 +9,7 @@ import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { isAdoptionAt } from '../../../plan/core/activity/adoption.ts';
 import { configOf, view } from '../../../plan/core/interpret.ts';
+import { minOplogWindow } from '../../../plan/external/adoption/oplogWindow.ts';
 import { externalHosts } from '../../../plan/external/adoption/status.ts';
 import type { AdoptionState, ObservedAdoption } from '../../../plan/external/adoption/types.ts';
 import { type Desired, memberHost, type Observed, type State } from '../../../plan/index.ts';
@@ -35,7 +36,7 @@ const CLIENTS_KEPT: Millis = 5 * SECOND;
 /** So that progress reports do not each cause a round of commands on every member. */
 const INSPECTION_KEPT: Millis = 3 * SECOND;
 
-/** `complete`: for admission and previews, which may have to plan an abort. */
+/** `complete`: for admission and previews, which may have to plan an abort, and for the checks before a finish. */
 export async function observeAdoption(
   deps: Deps,
   cluster: Cluster,
@@ -113,9 +114,16 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
   const managed = checking ? [] : state.members.flatMap((member) => memberHost(member) ?? []);
   const original = (state.adoption?.original ?? []).map(({ host }) => host);
   const hosts = [...new Set([...(desired.adoption?.seeds ?? []), ...(checking ? [] : original), ...managed])];
+  const takingOver = isAdoptionAt(state, 'Checking', 'Moving') && desired.deleting === null;
+  const request: InspectRequest = {
+    ...access,
+    hosts,
+    depth: checking ? 'details' : 'status',
+    ...(takingOver && { directClients: true, oplog: minOplogWindow(desired) > 0 }),
+  };
   let first: ObservedAdoption | undefined;
   for (const via of inspectingHosts(deps, cluster)) {
-    const found = await inspectFrom(deps, via, { ...access, hosts, depth: checking ? 'details' : 'status' });
+    const found = await inspectFrom(deps, via, request);
     if (found.members.some(({ database }) => database.kind === 'reachable' && database.writablePrimary))
       return { ...found, unreachable: await unreachableFromNewMembers(deps, cluster, access, found) };
     if (first === undefined || first.failure !== undefined) first = found;
@@ -125,8 +133,9 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
 }
 
 async function inspectFrom(deps: Deps, via: string, request: InspectRequest): Promise<ObservedAdoption> {
-  if (lacks(deps.agents.host(via)?.facts, 'adoption')) {
-    const message = `the agent on host ${via} is too old for an adoption`;
+  if (lacks(deps.agents.host(via)?.facts, request.oplog ? 'externalOplog' : 'adoption')) {
+    const purpose = request.oplog ? 'spec.adoption.minOplogWindow' : 'an adoption';
+    const message = `the agent on host ${via} is too old for ${purpose}`;
     return { via, members: [], failure: { cause: 'oldAgent', message } };
   }
   try {

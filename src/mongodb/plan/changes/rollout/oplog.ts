@@ -3,6 +3,7 @@
 import { valueAt } from '../../../../model/paths.ts';
 import { MIN_OPLOG_RESIZE_MB } from '../../../../model/serverOptions.ts';
 import { supports } from '../../../../protocol/features.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Step } from '../../core/decisions.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, verdict } from '../../core/planner.ts';
@@ -30,7 +31,8 @@ export const planOplog: Planner = (input) => {
   const due = all.flatMap((view) => {
     const { name, stage } = view.member;
     const sizeMB = pendingOplogSize(desired, view.member);
-    if (sizeMB === null || stage !== 'active' || pendingOf(state, name) !== null) return [];
+    const joined = stage === 'active' || (stage === 'healthy' && isAdoptionAt(state, 'Moving'));
+    if (sizeMB === null || !joined || pendingOf(state, name) !== null) return [];
     if (!isHealthy(view, all) || resizeObstacle(desired, view) !== null) return [];
     return [
       {

@@ -7,6 +7,7 @@ import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
+import { finishRefusal, finishWait } from './finish.ts';
 import { sharedSetOf } from './sharedSet.ts';
 import { abortObstacle, START_ORIGINALS } from './takeover.ts';
 import { withStage } from './update.ts';
@@ -31,11 +32,13 @@ function notAdopting({ state }: PlannerInput): string | null {
 export const FINISH_ADOPTION: OperationRule = {
   ...COMMON,
   refuse: (input) => {
-    if (isAdoptionAt(input.state, 'AwaitingFinish', 'Finishing')) return null;
+    if (isAdoptionAt(input.state, 'AwaitingFinish')) return finishRefusal(input);
+    if (isAdoptionAt(input.state, 'Finishing')) return null;
     return (
       notAdopting(input) ?? `the adoption is at the stage ${input.state.adoption?.stage}, not AwaitingFinish`
     );
   },
+  waitFor: (input) => (isAdoptionAt(input.state, 'AwaitingFinish') ? finishWait(input) : null),
   begin: begin((state) => withStage(state, 'Finishing')),
   progress: ({ state, all }) => {
     if (!isAdoptionAt(state, 'Finished')) return RUNNING;

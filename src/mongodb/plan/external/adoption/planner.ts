@@ -1,5 +1,6 @@
 /** The planners of an adoption. Until the votes have moved, they hide the planners that assume a managed primary. */
 import { editSpec } from '../../../../model/remedy.ts';
+import { planOplog } from '../../changes/rollout/oplog.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { blocked, type Planner, verdict } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
@@ -35,7 +36,10 @@ export const planAdoptionChecks: Planner = (input) => {
 export const planTakeover: Planner = (input) => {
   if (!isAdoptionAt(input.state, 'Checking', 'Moving', 'Aborting', 'Finishing')) return null;
   const next = nextOfAdoption(input);
-  const decisions = next === 'done' ? [] : [next];
+  // A larger oplog is a remedy that must not wait for the end of the takeover.
+  const isTooSmall = next !== 'done' && next.kind === 'blocked' && next.by === 'OplogTooSmall';
+  const resize = isTooSmall ? (planOplog(input)?.decisions ?? []) : [];
+  const decisions = next === 'done' ? [] : resize.length > 0 ? resize : [next];
   // The database is fully managed while it waits for the removal of its seed.
   const barrier = !isAdoptionAt(input.state, 'Finishing') || decisions[0]?.kind === 'act';
   return { decisions, barrier };

@@ -11,7 +11,7 @@ import { holderOf } from '../../core/maintenanceLocks.ts';
 import { everyMember } from '../../core/state.ts';
 import { memberHost, replicaSetName } from '../../core/topology.ts';
 import type { MemberState } from '../../core/types.ts';
-import { type Membership, settingsOf } from '../../lifecycle/membership/reconfiguration.ts';
+import { type Membership, settingsOf, votersOf } from '../../lifecycle/membership/reconfiguration.ts';
 
 type Reachable = Extract<DatabaseFacts, { kind: 'reachable' }>;
 
@@ -64,6 +64,10 @@ export const rowOf = (set: SharedSet, host: string): ConfigMember | undefined =>
 
 export const externalRows = (set: SharedSet): readonly ConfigMember[] =>
   set.config.members.filter((row) => !set.managed.has(row.host));
+
+/** The first vote has moved. */
+export const hasManagedVoter = (set: SharedSet): boolean =>
+  votersOf(set.rows).some(({ host }) => set.managed.has(host));
 
 export const heartbeatOf = (set: SharedSet, host: string): PeerFacts | undefined =>
   set.database.peers.find((peer) => peer.host === host);

@@ -1,15 +1,22 @@
 /** The adoption's part of the status. */
 
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
+import { editSpec, manual } from '../../../../model/remedy.ts';
+import type { DirectClient } from '../../../../protocol/clients.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { configOf, views } from '../../core/interpret.ts';
-import { type StatusWarning, warning } from '../../core/notices.ts';
+import { type Notice, warning } from '../../core/notices.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { ownRemedies } from '../../core/remedyScope.ts';
 import { everyMember } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
-import { sharedSetOf } from './sharedSet.ts';
+import { directClientsText, FOLLOW_THE_SET } from '../discovery/clients.ts';
+import { lastingFinishObstacle } from './finish.ts';
+import { WINDOW_FIELD } from './oplogWindow.ts';
+import { hasManagedVoter, type SharedSet, sharedSetOf } from './sharedSet.ts';
 
 /** The external members in `config`, or the original ones if it is unknown. */
 export function externalHosts(state: State, config: ReplSetConfig | null): readonly string[] {
@@ -25,17 +32,55 @@ export function adoptionStatus(cluster: Cluster): Pick<MongoDBStatus, 'adoption'
   const clients = adoption.stage === 'AwaitingFinish' ? observed.adoption?.clients : undefined;
   const config = sharedSetOf(cluster)?.config ?? configOf(views(state, observed));
   const externalMembers = adoption.stage === 'Finished' ? [] : externalHosts(state, config);
+  const directClients = directClientsOf(beforeFirstVote(cluster));
   return {
-    adoption: { stage: adoption.stage, externalMembers, ...(clients && { clients }) },
+    adoption: {
+      stage: adoption.stage,
+      externalMembers,
+      ...(clients && { clients }),
+      ...(directClients.length > 0 && { directClients }),
+    },
   };
 }
 
-export const adoptionWarnings = ({ state }: Cluster): readonly StatusWarning[] =>
-  isAdoptionAt(state, 'AwaitingFinish')
-    ? [
-        warning('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
-          action: 'FinishAdoption',
-          description: 'when all applications use the new connection string, finish the adoption',
-        }),
-      ]
-    : [];
+/** The replica set while its applications are not affected yet; otherwise null. */
+function beforeFirstVote(cluster: Cluster): SharedSet | null {
+  const set = isAdoptionAt(cluster.state, 'Checking', 'Moving') ? sharedSetOf(cluster) : null;
+  return set === null || hasManagedVoter(set) ? null : set;
+}
+
+const directClientsOf = (set: SharedSet | null): readonly DirectClient[] =>
+  set?.observed.adoption?.members.flatMap(({ directClients = [] }) => directClients) ?? [];
+
+export const OPLOG_HISTORY = warning(
+  'OplogHistory',
+  'the oplog of a new member starts with its initial sync, so after the takeover change streams cannot resume from an earlier time',
+  editSpec(`set ${WINDOW_FIELD} to the time that they may fall behind, such as 1h, or to 0s`, WINDOW_FIELD),
+);
+
+export function clientWarnings(cluster: Cluster): readonly Notice[] {
+  const set = beforeFirstVote(cluster);
+  const members = cluster.observed.adoption?.members ?? [];
+  const read = members.flatMap(({ host, directClients }) => (directClients ? host : []));
+  const text = set && directClientsText(set.rows, read, directClientsOf(set));
+  return text === null ? [] : [warning('DirectClients', text, manual(FOLLOW_THE_SET))];
+}
+
+/** What has to change before the adoption can be finished. */
+export function finishWarnings(input: PlannerInput): readonly Notice[] {
+  const block = isAdoptionAt(input.state, 'AwaitingFinish') ? lastingFinishObstacle(input) : null;
+  if (block === null) return [];
+  return [warning('FinishInterrupts', `finishing the adoption will be refused: ${block.detail}`, ...ownRemedies(block))];
+}
+
+const AWAITING_FINISH = warning('AwaitingFinish', 'the adoption is not finished and can still be aborted', {
+  action: 'FinishAdoption',
+  description: 'when all applications use the new connection string, finish the adoption',
+});
+
+export const adoptionWarnings = (input: PlannerInput): readonly Notice[] => [
+  ...(input.desired.adoption?.minOplogWindow === undefined && beforeFirstVote(input) ? [OPLOG_HISTORY] : []),
+  ...clientWarnings(input),
+  ...finishWarnings(input),
+  ...(isAdoptionAt(input.state, 'AwaitingFinish') ? [AWAITING_FINISH] : []),
+];

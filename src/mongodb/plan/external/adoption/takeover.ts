@@ -31,10 +31,12 @@ import {
   mayMovePrimary,
   nextVoteChange,
 } from './moves.ts';
+import { awaitOplogWindow } from './oplogWindow.ts';
 import {
   availabilityWith,
   brokenLink,
   externalRows,
+  hasManagedVoter,
   isUp,
   nameOf,
   rowOf,
@@ -76,9 +78,11 @@ function takeOver(input: PlannerInput, set: SharedSet): Next {
   const votes = Math.max(votersOf(incoming).length, votersOf(state.adoption?.original ?? []).length);
   const direction = { incoming, outgoing, votes, ready };
   // The first vote moves when every new member has the data. After that, a failure must not stop the others.
-  const begun = votersOf(set.config.members).some(({ host }) => set.managed.has(host));
+  const begun = hasManagedVoter(set);
+  const hosts = incoming.map(({ host }) => host);
+  const history = ready && !begun ? awaitOplogWindow(input, set, hosts) : null;
   // An abort that was resumed may have dropped the users.
-  const move = begun || ready ? (addUsers(input, set) ?? moveVotes(input, set, direction, begun)) : null;
+  const move = begun || ready ? (addUsers(input, set) ?? history ?? moveVotes(input, set, direction, begun)) : null;
   if (move !== null) return move;
   if (!ready) return addMember(input, set, incoming);
   if (!isSettled(set, direction)) return stuck(input, set);
@@ -236,8 +240,7 @@ export function abortObstacle(set: SharedSet): string | null {
     back.length >= needed &&
     bearing(back) >= Math.min(needed, bearing(voters)) &&
     back.some(({ priority }) => priority > 0);
-  const moved = votersOf(set.config.members).some(({ host }) => set.managed.has(host));
-  if (works || !moved) return null;
+  if (works || !hasManagedVoter(set)) return null;
   const lacking = voters
     .filter((row) => !canReturn(set, row))
     .map(({ host }) => `${host} ${set.reports.has(host) ? 'is too stale to catch up' : 'does not respond'}`);

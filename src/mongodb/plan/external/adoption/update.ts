@@ -13,6 +13,7 @@ import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts'
 import {
   externalRows,
   fingerprintOf,
+  hasManagedVoter,
   rowOf,
   type SharedSet,
   sharedSetOf,
@@ -67,7 +68,7 @@ function tracked(set: SharedSet, adoption: AdoptionState): AdoptionState {
 
 /** What a user or another tool did to the external members becomes part of what an abort restores. */
 function withForeignChanges(set: SharedSet, { original }: AdoptionState): readonly ConfigMember[] {
-  const moved = set.config.members.some(({ host, votes }) => set.managed.has(host) && votes === 1);
+  const moved = hasManagedVoter(set);
   const kept = original.flatMap((was) => {
     const row = rowOf(set, was.host);
     if (row === undefined) return moved ? [was] : [];
