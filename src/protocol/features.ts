@@ -12,6 +12,8 @@ export const FEATURES = [
   'resizeOplog',
   /** Sets the authentication restrictions and other options of a user. */
   'userOptions',
+  /** Leaves a user alone that exists with another password than the given one. */
+  'keepOtherUsers',
   /** Runs PBM and storage commands. An agent that runs the simulator lacks it. */
   'backups',
   /** Takes, lists and deletes snapshots. An agent that runs the simulator lacks it. */

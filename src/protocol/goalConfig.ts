@@ -117,6 +117,8 @@ const managedUser = object({
   roles: roleRefs,
   /** Further fields of `createUser`. If present, the agent overwrites the user without trying to log in as it. */
   options: opaque().exactOptional(),
+  /** Refuses with `UserExists` if the user exists with another password. */
+  keepOther: flag.exactOptional(),
 });
 export type ManagedUser = z.output<typeof managedUser>;
 
@@ -150,7 +152,8 @@ const databaseCommands = {
     dropRoles: roleRefs.exactOptional(),
     /** Ends with `invalidateUserCache`, and reports `cacheInvalidated`. */
     invalidateCache: flag.exactOptional(),
-    drop: userRefs,
+    /** A user with `ifPassword` is dropped only if it has that password. */
+    drop: list(object({ user: text, db: text, ifPassword: secretText.exactOptional() })),
   },
   /** Revokes the roles of all users except the named ones in `admin`. */
   suspendUsers: { as: login, except: list(text) },

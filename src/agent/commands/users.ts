@@ -12,6 +12,7 @@ import type {
 } from '../../protocol/goalConfig.ts';
 import { mayHaveHappened, refusal } from '../database/mongo.ts';
 import { admin, type Connection, done, notPrimary, tryLogin, unless } from './context.ts';
+import { hasPassword } from './passwords.ts';
 import { type Refusal, refused } from './refusals.ts';
 
 const UNAUTHORIZED = 13;
@@ -82,13 +83,18 @@ export async function reconcileUsers(context: Connection, command: Reconcile): P
   const changes: Changes = { created: [], updated: [], dropped: [] };
   const rejected = await reconcileRoles(context, db, command, changes);
   const present = await usersPresent(db, command.users);
+  for (const user of command.users)
+    if (user.keepOther && present.has(key(user)) && !(await hasPassword(db, user, user.password)))
+      return refused(USER_EXISTS, 'UserExists', `${key(user)} already exists`);
   const work = command.users.map((user) =>
     reconcileUser(context, db, user, present.get(key(user)) ?? null, command.as, changes),
   );
   const failed = (await Promise.allSettled(work)).find((result) => result.status === 'rejected');
   if (failed) throw failed.reason;
   for (const user of command.users) await storeCredentials(context, db, user, changes);
-  for (const user of command.drop) await dropUser(context, db, user, changes);
+  for (const user of command.drop)
+    if (user.ifPassword === undefined || (await hasPassword(db, user, user.ifPassword)))
+      await dropUser(context, db, user, changes);
   if (rejected !== null) return rejected;
   if (command.invalidateCache !== true) return done({ ...changes });
   await db.command({ invalidateUserCache: 1 });
@@ -231,7 +237,7 @@ async function reconcileUser(
   let present = found;
   if (!present) {
     const made = await unless(
-      [USER_EXISTS],
+      user.keepOther ? [] : [USER_EXISTS],
       manage(context, inDb, { createUser: user.user, ...user.options, ...initial, roles: [...user.roles] }),
     );
     if (made) {

@@ -172,6 +172,36 @@ describe('replica set', () => {
     expect(JSON.stringify(await stack.status('shop'))).not.toContain('is not ready');
   });
 
+  test('a user that Belay did not create is changed or dropped only if a password Secret is named', async () => {
+    const [roles, subject] = [[{ role: 'read', db: 'shop' }], 'CN=legacy'];
+    await admin.db('admin').command({ createUser: 'legacy', pwd: 'own-secret', roles });
+    await admin.db('$external').command({ createUser: subject, roles });
+    const stored = async (): Promise<unknown> =>
+      (await admin.db('admin').command({ usersInfo: 'legacy', showCredentials: true }))['users'];
+    const before = await stored();
+    const refused = async (): Promise<void> => {
+      await applyUser('legacy');
+      await expect.poll(() => reasonOf('legacy'), WAIT).toBe('UserExists');
+    };
+    await refused();
+    await deleteUser('legacy');
+    expect(await stored()).toEqual(before);
+
+    await refused();
+    await applyUser('legacy', await password('legacy-password', 'new-secret'));
+    await expect.poll(() => reasonOf('legacy'), WAIT).toBe('Applied');
+    expect(await logIn('legacy')).toEqual({ user: 'legacy', db: 'admin' });
+    await deleteUser('legacy');
+    expect(await stored()).toEqual([]);
+
+    await readyUser('old-subject', { username: subject, db: '$external' });
+    await readyUser('new-subject', { username: 'CN=new', db: '$external' });
+    expect(await stack.run('describe', 'mongodbuser', 'old-subject')).toContain('leaves it in the database');
+    for (const name of ['old-subject', 'new-subject']) await deleteUser(name);
+    expect(await userInfo(subject, '$external')).toBeDefined();
+    expect(await userInfo('CN=new', '$external')).toBeUndefined();
+  });
+
   test('USR-08 a removed role is dropped, and granted again when it returns', async () => {
     const role = { role: 'seasonal', db: 'admin' };
     await admin.db('admin').command({ createRole: 'manual', roles: [], privileges: [] });
@@ -221,6 +251,22 @@ describe('replica set', () => {
       status: { warnings: [expect.stringContaining('X509')] },
     });
   });
+
+  test.each(['SCRAM-SHA-256', 'SCRAM-SHA-1'])(
+    'a user that already has the generated password is managed, as after a lost reply: %s',
+    async (mechanism) => {
+      await applyShop([], ['SCRAM-SHA-256', 'SCRAM-SHA-1', 'X509']);
+      await stack.untilReady('shop');
+      const authenticationRestrictions = REMOTE;
+      const user = { createUser: 'lost', pwd: 'generated', roles: [], mechanisms: [mechanism] };
+      await admin.db('admin').command({ ...user, authenticationRestrictions });
+      const metadata = { name: 'lost-uri' };
+      await stack.apply({ apiVersion: 'v1', kind: 'Secret', metadata, stringData: { password: 'generated' } });
+      await readyUser('lost', { connectionStringSecretName: 'lost-uri' });
+      await deleteUser('lost');
+      expect(await userInfo('lost')).toBeUndefined();
+    },
+  );
 });
 
 describe('sharded cluster whose routers cache users for a day', () => {

@@ -242,6 +242,8 @@ export interface StepResult {
   readonly operationId?: string;
   readonly activated?: AssignedConfig;
   readonly usersHash?: string;
+  /** applyUser: the user did not exist. */
+  readonly userCreated?: boolean;
   readonly restore?: Pick<
     ActiveRestore,
     'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings'

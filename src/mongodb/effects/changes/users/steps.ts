@@ -4,7 +4,8 @@ import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { dataAccessSecrets, isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
-import type { UserStep } from '../../../plan/changes/users/types.ts';
+import { unprovenOf } from '../../../plan/changes/users/steps.ts';
+import type { AppliedUser, UserStep } from '../../../plan/changes/users/types.ts';
 import type { DesiredUser, ManagedUser, State, Step, StepOutcome } from '../../../plan/index.ts';
 import { commandAs, outcomeOf, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
@@ -44,8 +45,14 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   if (unsupported !== null) return { outcome: unsupported };
   const precomputed = document.spec.scramSecretKeyRef !== undefined && password !== null;
   const credential = precomputed ? { password: null, scramCredentials: password } : { password };
-  const failure = await writeUser(work, step.via, { user: username, db, roles, options, ...credential });
-  if (failure !== null) return { outcome: failure };
+  const unproven = step.user.keepOther && db !== EXTERNAL_DB ? unprovenOf(state, step.user) : undefined;
+  if (unproven !== undefined && mayHarmOther(work, step.via, unproven)) {
+    const message = `the agent of ${step.via} would replace the password of an existing user; upgrade Belay on its host, or ${TAKE_OVER}`;
+    return { outcome: { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' } };
+  }
+  const user = { user: username, db, roles, options, ...credential, ...(unproven && { keepOther: true }) };
+  const outcome = await writeUser(work, step.via, user);
+  if (outcome.kind !== 'done') return { outcome };
   await userSecrets.publishConnection(document.object, desired, state);
   const stale = await invalidateRouterCaches(work, step.via);
   if (stale !== null) return { outcome: stale };
@@ -54,8 +61,15 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
     former === undefined
       ? []
       : await userSecrets.formerRows(document.object, former.connectionSecret ?? null);
-  return { ...done({}), also: { secretPrefixesToDelete: rows } };
+  return { outcome, also: { secretPrefixesToDelete: rows } };
 }
+
+const TAKE_OVER = 'name a Secret with its password in spec.passwordSecretKeyRef';
+
+/** An older agent cannot tell whose a user is. It still creates users, unless another's is known or likely. */
+const mayHarmOther = ({ reading, state }: Work, via: string, { other }: NonNullable<AppliedUser['unproven']>): boolean =>
+  (other === true || state.adoption !== undefined) &&
+  !supports(reading.members.find(({ name }) => name === via)?.facts, 'keepOtherUsers');
 
 async function applyDataAccessUser(
   work: Work,
@@ -64,16 +78,15 @@ async function applyDataAccessUser(
   passwordRef: string,
 ): Promise<Effect> {
   const password = await work.credentials.ensurePassword(passwordRef);
-  const failure =
-    (await writeUser(work, via, { user: username, db, roles, password, options: {} })) ??
-    (await invalidateRouterCaches(work, via));
+  const written = await writeUser(work, via, { user: username, db, roles, password, options: {} });
+  const failure = written.kind === 'done' ? await invalidateRouterCaches(work, via) : written;
   if (failure !== null) return { outcome: failure };
   const former = work.state.users.find((user) => user.uid === uid)?.grant?.passwordRef ?? passwordRef;
   return { ...done({}), also: { secretPrefixesToDelete: former === passwordRef ? [] : [former] } };
 }
 
-/** Null on success. Precomputed credentials need write access to admin.system.users, which userAdmin lacks. */
-async function writeUser(work: Work, via: string, user: ManagedUser): Promise<StepOutcome | null> {
+/** Precomputed credentials need write access to admin.system.users, which userAdmin lacks. */
+async function writeUser(work: Work, via: string, user: ManagedUser): Promise<StepOutcome> {
   const precomputed = user.scramCredentials !== undefined;
   const answer = await runAs(work, via, precomputed ? 'backup' : USER_ADMIN, (as) => ({
     kind: 'reconcileUsers',
@@ -83,7 +96,9 @@ async function writeUser(work: Work, via: string, user: ManagedUser): Promise<St
     drop: [],
   }));
   if (answer.kind !== 'done') return withAdvice(outcomeOf(answer, {}));
-  if (!precomputed || answer.result['credentialsStored'] === true) return null;
+  const { created, credentialsStored } = answer.result;
+  if (!precomputed || credentialsStored === true)
+    return { kind: 'done', result: { userCreated: Array.isArray(created) && created.length > 0 } };
   const message = `the agent of ${via} does not support precomputed credentials; upgrade Belay on its host`;
   return { kind: 'failed', code: 'AgentTooOld', message, retry: 'later' };
 }
@@ -109,6 +124,11 @@ function checkAgent({ reading }: Work, via: string, options: readonly string[]):
 function withAdvice(outcome: StepOutcome): StepOutcome {
   if (outcome.kind !== 'failed') return outcome;
   const { code, message } = outcome;
+  if (code === 'UserExists')
+    return {
+      ...outcome,
+      message: `${message}, and Belay did not create it, so it is unchanged; choose another username, or ${TAKE_OVER}, after which Belay sets its password and roles, and drops it with the MongoDBUser`,
+    };
   if (code === 'RoleNotFound')
     return {
       ...outcome,
@@ -152,7 +172,10 @@ async function holdUser(work: Work, user: StoredObject): Promise<void> {
 }
 
 async function dropUser(work: Work, step: Extract<Step, { kind: 'dropUser' }>): Promise<Effect> {
-  const drop = [{ user: step.username, db: step.db }];
+  const unproven = unprovenOf(work.state, step);
+  const proof = unproven?.passwordRef ? await work.userSecrets.password(unproven.passwordRef) : null;
+  if (unproven !== undefined && (proof === null || mayHarmOther(work, step.via, unproven))) return done({});
+  const drop = [{ user: step.username, db: step.db, ...(proof && { ifPassword: proof }) }];
   const { outcome } = await commandAs(work, step.via, USER_ADMIN, (as) => ({
     kind: 'reconcileUsers',
     as,

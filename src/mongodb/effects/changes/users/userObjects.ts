@@ -6,7 +6,7 @@
 import { createHmac } from 'node:crypto';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import { type Informer, isChangeOf, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
-import type { ObjectKey, StoredObject } from '../../../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
@@ -85,14 +85,29 @@ export function plannedUser({ desired, refused }: UserObject): readonly DesiredU
 /** An in-memory index of users by cluster. */
 export class UserIndex {
   readonly #byCluster = new Map<string, Map<string, StoredObject<'MongoDBUser'>>>();
+  readonly #informer: Informer;
 
   constructor(informer: Informer) {
+    this.#informer = informer;
     informer.onChange((change) => this.#learn(change));
     for (const object of informer.all('MongoDBUser')) this.#learn({ before: null, after: object });
   }
 
   of(cluster: { readonly namespace: string; readonly name: string }): readonly StoredObject<'MongoDBUser'>[] {
     return [...(this.#byCluster.get(`${cluster.namespace}/${cluster.name}`)?.values() ?? [])];
+  }
+
+  /** The users that Belay managed in the backup that `cluster` is a clone of. */
+  inherited(cluster: StoredObject): readonly UserSpec[] {
+    const source = isKind(cluster, 'MongoDB') ? cluster.spec.dataSource : undefined;
+    const namespace = source?.namespace ?? cluster.metadata.namespace;
+    const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
+    if (!backup) return [];
+    const ref = backup.spec.mongodbResourceRef;
+    return this.of({ namespace: ref.namespace ?? namespace, name: ref.name })
+      .filter(({ metadata }) => metadata.creationTimestamp <= backup.metadata.creationTimestamp)
+      .filter(({ status }) => !status?.conditions?.some(({ reason }) => reason === 'UserExists'))
+      .map(({ spec }) => spec);
   }
 
   #learn(change: ObjectChanged): void {
@@ -266,6 +281,7 @@ export async function userObjects(
   const objects = [...index.of(cluster.metadata)].sort(byAge);
   const seen = new Map<string, StoredObject<'MongoDBUser'>>();
   const users: UserObject[] = [];
+  const inherited = objects.length === 0 ? [] : index.inherited(cluster);
   for (const object of objects) {
     const { spec } = object;
     const name = `${spec.db}.${spec.username}`;
@@ -273,7 +289,10 @@ export async function userObjects(
     const refused =
       refusal(spec, other, state) ?? notDropped(object, state) ?? (await foreignSecret(secrets, object));
     if (other === undefined) seen.set(name, object);
-    const desired = await secrets.desired(object, fresh);
+    const takesOver =
+      (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined ||
+      inherited.some(({ db, username }) => db === spec.db && username === spec.username);
+    const desired: DesiredUser = { ...(await secrets.desired(object, fresh)), ...(!takesOver && { keepOther: true }) };
     const ownedRows = desired.deleting ? await secrets.ownedRows(object) : [];
     users.push({ object, spec, desired, refused, ownedRows });
   }

@@ -24,6 +24,9 @@ interface UserPhase {
   readonly message: string;
 }
 
+const KEPT =
+  'Belay has no record of creating this user, so deleting the MongoDBUser leaves it in the database; remove it with dropUser';
+
 /** The engine adds `lastTransitionTime`. */
 export function userStatus(
   user: UserObject,
@@ -41,7 +44,8 @@ export function userStatus(
       (name) =>
         `cannot authenticate with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
     );
-  return { ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user), warnings };
+  const kept = applied?.unproven ? [KEPT] : [];
+  return { ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user), warnings: [...warnings, ...kept] };
 }
 
 const sameName = (applied: AppliedUser, user: UserObject): boolean =>
@@ -89,7 +93,7 @@ function problemOf(user: UserObject, state: State): UserPhase | null {
   }
   const retry = state.retries.find((r) => r.action === 'applyUser' && r.member === desired.uid);
   if (retry === undefined) return null;
-  const phase = retry.code === 'CredentialRepairRequired' ? 'Failed' : 'Pending';
+  const phase = ['CredentialRepairRequired', 'UserExists'].includes(retry.code) ? 'Failed' : 'Pending';
   return { phase, reason: retry.code, message: retry.message };
 }
 

@@ -46,14 +46,22 @@ export const USER_STEPS: StepTable<UserStep> = {
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     // Recorded first, so the user is dropped even if the MongoDBUser is deleted before the reply arrives.
-    onIntent: (state, { user }) =>
-      state.users.some((u) => isSameUser(u, user))
-        ? withOptionsSent(isGranted(state, user) ? state : withGrantUnconfirmed(state, user), user)
-        : { ...state, users: [...state.users, appliedUser(user, UNCONFIRMED)] },
-    onSuccess: (state, { user, hash }) => ({
-      ...state,
-      users: [...state.users.filter((u) => !isSameUser(u, user)), appliedUser(user, hash)],
-    }),
+    onIntent: (state, { user }) => {
+      if (!state.users.some((u) => isSameUser(u, user))) {
+        const unproven = user.keepOther && { unproven: { passwordRef: user.passwordRef } };
+        return { ...state, users: [...state.users, { ...appliedUser(user, UNCONFIRMED), ...unproven }] };
+      }
+      const sent = withOptionsSent(isGranted(state, user) ? state : withGrantUnconfirmed(state, user), user);
+      return withProof(sent, user, (before) => user.keepOther && { ...before, passwordRef: user.passwordRef });
+    },
+    onFailure: (state, { user }, code) =>
+      code === 'UserExists' ? withProof(state, user, (before) => ({ ...before, other: true })) : state,
+    onSuccess: (state, { user, hash }, { userCreated }) => {
+      // A user without a password has no other proof than the reply.
+      const unproven = user.passwordRef === null && !userCreated ? unprovenOf(state, user) : undefined;
+      const applied = { ...appliedUser(user, hash), ...(unproven && { unproven }) };
+      return { ...state, users: [...state.users.filter((u) => !isSameUser(u, user)), applied] };
+    },
     predict: unchanged,
     describe: ({ user }) => ({ impact: NO_IMPACT, label: `${user.db}.${user.username}` }),
   },
@@ -117,8 +125,23 @@ export const USER_STEPS: StepTable<UserStep> = {
   },
 };
 
-const isSameUser = (a: AppliedUser, b: Pick<AppliedUser, 'uid' | 'username' | 'db'>): boolean =>
+type UserName = Pick<AppliedUser, 'uid' | 'username' | 'db'>;
+type Unproven = AppliedUser['unproven'];
+
+const isSameUser = (a: AppliedUser, b: UserName): boolean =>
   a.uid === b.uid && a.username === b.username && a.db === b.db;
+
+export const unprovenOf = (state: State, user: UserName): Unproven =>
+  state.users.find((u) => isSameUser(u, user))?.unproven;
+
+/** A user that Belay manages stays managed. */
+function withProof(state: State, user: UserName, change: (before: NonNullable<Unproven>) => Unproven): State {
+  const before = unprovenOf(state, user);
+  if (before === undefined) return state;
+  const unproven = change(before);
+  const changed = ({ unproven: _, ...rest }: AppliedUser): AppliedUser => ({ ...rest, ...(unproven && { unproven }) });
+  return { ...state, users: state.users.map((u) => (isSameUser(u, user) ? changed(u) : u)) };
+}
 
 const appliedUser = (user: DesiredUser, hash: string): AppliedUser => ({
   uid: user.uid,

@@ -38,6 +38,8 @@ export interface DesiredUser {
   readonly passwordFingerprint: string | null;
   /** The connection string secret, if the document names one. */
   readonly connectionSecret?: string;
+  /** The document does not ask to take over a user that exists without Belay. */
+  readonly keepOther?: true;
   readonly deleting: boolean;
 }
 
@@ -52,6 +54,11 @@ export interface AppliedUser {
   readonly options?: readonly string[];
   /** Recorded only for the users of the MCP server. */
   readonly grant?: Pick<DesiredUser, 'roles' | 'passwordRef'>;
+  /**
+   * Belay may not have created the user. After a lost reply, the generated password in `passwordRef` proves that it did.
+   * `other`: the user was found with another password.
+   */
+  readonly unproven?: { readonly passwordRef: string | null; readonly other?: true };
   /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
   readonly hash: string;
 }
