@@ -105,7 +105,7 @@ export class Machine {
       name: this.name,
       address: this.address,
       agentVersion: '0',
-      features: ['adoption', ...(this.storage ? EXTENDED_FEATURES : [])],
+      features: ['adoption', 'externalOplog', ...(this.storage ? EXTENDED_FEATURES : [])],
       os: 'linux',
       cpus: 8,
       // Memory is not simulated.

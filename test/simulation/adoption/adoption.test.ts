@@ -48,6 +48,11 @@ async function expectOriginalSet(run: AdoptionRun, original: AdoptionRun['member
 async function expectFinished(run: AdoptionRun, members: number): Promise<void> {
   await run.atStage('AwaitingFinish');
   await run.operate('FinishAdoption');
+  // The member that a test has killed may still be down.
+  if ((await run.result()).startsWith('Failed: MemberUnresponsive')) {
+    await run.until(() => run.status?.phase === 'Ready');
+    await run.operate('FinishAdoption');
+  }
   await run.atStage('Finished');
   await run.until(() => run.status?.phase === 'Ready' && run.status.operation === undefined);
   expect(run.members.map(({ host, votes }) => [host.startsWith('h'), votes])).toEqual(
@@ -90,7 +95,7 @@ test.each([...new Set([...SEEDS, 36, 70, 385])])(
     const past = (count: number) => (): boolean =>
       run.steps.filter(isChange).length >= count || run.status?.adoption?.stage === 'AwaitingFinish';
     run.startFaults();
-    await run.adopt({ members });
+    await run.adopt({ members }, seed % 4 === 3 ? { minOplogWindow: '2m' } : {});
     await run.until(past(Math.min(dieAt, endAt)));
     const victim = rng.pick([...run.sim.listening.values()]);
     victim.kill();
@@ -167,4 +172,44 @@ test('locks are judged by the votes of old and new members, and the takeover res
   run.old.find(({ host }) => host === old?.host)?.kill();
   await run.change({ paused: false });
   await expectFinished(run, 3);
+});
+
+test('no vote moves until every new member has the oplog window, also after one is replaced', async () => {
+  const run = await new AdoptionRun(6).setUp(plain(3));
+  const voters = (): string => run.members.flatMap(({ host, votes }) => (votes ? host[0] : [])).join('');
+  const waits = (): boolean => run.status?.conditions.some(({ reason }) => reason === 'OplogWindow') === true;
+  await run.adopt({ members: 3 }, { minOplogWindow: '10m' });
+  await run.until(waits);
+  await run.idle(4 * MINUTE);
+  const name = run.status?.members[0]?.hostName ?? '';
+  run.sim.machines.get(name)?.crash();
+  await run.idle(2 * MINUTE);
+  await run.declareLost(name);
+  await run.until(waits);
+  await run.idle(9 * MINUTE);
+  expect([voters(), waits()]).toEqual(['ooo', true]);
+  await run.idle(3 * MINUTE);
+  expect(voters()).toBe('hhh');
+  await expectFinished(run, 3);
+});
+
+test.each([
+  ['one member', { members: 1, maintenance: {} }, 'is the only member'],
+  ['one electable member', { members: 3, memberConfig: [{}, { priority: 0 }, { priority: 0 }], maintenance: {} }, 'only electable member'],
+  ['a dead member', { members: 3 }, 'MemberUnresponsive'],
+])('a finish is refused before the seed leaves, and an abort still works: %s', async (what, spec, cause) => {
+  const run = await new AdoptionRun(7).setUp(plain(3));
+  const original = run.members;
+  await run.adopt(spec);
+  await run.until(() => run.status?.phase === 'Ready');
+  const secondary = run.status?.members.find(({ state }) => state === 'SECONDARY');
+  if (what === 'a dead member') run.sim.machines.get(secondary?.hostName ?? '')?.crash();
+  await run.idle(MINUTE);
+  await run.operate('FinishAdoption');
+  expect(await run.result()).toMatch(new RegExp(`^Failed: .*${cause}`));
+  expect(run.status?.adoption).toMatchObject({ stage: 'AwaitingFinish', externalMembers: [run.old[0]?.host] });
+  await run.operate('AbortAdoption');
+  await run.atStage('Aborted');
+  expect(run.members).toEqual(original);
+  expectSafe(run);
 });

@@ -10,6 +10,9 @@ import { plainConfig, readDatabase } from '../observer.ts';
 
 const NO_MONITOR = { monitor: { user: '', db: '', password: secret('') }, nextMonitor: null };
 
+/** An oplog starts when its member is first seen with data, and is never truncated. */
+const oplogStarts = new WeakMap<Mongod['data'], number>();
+
 function connect({ env, name }: Machine, host: string): Mongod | null {
   const mongod = env.listening.get(host);
   return mongod?.responds && env.network.reaches(name, mongod.options.place) ? mongod : null;
@@ -32,8 +35,12 @@ function inspectMember(machine: Machine, host: string, login: Login): ExternalMe
     machine.env.timeline.now,
   );
   const config = mongod.state === 'REMOVED' ? null : member.config;
+  const readAt = machine.env.timeline.now;
+  if (/PRIMARY|SECONDARY/.test(mongod.state) && !oplogStarts.has(data)) oplogStarts.set(data, readAt);
+  const startsAt = oplogStarts.get(data);
   return {
     host,
+    ...(startsAt !== undefined && { oplog: { startsAt, readAt, usedRatio: 0 } }),
     database: {
       ...database,
       replicaSetId: config?.settings.replicaSetId ?? null,

@@ -3,7 +3,7 @@
 import { NO_TERM, type ReplicaSetConfig, voters } from '../../../simulator/src/member/config.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
-import { type MongoDBStatus, validate } from '../../../src/model/index.ts';
+import { isOperationOver, type MongoDBStatus, type Operation, validate } from '../../../src/model/index.ts';
 import { namedSecret } from '../../../src/mongodb/effects/core/names.ts';
 import type { ConfigMember } from '../../../src/protocol/facts.ts';
 import { taskOf } from '../../support/maintenance/tasks.ts';
@@ -160,14 +160,14 @@ export class AdoptionRun {
     timeline.after(700, () => this.#write(id + 1));
   }
 
-  adopt(spec: Fields): Promise<void> {
+  adopt(spec: Fields, adoption: Fields = {}): Promise<void> {
     return this.#create('MongoDB', 'orders', {
       type: 'ReplicaSet',
       version: NEWEST,
       replicaSetName: 'rs0',
       security: { tls: { mode: 'disabled' } },
       maintenance: { interruption: 'Allowed' },
-      adoption: { seeds: this.old.map(({ host }) => host), keyFileSecretRef: { name: 'old-key' } },
+      adoption: { seeds: this.old.map(({ host }) => host), keyFileSecretRef: { name: 'old-key' }, ...adoption },
       ...spec,
     });
   }
@@ -177,6 +177,17 @@ export class AdoptionRun {
       type,
       mongodbResourceRef: { name: 'orders' },
     });
+  }
+
+  /** Waits for the end of the last operation. */
+  async result(): Promise<string> {
+    const key = { kind: 'Operation', namespace: 'default', name: `operation-${this.#operations}` };
+    for (let turn = 0; turn < 240; turn++) {
+      await this.idle(10 * SECOND);
+      const status = (await this.sim.userStore.get(key))?.status as Operation['status'];
+      if (isOperationOver(status?.state)) return `${status?.state}: ${status?.message}`;
+    }
+    throw new Error(`${key.name} has not ended: ${this.status?.message}`);
   }
 
   async declareLost(name: string): Promise<void> {

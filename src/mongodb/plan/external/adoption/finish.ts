@@ -1,11 +1,12 @@
 /** The checks before a finish, which removes the seed and then restarts every member. Only before that can it be aborted. */
+import { SECOND } from '../../../../base/units.ts';
 import { editSpec, manual } from '../../../../model/remedy.ts';
 import { availabilityObstacle, restartBlock, unhealthyText } from '../../changes/rollout/availability.ts';
 import { haltedByKill } from '../../changes/rollout/kills.ts';
 import { preflightHold } from '../../changes/rollout/preflight.ts';
 import { checkAvailability, fullyHealthy } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
-import { configOf, hasEnded, isHealthy, type MemberView, primaryOf, replicaSetOf, views } from '../../core/interpret.ts';
+import { configOf, configRowOf, hasEnded, isHealthy, type MemberView, primaryOf, replicaSetOf, views } from '../../core/interpret.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import { blocked, type PlannerInput } from '../../core/planner.ts';
@@ -41,8 +42,16 @@ export function lastingFinishObstacle(before: PlannerInput): Block | null {
       editSpec('add members or tags in spec.members and spec.memberConfig', 'spec.memberConfig'),
       manual('lower the default write concern with setDefaultRWConcern'),
     );
-  const [block] = all.flatMap((view) => restartBlock(input, view, all) ?? []);
-  return block === undefined ? null : { ...block, detail: `${RESTARTS}, and ${block.detail}` };
+  const [block] = all.flatMap((view) => restartBlock(input, view, all) ?? delayedVoter(view, all) ?? []);
+  return block === undefined ? null : { ...block, detail: `${RESTARTS}, but ${block.detail}` };
+}
+
+/** A voter that lags behind is never healthy. */
+function delayedVoter(view: MemberView, all: readonly MemberView[]): Block | null {
+  const { votes, secondaryDelaySecs = 0 } = configRowOf(view, all) ?? {};
+  if (votes !== 1 || secondaryDelaySecs * SECOND <= view.lagLimit) return null;
+  const detail = `no member restarts while the delayed member ${view.member.name} has a vote`;
+  return blocked('WouldInterrupt', 'spec', detail, editSpec('give it votes: 0 in spec.memberConfig', 'spec.memberConfig'));
 }
 
 function failedMember({ all, observed }: PlannerInput): Block | null {

@@ -1,0 +1,131 @@
+/** What an adoption checks for the applications of a replica set. The tests build on each other. */
+import { randomBytes } from 'node:crypto';
+import { setTimeout } from 'node:timers/promises';
+import { type Collection, MongoClient, type ResumeToken } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Adoption } from '../../support/external/adoption.ts';
+import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { Stack } from '../../support/stack.ts';
+
+const VERSION = process.env['BELAY_TEST_VERSION'] ?? MONGODB_8;
+const WINDOW_MILLIS = 45_000;
+/** Only the seed and one new member are in b, so writes would stall while that member restarts. */
+const TAGS = ['b', 'a', 'a'].map((dc) => ({ tags: { dc } }));
+
+let stack: Stack;
+let set: ExternalSet;
+let orders: Adoption;
+let shop: MongoClient;
+let reports: MongoClient;
+let events: Collection;
+/** Each token is that of the moment before the insert of `{ at }`. */
+const tokens: { readonly at: number; readonly token: ResumeToken }[] = [];
+let writing = true;
+let writer: Promise<void>;
+
+async function write(): Promise<void> {
+  while (writing) {
+    const stream = events.watch([], { maxAwaitTimeMS: 10 });
+    const at = Date.now();
+    await stream.tryNext();
+    const token = stream.resumeToken;
+    await events.insertOne({ at });
+    tokens.push({ at, token });
+    await stream.close();
+    await setTimeout(500);
+  }
+}
+
+/** Resumes from the oldest token that is at most this old, and reads up to its event. */
+async function resume(ageMillis: number): Promise<void> {
+  const { at, token } = tokens.find((one) => one.at >= Date.now() - ageMillis) ?? { at: 0, token: null };
+  const stream = events.watch([{ $match: { 'fullDocument.at': at } }], { resumeAfter: token });
+  expect(await stream.next().finally(() => stream.close())).toMatchObject({ fullDocument: { at } });
+}
+
+const withWindow = (minOplogWindow?: string) => ({
+  adoption: { seeds: [set.member(0).host], keyFileSecretRef: { name: 'orders-old-key' }, minOplogWindow },
+});
+
+const untilWaiting = (): Promise<void> =>
+  stack.until(
+    async () => (await orders.status()).conditions?.some(({ reason }) => reason === 'OplogWindow') === true,
+    'the wait for the oplog window',
+  );
+
+beforeAll(async () => {
+  const settings = { getLastErrorModes: { multiDC: { dc: 2 } } };
+  const members = TAGS.map((config) => ({ config }));
+  [stack, set] = await Promise.all([Stack.start(), ExternalSet.start({ version: VERSION, members, settings })]);
+  await set.command({ setDefaultRWConcern: 1, defaultWriteConcern: { w: 'multiDC' } });
+  orders = new Adoption(stack, set, { version: VERSION, memberConfig: TAGS });
+  await orders.storeKey();
+  shop = await set.connect(APP, { appName: 'shop' });
+  reports = await new MongoClient(`mongodb://${set.member(0).host}/?directConnection=true&appName=reports`).connect();
+  events = await shop.db('shop').createCollection('events');
+  writer = write();
+});
+afterAll(async () => {
+  writing = false;
+  await writer?.finally(() => Promise.all([shop.close(), reports.close(), stack.stop(), set.stop()]));
+});
+
+test('the plan shows the wait, the direct client, and that a finish would be refused', async () => {
+  const plan = async (window?: string): Promise<string> =>
+    (await stack.belay(['plan', '-f', '-'], JSON.stringify(orders.document(withWindow(window))))).out;
+  const text = await plan('1h');
+  expect.soft(text).toMatch(/from step \d+ on: the old members keep serving until the new ones have 1 h of oplog/);
+  expect.soft(text).toContain('step down');
+  expect.soft(text).toMatch(new RegExp(`: reports at [\\d.]+ \\(${set.member(0).host}\\);`));
+  expect.soft(text).toMatch(/finishing the adoption will be refused: .* writes would stall while orders-0 restarts/);
+  expect.soft(text).not.toContain('cannot resume');
+  expect.soft(await plan()).toContain('change streams cannot resume from an earlier time');
+});
+
+test('an oplog that is too small for the window blocks, and can be enlarged', async () => {
+  await orders.apply({ ...withWindow('1h'), additionalMongodConfig: { replication: { oplogSizeMB: 1 } } });
+  await untilWaiting();
+  await shop.db('shop').collection('filler').insertOne({ bytes: randomBytes(2_000_000) });
+  expect(await orders.blocked('OplogTooSmall')).toContain('replication.oplogSizeMB');
+  await orders.apply({ additionalMongodConfig: { replication: { oplogSizeMB: 990 } } });
+  await untilWaiting();
+  expect((await orders.status()).message).toMatch(/which is at 2\d{3}-/);
+  expect((await orders.progress())?.directClients).toEqual([
+    { address: expect.any(String), application: 'reports', member: set.member(0).host },
+  ]);
+  expect((await orders.managedEntries()).map(({ votes }) => votes)).toEqual([0, 0, 0]);
+});
+
+test('a token from before the adoption resumes during the wait, and one within the window at any time', async () => {
+  await resume(Number.POSITIVE_INFINITY);
+  await orders.apply(withWindow(`${WINDOW_MILLIS}ms`));
+  await stack.until(async () => {
+    await resume(WINDOW_MILLIS);
+    await setTimeout(500);
+    return (await orders.progress())?.stage === 'AwaitingFinish';
+  }, 'the takeover');
+  await resume(WINDOW_MILLIS);
+  await expect(resume(Number.POSITIVE_INFINITY)).rejects.toMatchObject({ codeName: 'ChangeStreamHistoryLost' });
+  await orders.takenOver();
+  writing = false;
+  await writer;
+});
+
+test('finish is refused while a restart would stall writes or a member is down', async () => {
+  const finish = (...flags: string[]) => stack.belay(['adopt', 'finish', 'orders', ...flags]);
+  for (const flags of [[], ['--yes']])
+    expect.soft(await finish(...flags)).toMatchObject({ code: 4, err: expect.stringContaining('WouldInterrupt') });
+  await orders.change({ maintenance: { interruption: 'Allowed' } });
+  const pid = orders.pidOf(await orders.member({ state: 'SECONDARY' })) as number;
+  process.kill(pid, 'SIGSTOP');
+  try {
+    await expect.poll(async () => (await finish()).err, { timeout: stack.patience, interval: 2000 }).toContain('MemberUnresponsive');
+  } finally {
+    process.kill(pid, 'SIGCONT');
+  }
+  await orders.takenOver();
+  expect(await orders.entries()).toHaveLength(4);
+  await stack.run('adopt', 'finish', 'orders', '--yes');
+  expect(await orders.progress()).toMatchObject({ stage: 'Finished' });
+});
