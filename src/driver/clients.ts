@@ -54,7 +54,8 @@ function parseEntry(line: string): readonly Document[] {
 function clientOf(remote: unknown, metadata: Document | undefined): readonly Client[] {
   const driver = String(metadata?.['driver']?.name ?? '');
   const application = String(metadata?.['application']?.name ?? driver);
-  if (typeof remote !== 'string' || INTERNAL_DRIVER.test(driver) || OWN_APPLICATION.test(application)) return [];
+  if (typeof remote !== 'string' || INTERNAL_DRIVER.test(driver) || OWN_APPLICATION.test(application))
+    return [];
   const name = application.replace(/\p{Cc}/gu, ' ').slice(0, MOST_CHARACTERS);
   return [{ address: remote.replace(/:\d+$/, ''), ...(name !== '' && { application: name }) }];
 }

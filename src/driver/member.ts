@@ -85,7 +85,10 @@ export async function readExternalMember(
       if (NO_CONFIGURATION.includes(codeOf(failure) ?? 0)) return null;
       throw failure;
     });
-  const seen = { ...firstReading(versionOf(await ask('admin', { buildInfo: 1 })), hello), authenticated: true };
+  const seen = {
+    ...firstReading(versionOf(await ask('admin', { buildInfo: 1 })), hello),
+    authenticated: true,
+  };
   const reply = await ifConfigured({ replSetGetStatus: 1 });
   if (reply === null) return { database: memberFacts(seen), startedAt: null };
   const status = readStatus(reply);

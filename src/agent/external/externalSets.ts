@@ -72,10 +72,13 @@ export class ExternalSets {
     members: readonly ExternalMemberFacts[],
   ): Promise<readonly ExternalMemberFacts[]> {
     const now = this.#clock.now();
-    for (const [key, { at }] of this.#direct) if (Math.abs(now - at) >= CLIENTS_KEPT) this.#direct.delete(key);
+    for (const [key, { at }] of this.#direct)
+      if (Math.abs(now - at) >= CLIENTS_KEPT) this.#direct.delete(key);
     // A seed may be another name for a member, so only the name in the configuration counts.
     const hosts = members.flatMap(({ host, database }) =>
-      database.kind === 'reachable' && servesClients(database) && database.config?.members.some((row) => row.host === host)
+      database.kind === 'reachable' &&
+      servesClients(database) &&
+      database.config?.members.some((row) => row.host === host)
         ? host
         : [],
     );
@@ -85,7 +88,9 @@ export class ExternalSets {
     ];
     const key = hosts.toSorted().join();
     if (!this.#direct.has(key)) {
-      const lists = await bounded(this.#clock, Promise.all(hosts.map(read)), MEMBER_TIMEOUT).catch(() => null);
+      const lists = await bounded(this.#clock, Promise.all(hosts.map(read)), MEMBER_TIMEOUT).catch(
+        () => null,
+      );
       if (lists !== null) this.#direct.set(key, { at: now, found: directClients(new Map(lists)) });
     }
     const found = this.#direct.get(key)?.found;
@@ -140,7 +145,8 @@ export class ExternalSets {
   async #inspectMember(request: InspectRequest, host: string): Promise<Report> {
     const { login, tls } = request;
     const endpoint = endpointOf(host, tls);
-    const attempt = (): Promise<Report> => readMember(this.#clients.get(endpoint, login).db('admin'), request);
+    const attempt = (): Promise<Report> =>
+      readMember(this.#clients.get(endpoint, login).db('admin'), request);
     const read = attempt().catch((failure: unknown) => {
       if (codeOf(failure) === AUTHENTICATION_FAILED)
         return explainRejection(this.#clients.get(endpoint, null).db('admin'));
@@ -206,7 +212,9 @@ async function oplogOf(admin: Db, hello: Document): Promise<Pick<Report, 'oplog'
   const { first, usedRatio } = await readOplogRange(admin.client);
   const readAt = hello['localTime'].getTime();
   // An entry has whole seconds, so only the next second is known to be complete.
-  return Number.isNaN(first) ? {} : { oplog: { startsAt: (first + 1) * SECOND, readAt, usedRatio: usedRatio || 0 } };
+  return Number.isNaN(first)
+    ? {}
+    : { oplog: { startsAt: (first + 1) * SECOND, readAt, usedRatio: usedRatio || 0 } };
 }
 
 const USERS_BY_MODE = [

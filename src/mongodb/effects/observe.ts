@@ -75,7 +75,8 @@ export async function observe(
   const finishes = (): boolean =>
     deps.operationIndex.open(object).some((one) => one.spec.type === 'FinishAdoption' && !hasEnded(one));
   const adoption =
-    isAdopting(state) && (await observeAdoption(deps, { ...cluster, members: reports() }, read, everywhere || finishes()));
+    isAdopting(state) &&
+    (await observeAdoption(deps, { ...cluster, members: reports() }, read, everywhere || finishes()));
   // A preview must not start an installation.
   const checks = everywhere ? [] : readPreflights(deps, state, cluster.desired);
   const at = deps.clock.now();

@@ -19,7 +19,10 @@ export const asAdoptionWarning = ({ message, remedies = [] }: Notice): Warning =
 });
 
 /** Not stored, because it ends with the takeover. */
-export function oplogWindowWarnings({ kind, spec }: BelayObject, current: StoredObject | null): readonly Warning[] {
+export function oplogWindowWarnings(
+  { kind, spec }: BelayObject,
+  current: StoredObject | null,
+): readonly Warning[] {
   const adoption = kind === 'MongoDB' && spec.type === 'ReplicaSet' ? spec.adoption : undefined;
   const starts = adoption !== undefined && (current === null || isWatched(current));
   return starts && adoption.minOplogWindow === undefined ? [asAdoptionWarning(OPLOG_HISTORY)] : [];

@@ -10,13 +10,7 @@ import { readActivity, readOplog } from '../../driver/statistics.ts';
 import type { Reading, WatchObservation } from '../../mongodb/plan/external/watch/health.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
-import {
-  type Access,
-  closeMember,
-  connectMember,
-  describeFailure,
-  openMember,
-} from './access.ts';
+import { type Access, closeMember, connectMember, describeFailure, openMember } from './access.ts';
 
 /** One connection to one process. A failure discards it, with everything remembered about the process. */
 class Connection {

@@ -57,12 +57,17 @@ const untilWaiting = (): Promise<void> =>
 beforeAll(async () => {
   const settings = { getLastErrorModes: { multiDC: { dc: 2 } } };
   const members = TAGS.map((config) => ({ config }));
-  [stack, set] = await Promise.all([Stack.start(), ExternalSet.start({ version: VERSION, members, settings })]);
+  [stack, set] = await Promise.all([
+    Stack.start(),
+    ExternalSet.start({ version: VERSION, members, settings }),
+  ]);
   await set.command({ setDefaultRWConcern: 1, defaultWriteConcern: { w: 'multiDC' } });
   orders = new Adoption(stack, set, { version: VERSION, memberConfig: TAGS });
   await orders.storeKey();
   shop = await set.connect(APP, { appName: 'shop' });
-  reports = await new MongoClient(`mongodb://${set.member(0).host}/?directConnection=true&appName=reports`).connect();
+  reports = await new MongoClient(
+    `mongodb://${set.member(0).host}/?directConnection=true&appName=reports`,
+  ).connect();
   events = await shop.db('shop').createCollection('events');
   writer = write();
 });
@@ -75,10 +80,14 @@ test('the plan shows the wait, the direct client, and that a finish would be ref
   const plan = async (window?: string): Promise<string> =>
     (await stack.belay(['plan', '-f', '-'], JSON.stringify(orders.document(withWindow(window))))).out;
   const text = await plan('1h');
-  expect.soft(text).toMatch(/from step \d+ on: the old members keep serving until the new ones have 1 h of oplog/);
+  expect
+    .soft(text)
+    .toMatch(/from step \d+ on: the old members keep serving until the new ones have 1 h of oplog/);
   expect.soft(text).toContain('step down');
   expect.soft(text).toMatch(new RegExp(`: reports at [\\d.]+ \\(${set.member(0).host}\\);`));
-  expect.soft(text).toMatch(/finishing the adoption will be refused: .* writes would stall while orders-0 restarts/);
+  expect
+    .soft(text)
+    .toMatch(/finishing the adoption will be refused: .* writes would stall while orders-0 restarts/);
   expect.soft(text).not.toContain('cannot resume');
   expect.soft(await plan()).toContain('change streams cannot resume from an earlier time');
 });
@@ -86,7 +95,10 @@ test('the plan shows the wait, the direct client, and that a finish would be ref
 test('an oplog that is too small for the window blocks, and can be enlarged', async () => {
   await orders.apply({ ...withWindow('1h'), additionalMongodConfig: { replication: { oplogSizeMB: 1 } } });
   await untilWaiting();
-  await shop.db('shop').collection('filler').insertOne({ bytes: randomBytes(2_000_000) });
+  await shop
+    .db('shop')
+    .collection('filler')
+    .insertOne({ bytes: randomBytes(2_000_000) });
   expect(await orders.blocked('OplogTooSmall')).toContain('replication.oplogSizeMB');
   await orders.apply({ additionalMongodConfig: { replication: { oplogSizeMB: 990 } } });
   await untilWaiting();
@@ -106,7 +118,9 @@ test('a token from before the adoption resumes during the wait, and one within t
     return (await orders.progress())?.stage === 'AwaitingFinish';
   }, 'the takeover');
   await resume(WINDOW_MILLIS);
-  await expect(resume(Number.POSITIVE_INFINITY)).rejects.toMatchObject({ codeName: 'ChangeStreamHistoryLost' });
+  await expect(resume(Number.POSITIVE_INFINITY)).rejects.toMatchObject({
+    codeName: 'ChangeStreamHistoryLost',
+  });
   await orders.takenOver();
   writing = false;
   await writer;
@@ -115,12 +129,16 @@ test('a token from before the adoption resumes during the wait, and one within t
 test('finish is refused while a restart would stall writes or a member is down', async () => {
   const finish = (...flags: string[]) => stack.belay(['adopt', 'finish', 'orders', ...flags]);
   for (const flags of [[], ['--yes']])
-    expect.soft(await finish(...flags)).toMatchObject({ code: 4, err: expect.stringContaining('WouldInterrupt') });
+    expect
+      .soft(await finish(...flags))
+      .toMatchObject({ code: 4, err: expect.stringContaining('WouldInterrupt') });
   await orders.change({ maintenance: { interruption: 'Allowed' } });
   const pid = orders.pidOf(await orders.member({ state: 'SECONDARY' })) as number;
   process.kill(pid, 'SIGSTOP');
   try {
-    await expect.poll(async () => (await finish()).err, { timeout: stack.patience, interval: 2000 }).toContain('MemberUnresponsive');
+    await expect
+      .poll(async () => (await finish()).err, { timeout: stack.patience, interval: 2000 })
+      .toContain('MemberUnresponsive');
   } finally {
     process.kill(pid, 'SIGCONT');
   }

@@ -261,7 +261,12 @@ describe('replica set', () => {
       const user = { createUser: 'lost', pwd: 'generated', roles: [], mechanisms: [mechanism] };
       await admin.db('admin').command({ ...user, authenticationRestrictions });
       const metadata = { name: 'lost-uri' };
-      await stack.apply({ apiVersion: 'v1', kind: 'Secret', metadata, stringData: { password: 'generated' } });
+      await stack.apply({
+        apiVersion: 'v1',
+        kind: 'Secret',
+        metadata,
+        stringData: { password: 'generated' },
+      });
       await readyUser('lost', { connectionStringSecretName: 'lost-uri' });
       await deleteUser('lost');
       expect(await userInfo('lost')).toBeUndefined();

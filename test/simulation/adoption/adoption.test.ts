@@ -195,7 +195,11 @@ test('no vote moves until every new member has the oplog window, also after one 
 
 test.each([
   ['one member', { members: 1, maintenance: {} }, 'is the only member'],
-  ['one electable member', { members: 3, memberConfig: [{}, { priority: 0 }, { priority: 0 }], maintenance: {} }, 'only electable member'],
+  [
+    'one electable member',
+    { members: 3, memberConfig: [{}, { priority: 0 }, { priority: 0 }], maintenance: {} },
+    'only electable member',
+  ],
   ['a dead member', { members: 3 }, 'MemberUnresponsive'],
 ])('a finish is refused before the seed leaves, and an abort still works: %s', async (what, spec, cause) => {
   const run = await new AdoptionRun(7).setUp(plain(3));
@@ -207,7 +211,10 @@ test.each([
   await run.idle(MINUTE);
   await run.operate('FinishAdoption');
   expect(await run.result()).toMatch(new RegExp(`^Failed: .*${cause}`));
-  expect(run.status?.adoption).toMatchObject({ stage: 'AwaitingFinish', externalMembers: [run.old[0]?.host] });
+  expect(run.status?.adoption).toMatchObject({
+    stage: 'AwaitingFinish',
+    externalMembers: [run.old[0]?.host],
+  });
   await run.operate('AbortAdoption');
   await run.atStage('Aborted');
   expect(run.members).toEqual(original);

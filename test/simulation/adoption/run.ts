@@ -167,7 +167,11 @@ export class AdoptionRun {
       replicaSetName: 'rs0',
       security: { tls: { mode: 'disabled' } },
       maintenance: { interruption: 'Allowed' },
-      adoption: { seeds: this.old.map(({ host }) => host), keyFileSecretRef: { name: 'old-key' }, ...adoption },
+      adoption: {
+        seeds: this.old.map(({ host }) => host),
+        keyFileSecretRef: { name: 'old-key' },
+        ...adoption,
+      },
       ...spec,
     });
   }

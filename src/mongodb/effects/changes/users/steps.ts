@@ -67,7 +67,11 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
 const TAKE_OVER = 'name a Secret with its password in spec.passwordSecretKeyRef';
 
 /** An older agent cannot tell whose a user is. It still creates users, unless another's is known or likely. */
-const mayHarmOther = ({ reading, state }: Work, via: string, { other }: NonNullable<AppliedUser['unproven']>): boolean =>
+const mayHarmOther = (
+  { reading, state }: Work,
+  via: string,
+  { other }: NonNullable<AppliedUser['unproven']>,
+): boolean =>
   (other === true || state.adoption !== undefined) &&
   !supports(reading.members.find(({ name }) => name === via)?.facts, 'keepOtherUsers');
 

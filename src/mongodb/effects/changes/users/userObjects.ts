@@ -292,7 +292,10 @@ export async function userObjects(
     const takesOver =
       (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined ||
       inherited.some(({ db, username }) => db === spec.db && username === spec.username);
-    const desired: DesiredUser = { ...(await secrets.desired(object, fresh)), ...(!takesOver && { keepOther: true }) };
+    const desired: DesiredUser = {
+      ...(await secrets.desired(object, fresh)),
+      ...(!takesOver && { keepOther: true }),
+    };
     const ownedRows = desired.deleting ? await secrets.ownedRows(object) : [];
     users.push({ object, spec, desired, refused, ownedRows });
   }

@@ -45,7 +45,10 @@ export function userStatus(
         `cannot authenticate with ${name.replace('MONGODB-', '')} until the database's spec.security.authentication.modes lists it`,
     );
   const kept = applied?.unproven ? [KEPT] : [];
-  return { ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user), warnings: [...warnings, ...kept] };
+  return {
+    ...statusOf(user.object, userPhase(user, applied, cluster, plan), applied, user),
+    warnings: [...warnings, ...kept],
+  };
 }
 
 const sameName = (applied: AppliedUser, user: UserObject): boolean =>

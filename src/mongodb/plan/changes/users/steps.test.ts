@@ -48,5 +48,8 @@ test.each(['hash', UNCONFIRMED])('a user that an earlier release recorded stays 
 test('an X.509 user is managed only if Belay created it', () => {
   const user = { ...GENERATED, db: '$external', passwordRef: null, passwordFingerprint: null };
   const twice = (created: boolean): State => attempt(attempt(EMPTY, user, done(created)), user, done(false));
-  expect([true, false].map((created) => unprovenOf(twice(created), user))).toEqual([undefined, { passwordRef: null }]);
+  expect([true, false].map((created) => unprovenOf(twice(created), user))).toEqual([
+    undefined,
+    { passwordRef: null },
+  ]);
 });

@@ -52,7 +52,11 @@ export const USER_STEPS: StepTable<UserStep> = {
         return { ...state, users: [...state.users, { ...appliedUser(user, UNCONFIRMED), ...unproven }] };
       }
       const sent = withOptionsSent(isGranted(state, user) ? state : withGrantUnconfirmed(state, user), user);
-      return withProof(sent, user, (before) => user.keepOther && { ...before, passwordRef: user.passwordRef });
+      return withProof(
+        sent,
+        user,
+        (before) => user.keepOther && { ...before, passwordRef: user.passwordRef },
+      );
     },
     onFailure: (state, { user }, code) =>
       code === 'UserExists' ? withProof(state, user, (before) => ({ ...before, other: true })) : state,
@@ -139,7 +143,10 @@ function withProof(state: State, user: UserName, change: (before: NonNullable<Un
   const before = unprovenOf(state, user);
   if (before === undefined) return state;
   const unproven = change(before);
-  const changed = ({ unproven: _, ...rest }: AppliedUser): AppliedUser => ({ ...rest, ...(unproven && { unproven }) });
+  const changed = ({ unproven: _, ...rest }: AppliedUser): AppliedUser => ({
+    ...rest,
+    ...(unproven && { unproven }),
+  });
   return { ...state, users: state.users.map((u) => (isSameUser(u, user) ? changed(u) : u)) };
 }
 

@@ -6,7 +6,16 @@ import { haltedByKill } from '../../changes/rollout/kills.ts';
 import { preflightHold } from '../../changes/rollout/preflight.ts';
 import { checkAvailability, fullyHealthy } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
-import { configOf, configRowOf, hasEnded, isHealthy, type MemberView, primaryOf, replicaSetOf, views } from '../../core/interpret.ts';
+import {
+  configOf,
+  configRowOf,
+  hasEnded,
+  isHealthy,
+  type MemberView,
+  primaryOf,
+  replicaSetOf,
+  views,
+} from '../../core/interpret.ts';
 import { holderOf } from '../../core/maintenanceLocks.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import { blocked, type PlannerInput } from '../../core/planner.ts';
@@ -51,7 +60,12 @@ function delayedVoter(view: MemberView, all: readonly MemberView[]): Block | nul
   const { votes, secondaryDelaySecs = 0 } = configRowOf(view, all) ?? {};
   if (votes !== 1 || secondaryDelaySecs * SECOND <= view.lagLimit) return null;
   const detail = `no member restarts while the delayed member ${view.member.name} has a vote`;
-  return blocked('WouldInterrupt', 'spec', detail, editSpec('give it votes: 0 in spec.memberConfig', 'spec.memberConfig'));
+  return blocked(
+    'WouldInterrupt',
+    'spec',
+    detail,
+    editSpec('give it votes: 0 in spec.memberConfig', 'spec.memberConfig'),
+  );
 }
 
 function failedMember({ all, observed }: PlannerInput): Block | null {

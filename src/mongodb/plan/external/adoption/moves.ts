@@ -16,7 +16,16 @@ import {
   votersOf,
   withFreeId,
 } from '../../lifecycle/membership/reconfiguration.ts';
-import { availabilityWith, brokenLink, isDown, isUp, nameOf, rowOf, type SharedSet, withoutVote } from './sharedSet.ts';
+import {
+  availabilityWith,
+  brokenLink,
+  isDown,
+  isUp,
+  nameOf,
+  rowOf,
+  type SharedSet,
+  withoutVote,
+} from './sharedSet.ts';
 
 export interface Direction {
   /** The final entries of the incoming members. */
@@ -89,12 +98,16 @@ function withCappedPriorities(set: SharedSet, incoming: readonly ConfigMember[])
 
 function promotion(set: SharedSet, wanted: ConfigMember): Reconfiguration {
   const name = nameOf(set, wanted.host);
-  return rowOf(set, wanted.host) ? update(set, wanted, name) : addition(set, wanted, `add the arbiter ${name}`);
+  return rowOf(set, wanted.host)
+    ? update(set, wanted, name)
+    : addition(set, wanted, `add the arbiter ${name}`);
 }
 
 function demotion(set: SharedSet, row: ConfigMember): Reconfiguration {
   const name = nameOf(set, row.host);
-  return row.arbiterOnly ? removal(set, [row], `remove the arbiter ${name}`) : update(set, withoutVote(row), name);
+  return row.arbiterOnly
+    ? removal(set, [row], `remove the arbiter ${name}`)
+    : update(set, withoutVote(row), name);
 }
 
 export const joining = (set: SharedSet, row: ConfigMember): Reconfiguration =>

@@ -21,7 +21,11 @@ export function minOplogWindow({ adoption }: Pick<Desired, 'adoption'>): Millis 
 }
 
 /** The wait until the oplogs of these members cover the window, or the block if one is too small; null once they do. */
-export function awaitOplogWindow(input: PlannerInput, set: SharedSet, hosts: readonly string[]): Decision | null {
+export function awaitOplogWindow(
+  input: PlannerInput,
+  set: SharedSet,
+  hosts: readonly string[],
+): Decision | null {
   const window = minOplogWindow(set.desired);
   const oplogOf = (host: string): OplogFacts | undefined =>
     set.observed.adoption?.members.find((member) => member.host === host)?.oplog;
@@ -30,15 +34,22 @@ export function awaitOplogWindow(input: PlannerInput, set: SharedSet, hosts: rea
     .map((host) => ({ name: nameOf(set, host), startsAt: now, usedRatio: 0, ...oplogOf(host) }))
     .filter(({ startsAt }) => window > 0 && now - startsAt < window);
   if (short.length === 0) return null;
-  const retention = Number(valueAt(set.desired.mongodConfig, ['storage', 'oplogMinRetentionHours']) ?? 0) * HOUR;
+  const retention =
+    Number(valueAt(set.desired.mongodConfig, ['storage', 'oplogMinRetentionHours']) ?? 0) * HOUR;
   const small = short.filter(
     ({ startsAt, usedRatio }) =>
       usedRatio >= NEARLY_FULL && retention < window && (now - startsAt) / Math.min(1, usedRatio) < window,
   );
-  if (small.length > 0) return tooSmall(small.map(({ name }) => name), window);
+  if (small.length > 0)
+    return tooSmall(
+      small.map(({ name }) => name),
+      window,
+    );
   const last = Math.max(...short.map(({ startsAt }) => startsAt));
   // A plan does not know when the members will have synced.
-  const end = hosts.every(oplogOf) ? `at ${formatMoment(last + window)}` : `${formatLimit(window)} after the last initial sync began`;
+  const end = hosts.every(oplogOf)
+    ? `at ${formatMoment(last + window)}`
+    : `${formatLimit(window)} after the last initial sync began`;
   const detail = `the old members keep serving until the new ones have ${formatLimit(window)} of oplog for change streams to resume from, which is ${end} (${WINDOW_FIELD})`;
   return wait('OplogWindow', input.now + Math.max(SECOND, last + window - now), detail);
 }

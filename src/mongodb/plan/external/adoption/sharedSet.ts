@@ -53,7 +53,18 @@ export function sharedSetOf({ state, desired, observed }: Cluster): SharedSet | 
   const isAvailable = (host: string): boolean =>
     host === primary || (rowOf(set, host) === undefined ? reports.has(host) : !isDown(set, host));
   const rows = config.members;
-  const set: SharedSet = { state, desired, observed, primary, database, config, rows, reports, managed, isAvailable };
+  const set: SharedSet = {
+    state,
+    desired,
+    observed,
+    primary,
+    database,
+    config,
+    rows,
+    reports,
+    managed,
+    isAvailable,
+  };
   return set;
 }
 

@@ -70,7 +70,13 @@ export function clientWarnings(cluster: Cluster): readonly Notice[] {
 export function finishWarnings(input: PlannerInput): readonly Notice[] {
   const block = isAdoptionAt(input.state, 'AwaitingFinish') ? lastingFinishObstacle(input) : null;
   if (block === null) return [];
-  return [warning('FinishInterrupts', `finishing the adoption will be refused: ${block.detail}`, ...ownRemedies(block))];
+  return [
+    warning(
+      'FinishInterrupts',
+      `finishing the adoption will be refused: ${block.detail}`,
+      ...ownRemedies(block),
+    ),
+  ];
 }
 
 const AWAITING_FINISH = warning('AwaitingFinish', 'the adoption is not finished and can still be aborted', {

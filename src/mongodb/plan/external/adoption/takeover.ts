@@ -82,7 +82,8 @@ function takeOver(input: PlannerInput, set: SharedSet): Next {
   const hosts = incoming.map(({ host }) => host);
   const history = ready && !begun ? awaitOplogWindow(input, set, hosts) : null;
   // An abort that was resumed may have dropped the users.
-  const move = begun || ready ? (addUsers(input, set) ?? history ?? moveVotes(input, set, direction, begun)) : null;
+  const move =
+    begun || ready ? (addUsers(input, set) ?? history ?? moveVotes(input, set, direction, begun)) : null;
   if (move !== null) return move;
   if (!ready) return addMember(input, set, incoming);
   if (!isSettled(set, direction)) return stuck(input, set);

@@ -7,7 +7,13 @@ const REPORTS = { address: '192.0.2.1', application: 'reports' };
 
 function textOf(connected: Readonly<Record<string, readonly (typeof SHOP)[]>>, hidden = ''): string | null {
   const hosts = Object.keys(connected);
-  const rows = hosts.map((host, _id) => ({ _id, host, votes: 1 as const, priority: 0, hidden: host === hidden }));
+  const rows = hosts.map((host, _id) => ({
+    _id,
+    host,
+    votes: 1 as const,
+    priority: 0,
+    hidden: host === hidden,
+  }));
   return directClientsText(rows, hosts, directClients(new Map(Object.entries(connected))));
 }
 

@@ -15,7 +15,12 @@ export type Reading =
   | { readonly kind: 'data'; readonly database: Reachable; readonly startedAt: Millis }
   | { readonly kind: 'arbiter' }
   /** `refused`: nothing listens on its port. */
-  | { readonly kind: 'failed'; readonly message: string; readonly refused?: true; readonly loginRejected?: true };
+  | {
+      readonly kind: 'failed';
+      readonly message: string;
+      readonly refused?: true;
+      readonly loginRejected?: true;
+    };
 
 export interface WatchObservation {
   /** The newest configuration; null if no member reported one. */

@@ -201,7 +201,9 @@ function memberStatus(
   const known = stopped || heard || reading?.kind === 'data';
   const heardAs = row.arbiterOnly ? 'ARBITER' : traits?.healthy ? 'SECONDARY' : 'UNKNOWN';
   const unread = stopped ? 'DOWN' : heard ? heardAs : 'UNKNOWN';
-  const delayed = heard ? '; a new user reaches this member only after its delay, and heartbeats show its health' : '';
+  const delayed = heard
+    ? '; a new user reaches this member only after its delay, and heartbeats show its health'
+    : '';
   return {
     name,
     index: row._id,

@@ -109,7 +109,9 @@ function change(input: PlannerInput, state: ReplicaSetState, nextWork: typeof wo
   if (work === null || !isChange(work)) return work === null ? [] : [work];
   // Checked before a step-down too, to avoid a pointless election.
   if (!keepsMajority(set, work.members)) {
-    const down = members.filter((v) => !set.isAvailable(memberHost(v.member) ?? '')).map((v) => v.member.name);
+    const down = members
+      .filter((v) => !set.isAvailable(memberHost(v.member) ?? ''))
+      .map((v) => v.member.name);
     const detail = `membership changes are waiting for unavailable members: ${down.join(', ')}`;
     return [wait('WouldLoseMajority', soon(input), detail)];
   }
@@ -161,7 +163,8 @@ function repairWork(input: PlannerInput, set: ManagedSet): Work | null {
 
 function workOn(input: PlannerInput, set: ManagedSet): Work | null {
   // Settings are corrected even during an operation, which may be waiting for a vote.
-  if (holdsMembership(input.state, input.desired, set.views[0]?.member.replicaSet ?? '')) return settle(input, set);
+  if (holdsMembership(input.state, input.desired, set.views[0]?.member.replicaSet ?? ''))
+    return settle(input, set);
   const moving = leave(set) ?? join(input, set);
   // A remaining member may have to become electable first.
   if (moving?.afterStepDown && !hasSuccessor(set))
@@ -309,10 +312,20 @@ function adjust(input: PlannerInput, set: ManagedSet): Change | null {
 }
 
 /** The member's entry with the settings that Belay manages. Other fields are preserved. */
-function wantedRow({ state, desired }: PlannerInput, set: ManagedSet, member: MemberState): ConfigMember | null {
+function wantedRow(
+  { state, desired }: PlannerInput,
+  set: ManagedSet,
+  member: MemberState,
+): ConfigMember | null {
   const [row, wanted] = [rowOf(set.config, member), wantedMember(state, desired, member)];
   if (row === undefined || wanted === null) return null;
-  const { priority, votes, hidden = false, secondaryDelaySecs = 0, tags = {} } = configRow(member, wanted, row.host);
+  const {
+    priority,
+    votes,
+    hidden = false,
+    secondaryDelaySecs = 0,
+    tags = {},
+  } = configRow(member, wanted, row.host);
   return { ...row, priority, votes, hidden, secondaryDelaySecs, tags };
 }
 
@@ -336,7 +349,12 @@ const mayVote = (input: PlannerInput, view: MemberView): boolean =>
   view.member.caughtUpSince !== input.now &&
   isHealthy(view, input.all);
 
-function promotion(input: PlannerInput, set: ManagedSet, { member }: MemberView, because: Reason): Change | null {
+function promotion(
+  input: PlannerInput,
+  set: ManagedSet,
+  { member }: MemberView,
+  because: Reason,
+): Change | null {
   const wanted = wantedRow(input, set, member);
   return wanted && { ...update(set, wanted, member.name), because };
 }
