@@ -100,6 +100,14 @@ export function quantile(values: readonly number[], part: number): number {
 
 export const median = (values: readonly number[]): number => quantile(values, 0.5);
 
+/** Of the ratio of two rates, from pairs of neighbouring rounds. */
+export function standardError(managed: readonly number[], alone: readonly number[]): number {
+  const mean = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0) / values.length;
+  const differences = managed.map((rate, i) => (rate - (alone[i] ?? rate)) / mean(alone));
+  const bias = mean(differences);
+  return round(Math.sqrt(mean(differences.map((each) => (each - bias) ** 2)) / differences.length));
+}
+
 /** Slope of the straight line through the points (least squares). */
 export function slope(points: readonly (readonly [x: number, y: number])[]): number {
   const meanX = points.reduce((sum, [x]) => sum + x, 0) / points.length;

@@ -13,7 +13,17 @@ import type { SlowQueryReport } from '../src/protocol/queries.ts';
 import { Database } from '../test/support/database.ts';
 import { kill, Stack } from '../test/support/stack.ts';
 import { memoryAfterCollection, openDebugger } from './debugger.part.ts';
-import { type BenchResult, compared, cpuMillis, load, round, rssBytes, sleep, until } from './lib.ts';
+import {
+  type BenchResult,
+  compared,
+  cpuMillis,
+  load,
+  round,
+  rssBytes,
+  sleep,
+  standardError,
+  until,
+} from './lib.ts';
 
 export const name = 'monitoring';
 
@@ -105,14 +115,6 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
       load: load(),
     },
   });
-}
-
-/** Of the ratio, from pairs of neighbouring rounds. */
-function standardError(managed: readonly number[], alone: readonly number[]): number {
-  const mean = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0) / values.length;
-  const differences = managed.map((rate, i) => (rate - (alone[i] ?? rate)) / mean(alone));
-  const bias = mean(differences);
-  return round(Math.sqrt(mean(differences.map((each) => (each - bias) ** 2)) / differences.length));
 }
 
 /** Waits until the agent has read the whole log. */

@@ -3,6 +3,7 @@ import type { Layout } from '../layout.ts';
 import type { Member } from '../member/member.ts';
 import { safeLogLine } from './logLine.ts';
 import { readLog, readLogRange } from './logReader.ts';
+import { withoutSamples } from './sampledEntries.ts';
 
 /** `find` throws for an unknown service. */
 export async function answerMonitor(
@@ -33,7 +34,8 @@ export async function answerMonitor(
     case 'logRange': {
       const { log } = layout.service(query.serviceId);
       const page = query.kind === 'log' ? readLog(log, query.tail, query.cursor) : readLogRange(log, query);
-      return { ...page, lines: page.lines.map((line) => safeLogLine(line, (text) => member.redact(text))) };
+      const lines = withoutSamples(log, page.lines);
+      return { ...page, lines: lines.map((line) => safeLogLine(line, (text) => member.redact(text))) };
     }
   }
 }

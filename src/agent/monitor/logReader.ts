@@ -68,7 +68,7 @@ function cursorAt(files: readonly LogFile[], time: Millis): string {
 }
 
 /** Newest first: once a file has a line, the size of the previous one is final. */
-function logFiles(log: string): readonly LogFile[] {
+export function logFiles(log: string): readonly LogFile[] {
   const rotated = Array.from({ length: LOGS_KEPT }, (_, index) => `${log}.${index + 1}`);
   return [log, ...rotated].flatMap((path) => {
     const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
@@ -137,7 +137,7 @@ function wholeLines(
   return { lines, next: base + at };
 }
 
-function readBytes(path: string, position: Bytes, length: Bytes): Buffer {
+export function readBytes(path: string, position: Bytes, length: Bytes): Buffer {
   const descriptor = openSync(path, 'r');
   try {
     const bytes = Buffer.alloc(length);

@@ -3,6 +3,8 @@ import type { Document } from 'mongodb';
 import { MIB } from '../../base/units.ts';
 import { valueAt } from '../../model/paths.ts';
 import type { Setting } from '../../model/runtimeSettings.ts';
+import { leaseOf, ownSettings } from '../rehearsal/sampling/lease.ts';
+import { releaseLease } from '../rehearsal/sampling/profiler.ts';
 
 /** Runs a command, by default on `admin`. */
 export type Run = (command: Document, database?: string) => Promise<Document>;
@@ -82,11 +84,14 @@ export async function startupProfilingMode(run: Run): Promise<unknown> {
   return valueAt(await run({ getCmdLineOpts: 1 }), ['parsed', 'operationProfiling', 'mode']) ?? 'off';
 }
 
-/** Sets the mode of every database, or of those that have the mode `only`. */
+/** Sets the mode of every database, or of those that have the mode `only`. A change ends a rehearsal's sampling. */
 export async function setProfilingMode(run: Run, mode: unknown, only?: unknown): Promise<void> {
   const { databases } = await run({ listDatabases: 1, nameOnly: true });
   for (const { name } of databases as readonly { readonly name: string }[]) {
-    if (only === undefined || PROFILING_MODES[(await run({ profile: -1 }, name))['was']] === only)
-      await run({ profile: PROFILING_MODES.indexOf(mode) }, name);
+    const status = await run({ profile: -1 }, name);
+    if (only !== undefined && PROFILING_MODES[ownSettings(status).level] !== only) continue;
+    const lease = leaseOf(status);
+    if (lease !== null) await releaseLease((db, command) => run(command, db), name, status, lease.since);
+    await run({ profile: PROFILING_MODES.indexOf(mode) }, name);
   }
 }

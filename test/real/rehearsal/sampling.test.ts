@@ -1,0 +1,215 @@
+/** What sampling changes on the members, and that nothing of it remains. */
+import { mkdtempSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Document, MongoClient } from 'mongodb';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { withoutSamples } from '../../../src/agent/monitor/sampledEntries.ts';
+import { leaseOf } from '../../../src/agent/rehearsal/sampling/lease.ts';
+import { endSampling } from '../../../src/agent/rehearsal/sampling/profiler.ts';
+import { type SamplingOptions, sampleWorkload } from '../../../src/agent/rehearsal/sampling/sample.ts';
+import { setProfilingMode } from '../../../src/agent/settings/serverSettings.ts';
+import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { SamplerProcess } from '../../support/rehearsal/sampler.ts';
+import { CANARY } from '../../support/rehearsal/workload.ts';
+
+const DATABASES = ['plain', 'filtered', 'profiled'];
+/** No query of this test is slow, even on a loaded machine. */
+const SLOWMS = 60_000;
+
+describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => {
+  let set: ExternalSet;
+  let app: MongoClient;
+  let agents: [MongoClient, MongoClient];
+  let original: unknown;
+  let sent = 0;
+
+  const uriOf = (index: number): string =>
+    `mongodb://__system:${encodeURIComponent(set.key.replace(/\s/g, ''))}@${set.member(index).host}/?directConnection=true&authSource=local`;
+  const logOf = (index: number): string => path.join(set.member(index).directory, 'mongod.log');
+  const status = (agent: MongoClient, name = 'plain'): Promise<Document> =>
+    agent.db(name).command({ profile: -1 });
+  const everywhere = <T>(read: (agent: MongoClient, name: string) => Promise<T>): Promise<T[]> =>
+    Promise.all(agents.flatMap((agent) => DATABASES.map((name) => read(agent, name))));
+  const settings = (): Promise<unknown> =>
+    everywhere(async (agent, name) => {
+      const { was, slowms, sampleRate, filter } = await status(agent, name);
+      return { was, slowms, sampleRate, filter };
+    });
+  const canaries = (): Promise<number[]> =>
+    everywhere(async (agent, name) => {
+      const entries = await agent.db(name).collection('system.profile').find().toArray();
+      return entries.filter((entry) => JSON.stringify(entry).includes(CANARY)).length;
+    });
+  const query = async (): Promise<void> => {
+    for (const name of DATABASES)
+      for (const readPreference of ['primary', 'secondary'] as const)
+        await app
+          .db(name)
+          .collection('c')
+          .findOne({ [`f${sent++}`]: CANARY }, { readPreference });
+  };
+  const untilSampled = (members = 2): Promise<void> =>
+    expect
+      .poll(async () => {
+        await query();
+        return (await canaries()).slice(0, members * DATABASES.length);
+      })
+      .not.toContain(0);
+  const expectNothingLeft = async (): Promise<void> => {
+    expect.soft(await settings()).toEqual(original);
+    expect.soft(await canaries()).toEqual([0, 0, 0, 0, 0, 0]);
+  };
+  const start = (options: Partial<SamplingOptions>): ReturnType<typeof sampleWorkload> =>
+    sampleWorkload({
+      members: agents.map((client, index) => ({ name: `member-${index}`, client })),
+      directory: mkdtempSync(path.join(set.dir, 'job-')),
+      durationMillis: 300_000,
+      signal: new AbortController().signal,
+      ...options,
+    });
+  /** Sends queries until the sampling has ended. */
+  const during = async <T>(sampling: Promise<T>): Promise<T> => {
+    while ((await Promise.race([sampling, sleep(0, null)])) === null) await query();
+    return sampling;
+  };
+
+  beforeAll(async () => {
+    set = await ExternalSet.start({
+      version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
+      members: [{}, { config: { priority: 0, votes: 0 } }],
+      args: ['--slowms', String(SLOWMS), '--slowOpSampleRate', '0.5'],
+    });
+    app = await set.connect(APP);
+    agents = [0, 1].map(
+      (index) => new MongoClient(uriOf(index), { appName: 'belay-agent' }),
+    ) as typeof agents;
+    for (const name of DATABASES)
+      await app
+        .db(name)
+        .collection('c')
+        .insertOne({}, { writeConcern: { w: 2 } });
+    const filter = {
+      $or: [
+        { ns: /^x\./i, millis: { $gt: 5 } },
+        { docsExamined: { $gte: 1e6 }, $sampleRate: 0.5 },
+      ],
+    };
+    await agents[0].db('filtered').command({ profile: 0, filter });
+    await agents[0].db('profiled').command({ profile: 1 });
+    original = await settings();
+  });
+
+  afterAll(async () => {
+    await Promise.all([app, ...agents].map((client) => client.close()));
+    await set.stop();
+  });
+
+  test('keeps to its rate, restores the settings, and leaves no value in system.profile or in the log that Belay serves (core)', async () => {
+    const session = app.startSession();
+    // The profiler must not wait for a transaction.
+    session.startTransaction();
+    await app.db('plain').collection('c').insertOne({}, { session });
+    const dead = {
+      name: 'dead',
+      client: new MongoClient(`mongodb://${encodeURIComponent(path.join(set.dir, 'none.sock'))}`, {
+        serverSelectionTimeoutMS: 200,
+      }),
+    };
+    const members = [...agents.map((client, index) => ({ name: `member-${index}`, client })), dead];
+    const summary = await during(start({ members, durationMillis: 5_000, perSecond: 5 }));
+    await session.commitTransaction();
+    expect.soft(summary.warnings).toEqual([expect.stringMatching(/^dead: not sampled/)]);
+    expect.soft(summary.samples).toBeGreaterThan(5);
+    expect.soft(summary.samples).toBeLessThan(sent / 2);
+    await expectNothingLeft();
+    expect
+      .soft(await agents[0].db('plain').listCollections({ name: 'system.profile' }).toArray())
+      .toEqual([]);
+    for (const log of [logOf(0), logOf(1)]) {
+      const lines = readFileSync(log, 'utf8').split('\n');
+      expect.soft(lines.some((line) => line.includes(CANARY))).toBe(true);
+      expect.soft(withoutSamples(log, lines).filter((line) => line.includes(CANARY))).toEqual([]);
+    }
+    await expect(start({ members: [dead], durationMillis: 1 })).rejects.toThrow('no member could be sampled');
+  });
+
+  test('restores the settings when it is cancelled', async () => {
+    const cancel = new AbortController();
+    const sampling = start({ signal: cancel.signal, perSecond: 1_000 });
+    await untilSampled();
+    cancel.abort(new Error('cancelled'));
+    await expect(sampling).rejects.toThrow('cancelled');
+    await expectNothingLeft();
+  });
+
+  test('ends by itself after a kill, and another agent restores the settings', async () => {
+    const sampler = new SamplerProcess();
+    const request = sampler.request({ uri: uriOf(0), directory: set.dir, durationMillis: 300_000 });
+    await untilSampled(1);
+    expect(await endSampling(agents[0], { expiredOnly: true })).toBe(false);
+    sampler.child.kill('SIGKILL');
+    await expect(request).rejects.toThrow('has ended');
+    await sleep((leaseOf(await status(agents[0]))?.until ?? 0) - Date.now() + 1_000);
+    const before = await canaries();
+    for (let n = 0; n < 50; n++) await query();
+    expect(await canaries()).toEqual(before);
+    expect(await endSampling(agents[0], { expiredOnly: true })).toBe(true);
+    await expectNothingLeft();
+    expect(await endSampling(agents[0], { log: logOf(0) })).toBe(false);
+  });
+
+  test('the samples that a restart of mongod leaves behind are found through its log', async () => {
+    const sampler = new SamplerProcess();
+    sampler.request({ uri: uriOf(1), directory: set.dir, durationMillis: 300_000 }).catch(() => {});
+    await expect.poll(async () => (await query().then(canaries)).slice(DATABASES.length)).not.toContain(0);
+    sampler.child.kill('SIGKILL');
+    await agents[1]
+      .db('admin')
+      .command({ shutdown: 1, timeoutSecs: 0 })
+      .catch(() => {});
+    await expect.poll(() => set.isRunning(set.member(1))).toBe(false);
+    await set.startMember(set.member(1));
+    await set.untilHealthy();
+    expect((await canaries()).slice(DATABASES.length)).not.toContain(0);
+    expect(await endSampling(agents[1], { log: logOf(1) })).toBe(true);
+    await expectNothingLeft();
+  });
+
+  test('a snapshot or a new profiling mode ends it, and the new mode stays', async () => {
+    const cancel = new AbortController();
+    const sampling = start({ signal: cancel.signal, perSecond: 1_000 }).catch(() => {});
+    await untilSampled();
+    const run = (command: Document, name = 'admin'): Promise<Document> => agents[0].db(name).command(command);
+    // Belay gives new databases the configured mode. It must not mistake sampling for a mode.
+    await setProfilingMode(run, 'off', 'slowOp');
+    expect(leaseOf(await status(agents[0]))).not.toBeNull();
+    await setProfilingMode(run, 'slowOp');
+    expect(await endSampling(agents[1])).toBe(true);
+    await during(sleep(6_000, true));
+    expect(await canaries()).toEqual([0, 0, 0, 0, 0, 0]);
+    cancel.abort();
+    await sampling;
+    const expected = (original as Document[]).map((each, n) =>
+      n < DATABASES.length ? { ...each, was: 1 } : each,
+    );
+    expect(await settings()).toEqual(expected);
+  });
+
+  test('leaves an enlarged system.profile and a level of 2 alone', async () => {
+    await agents[0].db('kept').createCollection('system.profile', { capped: true, size: 8 * 2 ** 20 });
+    await agents[0].db('plain').command({ profile: 2 });
+    const summary = await during(
+      start({
+        members: [{ name: 'a', client: agents[0] }],
+        durationMillis: 2_000,
+        databases: ['kept', 'plain'],
+      }),
+    );
+    expect(summary.warnings).toEqual([expect.stringContaining('kept was not sampled')]);
+    expect(summary.samples).toBeGreaterThan(0);
+    expect((await status(agents[0]))['was']).toBe(2);
+    expect((await canaries())[0]).toBeGreaterThan(0);
+  });
+});
