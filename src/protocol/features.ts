@@ -7,6 +7,8 @@ export const FEATURES = [
   'monitor',
   /** Serves slow queries, current operations, index statistics, database names and logs by time. */
   'queries',
+  /** Estimates the benefit of an index, and remembers the use of indexes across restarts. */
+  'indexAdvice',
   /** Relays connections for data access. */
   'tunnel',
   'resizeOplog',

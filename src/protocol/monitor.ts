@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
-import { indexPage, MAX_CURRENT_OPS, shardKeys, slowShapes } from './queryStatistics.ts';
+import { indexEstimate, indexPage, MAX_CURRENT_OPS, MAX_SHAPES, shardKeys, slowShapes } from './queryStatistics.ts';
 import { flag, list, number, type ObjectOf, text, union } from './schema.ts';
 
 export const SAMPLE_INTERVAL: Millis = 15 * SECOND;
@@ -27,6 +27,7 @@ export const monitorQuery = union('kind', {
   log: { serviceId: text, tail: z.int().min(0).max(MAX_LOG_LINES), cursor },
   logRange: { serviceId: text, ...rangeFields },
   slowQueries: { serviceId: text, since: number },
+  indexEstimates: { serviceId: text, ids: list(text, MAX_SHAPES) },
   indexes: { serviceId: text, only: list(text).nullable(), after: text.nullable() },
   shardKeys: { serviceId: text },
   currentOps: { serviceId: text, internal: flag },
@@ -82,6 +83,7 @@ const resultSchemas = {
   log: logPage,
   logRange: logPage,
   slowQueries: slowShapes,
+  indexEstimates: list(indexEstimate, MAX_SHAPES),
   indexes: indexPage,
   shardKeys,
   currentOps: list(currentOp, MAX_CURRENT_OPS),

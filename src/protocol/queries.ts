@@ -1,16 +1,27 @@
 /** The REST API's reports on slow queries, indexes and current operations. None contains a value from a query. */
 import { z } from 'zod';
+import { formatDuration } from '../base/units.ts';
 
 const text = z.string();
 const number = z.number();
 
 export const SLOW_QUERY_HOURS = 24;
 export const DEFAULT_QUERY_LIMIT = 20;
+export const DEFAULT_UNUSED_SECONDS = 7 * 86_400;
+export const MAX_UNUSED_SECONDS = 400 * 86_400;
 
 const missing = z
   .array(z.object({ member: text, reason: text }))
   .describe('Members whose data is absent or incomplete.');
 export type MissingMember = z.output<typeof missing>[number];
+
+const suggestedIndex = z.object({
+  name: text,
+  key: text.describe('As JSON.'),
+  collation: z.record(text, z.union([text, number, z.boolean()])).optional(),
+  unhide: z.boolean().describe('The index exists, and is hidden.'),
+});
+export type SuggestedIndex = z.output<typeof suggestedIndex>;
 
 const slowQuery = z.object({
   id: text,
@@ -26,7 +37,17 @@ const slowQuery = z.object({
   inMemorySort: z.boolean(),
   lastSeen: text,
   members: z.array(text),
+  apps: z.array(text).describe('Application names of recent executions.'),
+  trend: z
+    .array(z.object({ count: number, totalMillis: number }))
+    .optional()
+    .describe('One entry for each hour from the start of the period. Absent if an agent is too old.'),
   suggestions: z.array(text).describe('mongosh commands that give the query an index.'),
+  indexes: z.array(suggestedIndex).optional().describe('The index of each suggestion.'),
+  estimate: z
+    .object({ before: number, after: number })
+    .optional()
+    .describe('Documents examined by an execution: as logged, and at most with all suggestions.'),
   note: text.optional().describe('Why there is no suggestion.'),
 });
 export type SlowQuery = z.output<typeof slowQuery>;
@@ -35,6 +56,7 @@ export const slowQueryReport = z.object({
   since: text.describe('Start of the period, rounded down to the hour.'),
   queries: z.array(slowQuery).describe('By total time, descending.'),
   shapes: number.describe('Number of shapes before the limit.'),
+  otherShapes: number.describe('Shapes of commands that are not queries, if they were left out.'),
   dropped: number.describe('Executions of minor shapes that the agents had no room for.'),
   missing,
 });
@@ -44,14 +66,22 @@ const unusedIndex = z.object({
   namespace: text,
   name: text,
   key: text,
-  usage: z.enum(['unused', 'unknown']).describe('unknown: a missing member may use it.'),
-  since: text.describe('Latest start of a counter. A restart resets the counters of a member.'),
+  usage: z
+    .enum(['unused', 'unknown'])
+    .describe('unknown: a member is missing, or the index has not been observed for the whole period.'),
+  since: text.describe('Start of the uninterrupted observation of all members.'),
+  lastUsed: text.optional().describe('When a use was last noticed, before the period.'),
+  warning: text.optional().describe('The queries that fail without the index.'),
   hidden: z.boolean(),
   command: text.optional().describe('mongosh command that hides an unused index.'),
 });
 export type UnusedIndex = z.output<typeof unusedIndex>;
 
-export const unusedIndexReport = z.object({ indexes: z.array(unusedIndex), missing });
+export const unusedIndexReport = z.object({
+  periodSeconds: number.describe('An index that was used within this time is not listed.'),
+  indexes: z.array(unusedIndex),
+  missing,
+});
 export type UnusedIndexReport = z.output<typeof unusedIndexReport>;
 
 export const currentOp = z.object({
@@ -67,6 +97,11 @@ export const currentOp = z.object({
   client: text,
   appName: text,
   internal: z.boolean().describe('Belongs to the server, replication, a backup or Belay; cannot be killed.'),
+  transaction: z
+    .object({ openMillis: number, idle: z.boolean().describe('No statement is running.') })
+    .optional()
+    .describe('The open transaction that the operation belongs to.'),
+  ended: z.boolean().optional().describe('After a kill: the member no longer reports the operation.'),
 });
 export type CurrentOp = z.output<typeof currentOp>;
 
@@ -85,8 +120,20 @@ export const killedOp = memberOp;
 export const planText = ({ plan, inMemorySort }: SlowQuery): string =>
   `${plan}${inMemorySort ? ' + SORT' : ''}` || '–';
 
-export function stateOf({ internal, killPending, waitingForLock }: CurrentOp): string {
+export function stateOf({ internal, killPending, waitingForLock, transaction }: CurrentOp): string {
   if (killPending) return 'killing';
   if (waitingForLock) return 'waiting for lock';
-  return internal ? 'internal' : 'running';
+  if (internal) return 'internal';
+  return transaction?.idle ? 'idle in transaction' : 'running';
 }
+
+/** As a phrase: `find on shop.orders`. */
+export const operationText = ({ operation, namespace }: CurrentOp): string =>
+  namespace === '' ? operation : `${operation} on ${namespace}`;
+
+export const estimateText = ({ before, after }: NonNullable<SlowQuery['estimate']>): string =>
+  `${before} documents examined, at most about ${after} with the index`;
+
+/** For a statement of a transaction, which may hold locks from its earlier statements. */
+export const transactionText = ({ transaction }: CurrentOp): string =>
+  transaction?.idle === false ? ` (transaction open for ${formatDuration(transaction.openMillis)})` : '';

@@ -24,6 +24,8 @@ export const queryShape = z.object({
   /** One for each branch of an `$or`. Empty if no ordinary index would help. */
   patterns: list(accessPattern),
   collation: collation.nullable(),
+  /** Why there are no patterns, if there is a particular reason. */
+  obstacle: text.optional(),
 });
 export type QueryShape = z.output<typeof queryShape>;
 
@@ -41,13 +43,42 @@ export type QueryTotals = z.output<typeof queryTotals>;
 export const execution = z.object({ at: number, plan: text, inMemorySort: flag });
 export type Execution = z.output<typeof execution>;
 
+const slowShape = z.object({
+  id: text,
+  query: queryShape,
+  latest: execution,
+  totals: queryTotals,
+  /** Older agents leave out both. */
+  hours: list(z.object({ at: number, count: number, totalMillis: number })).optional(),
+  apps: list(text).optional(),
+});
+
 export const slowShapes = z.object({
-  shapes: list(z.object({ id: text, query: queryShape, latest: execution, totals: queryTotals }), MAX_SHAPES),
+  shapes: list(slowShape, MAX_SHAPES),
   dropped: number,
   /** The agent has not reached the end of the log. */
   behind: flag,
 });
 export type SlowShapes = z.output<typeof slowShapes>;
+
+/** Documents examined by an execution of a shape: as logged, and at most with an index for each pattern. */
+export const indexEstimate = z.object({
+  id: text,
+  patterns: list(accessPattern),
+  before: number,
+  after: number,
+  /** Why there is no estimate. */
+  obstacle: text.optional(),
+});
+export type IndexEstimate = z.output<typeof indexEstimate>;
+
+/** An index must halve the documents examined. The rest is a margin for the sample's bias. */
+export const MIN_GAIN = 3;
+/** A query that examines fewer documents is slow for another reason. */
+export const MIN_EXAMINED = 100;
+
+export const isWorthwhile = ({ before, after }: Pick<IndexEstimate, 'before' | 'after'>): boolean =>
+  before >= Math.max(MIN_EXAMINED, MIN_GAIN * after);
 
 const indexKey = list(z.tuple([text, z.union([number, text])]));
 export type IndexKey = z.output<typeof indexKey>;
@@ -65,6 +96,17 @@ const index = z.object({
   building: flag,
   accesses: number,
   since: number,
+  /** Absent for a unique or TTL index, in an answer about some collections, and from older agents. */
+  history: z
+    .object({
+      /** Every use since this time has been counted. */
+      observedSince: number,
+      /** When a use was last noticed. */
+      usedAt: number.nullable(),
+      /** A slow query has named it in a hint. */
+      hinted: flag,
+    })
+    .optional(),
 });
 export type IndexUsage = z.output<typeof index>;
 

@@ -16,6 +16,7 @@ const NEEDS: Readonly<Record<MonitorQuery['kind'], readonly [Feature, string]>> 
   logRange: ['queries', 'logs by time'],
   databases: ['queries', 'database names'],
   slowQueries: ['queries', 'slow queries'],
+  indexEstimates: ['indexAdvice', 'index suggestions'],
   indexes: ['queries', 'index statistics'],
   shardKeys: ['queries', 'index statistics'],
   currentOps: ['queries', 'current operations'],

@@ -37,6 +37,7 @@ import { DESTINATION_KIND } from './notifications/destinations.ts';
 import { Notifier } from './notifications/notifier.ts';
 import { PROJECT_KIND } from './opsmanager/projects.ts';
 import { Pods } from './pods/pods.ts';
+import { collectIndexUse } from './queries/useCollector.ts';
 import { trackReachability } from './reachability.ts';
 import { type Readiness, readinessOf } from './readiness.ts';
 import { RollbackGuard } from './rollback/guard.ts';
@@ -242,6 +243,8 @@ async function compose(
   engine.add(new Notifier(common));
   const stopDrills = scheduleDrills(common);
   undo.push(stopDrills);
+  const stopIndexUse = collectIndexUse(common);
+  undo.push(stopIndexUse);
   await maintenance.open();
   undo.push(() => maintenance.close());
   const pods = new Pods({ ...common, maintenance, informer: engine.informer, agentUrls: listener.urls });
@@ -282,6 +285,7 @@ async function compose(
         zerops,
         stopResolving,
         stopDrills,
+        stopIndexUse,
       }),
   };
 }
@@ -303,9 +307,11 @@ async function closeAll(parts: {
   readonly zerops: ZeropsPlatform | undefined;
   readonly stopResolving: () => void;
   readonly stopDrills: () => void;
+  readonly stopIndexUse: () => void;
 }): Promise<void> {
   parts.stopResolving();
   parts.stopDrills();
+  parts.stopIndexUse();
   parts.pods.close();
   parts.caRotation.close();
   await parts.engine.close();

@@ -182,7 +182,7 @@ export class ClientPool {
 
   get(endpoint: Endpoint | PeerEndpoint, login: Login | null): MongoClient {
     const key = keyOf(endpoint, login);
-    const kept = this.#kept.get(key) ?? { client: openClient(endpoint, login), cancel: () => {} };
+    const kept = this.#kept.get(key) ?? { client: this.#open(key, endpoint, login), cancel: () => {} };
     this.#kept.set(key, kept);
     kept.cancel();
     kept.cancel = this.#clock.at(this.#clock.now() + CLIENT_IDLE, () => this.#drop(key));
@@ -196,6 +196,15 @@ export class ClientPool {
   /** The process ended or changed its mode: nothing of the old connections is any use. */
   clear(): void {
     for (const key of [...this.#kept.keys()]) this.#drop(key);
+  }
+
+  /** The driver closes a client whose first connection fails, and then refuses every command on it. */
+  #open(key: string, endpoint: Endpoint | PeerEndpoint, login: Login | null): MongoClient {
+    const client = openClient(endpoint, login);
+    client.once('topologyClosed', () => {
+      if (this.#kept.get(key)?.client === client) this.#drop(key);
+    });
+    return client;
   }
 
   #drop(key: string): void {

@@ -123,6 +123,10 @@ export class Member {
         this.#config?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
           ? (this.shutdownTimeoutMillis ?? DEFAULT_TIMING.shutdownTimeout)
           : null,
+      beforeShutdown: () =>
+        this.#config?.product === 'mongod' && this.#observer.client !== null
+          ? this.diagnostics.beforeShutdown()
+          : undefined,
       beforeRestart: () => this.#shutDownOutgoing() ?? this.redirectSecondaries(),
       beforeStop: async () => this.#shutDownOutgoing(),
     });
@@ -422,6 +426,7 @@ export class Member {
     if (pid !== this.#observedPid) {
       this.#observedPid = pid;
       this.#resources.processChanged();
+      this.diagnostics.processChanged();
       this.#clients.clear();
       if (pid === null || !config) this.#observer.stop();
       else this.#observer.start(config, this.#isAdopted);
@@ -453,6 +458,7 @@ export class Member {
       this.#resources.inspect(this.#observer.client, config);
       void this.#expiry.apply();
       this.#identity.checkSetName(database.setName);
+      if (database.config) this.diagnostics.history.notePeers(database.config.members.map(({ host }) => host));
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
     void this.#identity.checkGeneration(database);

@@ -1,99 +1,150 @@
-/** Sorts the fields of a query into equality, sort and range conditions, the order of a good compound index. */
+/** Lists the indexes that could serve a query. Each has the equality fields, then the sort, then the ranges. */
 
-import { isMap, type Loose, listAt } from '../../model/paths.ts';
+import { type Loose, listAt } from '../../model/paths.ts';
 import type { AccessPattern } from '../../protocol/queryStatistics.ts';
+import {
+  type Condition,
+  conditionsOf,
+  type DataTraits,
+  fieldsOf,
+  isIndexable,
+  isMultikey,
+} from './conditions.ts';
+import type { QueryParts } from './queryParts.ts';
 
 const MAX_FIELDS = 8;
-const MAX_FIELD_LENGTH = 200;
 const MAX_BRANCHES = 4;
-const EQUALITY = ['$eq', '$in', '$all'];
-const RANGE = ['$gt', '$gte', '$lt', '$lte', '$regex', '$regularExpression'];
-/** These already use an index of their own kind. */
-const SPECIAL = ['$text', '$near', '$nearSphere'];
-/** How the log writes values that JSON lacks. */
-const TYPED_VALUE = /^\$(oid|date|number\w+|binary|uuid|timestamp|symbol|minKey|maxKey|ref)$/;
+/** The server merges this many index scans to keep their order. */
+const MAX_MERGED_SCANS = 200;
 
-interface Conditions {
-  readonly equality: Set<string>;
-  readonly range: Set<string>;
-  /** The branches of each `$or`. */
-  readonly alternatives: (readonly unknown[])[];
-  /** A compound index cannot span two arrays. */
-  array?: string;
-  special?: true;
+type Sort = AccessPattern['sort'];
+
+/** One index scan. `bounds` contains values, and stays on the host. */
+export interface Scan {
+  readonly pattern: AccessPattern;
+  /** Matches the documents that the scan returns. */
+  readonly bounds: Loose;
+  /** All of them match the query. */
+  readonly exact: boolean;
+  /** They come in the order of the query, so it stops at its limit after this many further ones; otherwise null. */
+  readonly overshoot: number | null;
+  /** The query reads no document. */
+  readonly covered?: boolean;
 }
 
-/** Empty if no ordinary index would help. */
-export function accessPatterns(filter: Loose, sort: AccessPattern['sort']): AccessPattern[] {
-  const conditions = conditionsOf(filter);
-  if (conditions.special || conditions.equality.has('_id')) return [];
-  const [branches = []] = isSelective(conditions) ? [] : conditions.alternatives;
-  const each = branches.map(conditionsOf);
-  // Without an index for every branch, the server scans the collection.
-  const patterns =
-    each.length > 0 && each.every(isSelective)
-      ? each.filter(({ equality }) => !equality.has('_id')).map((branch) => patternOf(branch, sort))
-      : [patternOf(conditions, sort)];
-  const distinct = [...new Map(patterns.map((pattern) => [JSON.stringify(pattern), pattern])).values()];
-  return distinct.length <= MAX_BRANCHES && distinct.every(isUsable) ? distinct : [];
+/** The scans that answer a query together: one, or one for each kind of branch of an `$or`. */
+export interface IndexOption {
+  readonly scans: readonly Scan[];
+  readonly isOr: boolean;
 }
 
-const isSelective = ({ equality, range }: Conditions): boolean => equality.size + range.size > 0;
+export const allOf = (filters: readonly Loose[]): Loose => (filters.length === 0 ? {} : { $and: filters });
+const unique = (fields: readonly string[]): readonly string[] => [...new Set(fields)];
+const byId = (conditions: readonly Condition[]): boolean =>
+  conditions.some(({ equality }) => equality.includes('_id'));
 
-function patternOf({ equality, range }: Conditions, sort: AccessPattern['sort']): AccessPattern {
-  const order = sort.some(([, direction]) => direction === 0)
-    ? []
-    : sort.filter(([field]) => !equality.has(field));
-  const isPlaced = (field: string): boolean => equality.has(field) || order.some(([name]) => name === field);
+/** The simplest first. Empty if no ordinary index would help. */
+export function indexOptions(parts: QueryParts, sort: Sort, data: DataTraits): readonly IndexOption[] {
+  const conditions = conditionsOf(parts.filter, data);
+  if (byId(conditions)) return [];
+  const isSortable =
+    sort.length <= MAX_FIELDS &&
+    sort.every(([field, direction]) => direction !== 0 && isIndexable(field) && !isMultikey(field, data));
+  const unsorted = unsortedScan(conditions, sort.length === 0);
+  const sorted = sort.length > 0 && isSortable ? sortedScan(conditions, sort, parts.limit !== undefined) : null;
+  const single = [sorted, distinctScan(unsorted, conditions, parts.key, data), unsorted]
+    .filter((scan) => scan !== null)
+    .filter(({ pattern }) => fieldsIn(pattern).length > 0)
+    .map((scan) => ({ scans: [scan], isOr: false }));
+  const alternatives = conditions.filter(({ filter }) => '$or' in filter).slice(0, 2);
+  return [...single, ...alternatives.flatMap((or) => orOption(or, conditions, data) ?? [])];
+}
+
+export const fieldsIn = ({ equality, sort, range }: AccessPattern): readonly string[] => [
+  ...equality,
+  ...sort.map(([field]) => field),
+  ...range,
+];
+
+/** An index holds only one array, and its scan enforces only one condition on it. */
+function usable(conditions: readonly Condition[]): readonly Condition[] {
+  const indexable = conditions.filter((each) => fieldsOf(each).length > 0);
+  const arrays = indexable.filter(({ multikey }) => multikey);
+  const array = arrays.find(({ equality }) => equality.length > 0) ?? arrays[0];
+  const chosen = indexable.flatMap((each) => {
+    if (!each.multikey) return each;
+    if (each !== array) return [];
+    // The server may choose any of the conditions on the same field.
+    const rivals = arrays.filter((other) => fieldsOf(other).some((field) => fieldsOf(each).includes(field)));
+    return rivals.length === 1 ? each : { ...each, bounds: { $or: rivals.map(({ bounds }) => bounds) } };
+  });
+  const fields = unique(chosen.flatMap(fieldsOf)).slice(0, MAX_FIELDS);
+  return chosen.filter((each) => fieldsOf(each).every((field) => fields.includes(field)));
+}
+
+function patternOf(used: readonly Condition[], order: Sort): AccessPattern {
+  const equality = unique(used.flatMap((each) => each.equality));
+  const sort = order.filter(([field]) => !equality.includes(field));
+  const placed = fieldsIn({ equality, sort, range: [] });
+  return { equality, sort, range: unique(used.flatMap(({ range }) => range)).filter((f) => !placed.includes(f)) };
+}
+
+const enforcing = (used: readonly Condition[], all: readonly Condition[]): Pick<Scan, 'bounds' | 'exact'> => ({
+  bounds: allOf(used.map(({ bounds }) => bounds)),
+  exact: used.length === all.length && used.every(({ bounds, filter }) => bounds === filter),
+});
+
+function unsortedScan(conditions: readonly Condition[], isOrdered: boolean): Scan {
+  const used = usable(conditions);
+  return { pattern: patternOf(used, []), ...enforcing(used, conditions), overshoot: isOrdered ? 0 : null };
+}
+
+function sortedScan(conditions: readonly Condition[], sort: Sort, hasLimit: boolean): Scan {
+  const candidates = usable(conditions);
+  const [leading = ''] = fieldsIn(patternOf(candidates, sort));
+  // Without a condition on its first field, an index only provides the order.
+  const used = candidates.some((each) => fieldsOf(each).includes(leading)) ? candidates : [];
+  const pattern = patternOf(used, sort);
+  // A range behind the sort saves documents but no keys, which matters if the scan runs to its end.
+  const narrowing = used.filter(({ range }) => hasLimit || range.every((f) => f === pattern.sort[0]?.[0]));
+  const scans = used.reduce((product, { points }) => product * points, 1);
+  const isOrdered =
+    scans <= MAX_MERGED_SCANS &&
+    !used.some(({ points, equality }) => points > 1 && sort.some(([field]) => equality.includes(field)));
+  return { pattern, ...enforcing(narrowing, conditions), overshoot: isOrdered ? scans : null };
+}
+
+/** With the key behind the equality fields, the server reads the distinct values from the index. */
+function distinctScan(
+  scan: Scan,
+  conditions: readonly Condition[],
+  key: string | undefined,
+  data: DataTraits,
+): Scan | null {
+  if (key === undefined || !isIndexable(key) || key.includes('.') || isMultikey(key, data)) return null;
+  const isPoint = ({ range, points, multikey }: Condition): boolean =>
+    range.length === 0 && points === 1 && !multikey;
+  if (!scan.exact || data.collated || !conditions.every(isPoint) || scan.pattern.equality.includes(key))
+    return null;
+  return { ...scan, pattern: { ...scan.pattern, range: [key] }, covered: true };
+}
+
+/** Without an index for every branch, the server scans the collection. Each index also has the common fields. */
+function orOption(or: Condition, conditions: readonly Condition[], data: DataTraits): IndexOption | null {
+  const common = conditions.filter((each) => each !== or);
+  const branches = listAt(or.filter, '$or').map((branch) => conditionsOf(branch, data));
+  if (branches.some((own) => usable(own).length === 0)) return null;
+  const scans = branches.filter((own) => !byId(own)).map((own) => unsortedScan([...own, ...common], false));
+  const kinds = [...Map.groupBy(scans, ({ pattern }) => JSON.stringify(pattern)).values()];
+  if (kinds.length === 0 || kinds.length > MAX_BRANCHES) return null;
   return {
-    equality: [...equality].sort().slice(0, MAX_FIELDS),
-    sort: order.slice(0, MAX_FIELDS),
-    range: [...range]
-      .filter((field) => !isPlaced(field))
-      .sort()
-      .slice(0, MAX_FIELDS),
+    isOr: true,
+    scans: kinds.flatMap((same) =>
+      same.slice(0, 1).map((first) => ({
+        ...first,
+        bounds: { $or: same.map(({ bounds }) => bounds) },
+        exact: same.every(({ exact }) => exact),
+      })),
+    ),
   };
-}
-
-/** In mongosh, an object would reorder integer keys and lose `__proto__`. */
-function isUsable({ equality, sort, range }: AccessPattern): boolean {
-  const fields = [...equality, ...sort.map(([field]) => field), ...range];
-  return (
-    fields.length > 0 &&
-    fields.every((field) => field.length <= MAX_FIELD_LENGTH && !/^(\d*|__proto__)$|\.\$/.test(field))
-  );
-}
-
-function conditionsOf(filter: unknown): Conditions {
-  const conditions: Conditions = { equality: new Set(), range: new Set(), alternatives: [] };
-  addFilter(conditions, filter, '');
-  return conditions;
-}
-
-function addFilter(into: Conditions, filter: unknown, prefix: string): void {
-  if (!isMap(filter)) return;
-  for (const name of Object.keys(filter).sort()) {
-    if (name === '$and') for (const part of listAt(filter, name)) addFilter(into, part, prefix);
-    else if (name === '$or' && prefix === '') into.alternatives.push(listAt(filter, name));
-    else if (SPECIAL.includes(name)) into.special = true;
-    else if (!name.startsWith('$')) addCondition(into, prefix + name, filter[name]);
-  }
-}
-
-function addCondition(into: Conditions, field: string, condition: unknown): void {
-  const names = isMap(condition) ? Object.keys(condition) : [];
-  const has = (operators: readonly string[]): boolean => names.some((name) => operators.includes(name));
-  if (has(['$all', '$elemMatch'])) {
-    into.array ??= field;
-    if (field !== into.array && !field.startsWith(`${into.array}.`)) return;
-  }
-  const isLiteral = !names[0]?.startsWith('$') || TYPED_VALUE.test(names[0]);
-  if (isLiteral || has(EQUALITY)) into.equality.add(field);
-  else if (has(SPECIAL)) into.special = true;
-  else if (has(RANGE)) into.range.add(field);
-  else if (isMap(condition) && isMap(condition['$elemMatch'])) {
-    const element = condition['$elemMatch'];
-    if (/^\$(?!and$)/.test(Object.keys(element)[0] ?? '')) addCondition(into, field, element);
-    else addFilter(into, element, `${field}.`);
-  }
 }

@@ -22,6 +22,8 @@ export async function answerMonitor(
       return sampler.since(query.since);
     case 'slowQueries':
       return diagnostics.slowLog.since(query.since);
+    case 'indexEstimates':
+      return diagnostics.estimates.of(query.ids);
     case 'indexes':
       return diagnostics.indexes(query.only, query.after);
     case 'shardKeys':

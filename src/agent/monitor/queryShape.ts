@@ -1,8 +1,9 @@
 /** Reduces a command to its shape. Only field names and known operators are copied, so no value can get through. */
 
-import { isMap, type Loose, listAt, mapAt } from '../../model/paths.ts';
+import { isMap, type Loose, mapAt, textAt } from '../../model/paths.ts';
 import type { AccessPattern, Collation, QueryShape } from '../../protocol/queryStatistics.ts';
-import { accessPatterns } from './accessPatterns.ts';
+import { indexOptions } from './accessPatterns.ts';
+import { partsOf, type QueryParts, stageName } from './queryParts.ts';
 
 const MAX_SHAPE = 1_000;
 const MAX_DEPTH = 8;
@@ -16,74 +17,77 @@ const COLLATION_OPTIONS =
   'locale strength caseLevel caseFirst numericOrdering alternate maxVariable normalization backwards'.split(
     ' ',
   );
-const COMMAND_NAME = /^[a-zA-Z_]{1,60}$/;
-
-interface Parts {
-  readonly operation: string;
-  readonly filter?: unknown;
-  readonly sort?: unknown;
-  readonly pipeline?: readonly unknown[];
-}
+/** The documents that these stages read count as examined too. */
+const JOINS = ['$lookup', '$graphLookup', '$unionWith'];
+/** These already use an index of their own kind. */
+const SPECIAL = /\$(text|near|nearSphere): /;
+const NO_ARRAYS: ReadonlySet<string> = new Set();
 
 /** `type` is that of a log entry, or the `op` of a current operation. Each statement of a write has its own. */
 export function shapeOf(namespace: string, type: unknown, command: Loose, truncated = false): QueryShape {
-  const { operation, filter, sort, pipeline } = partsOf(type, command);
+  const parts = partsOf(type, command);
+  const { operation, filter, sort, key, pipeline } = parts;
   const collation = collationOf(command['collation']);
+  const isCut = (truncated && isMap(filter)) || '$truncated' in command;
   const words = [
     ...(pipeline ? [`[${pipeline.map(stageText).join(', ')}]`] : []),
+    ...(key === undefined ? [] : [fieldText(key)]),
     ...(!pipeline && isMap(filter) ? [filterText(filter)] : []),
     ...(!pipeline && sortKeys(sort).length > 0 ? [`sort ${sortText(sort)}`] : []),
     ...(collation ? [`collation ${braces(Object.entries(collation).map(([k, v]) => `${k}: ${v}`))}`] : []),
     ...('hint' in command ? ['with hint'] : []),
-    ...((truncated && isMap(filter)) || '$truncated' in command ? ['(truncated)'] : []),
+    ...(isCut ? ['(truncated)'] : []),
   ];
   const shape = words.join(' ');
-  // A hint overrides any new index, and a truncated $or may lack branches.
-  const indexable = isMap(filter) && !('hint' in command) && !(truncated && shape.includes('$or'));
-  const patterns: AccessPattern[] = indexable ? accessPatterns(filter, sortKeys(sort)) : [];
+  const obstacle = isCut
+    ? 'the log cuts off its command; setParameter.maxLogSizeKB raises that limit'
+    : obstacleOf(command, parts, shape);
+  const options =
+    obstacle === undefined && isMap(filter)
+      ? indexOptions(parts, sortKeys(sort), { arrays: NO_ARRAYS, collated: collation !== null })
+      : [];
+  // Until the data is sampled, an index for each branch is the safer guess.
+  const { scans = [] } = options.find(({ isOr }) => isOr) ?? options[0] ?? {};
   return {
     namespace,
     operation,
     shape: shape.length > MAX_SHAPE ? `${shape.slice(0, MAX_SHAPE)}…` : shape,
-    patterns,
+    patterns: scans.map(({ pattern }) => pattern),
     collation,
+    ...(obstacle !== undefined && { obstacle }),
   };
 }
 
-function partsOf(type: unknown, command: Loose): Parts {
-  const [name = ''] = Object.keys(command);
-  const { q, filter = {}, query = {}, sort } = command;
-  if (name === 'q') return { operation: type === 'remove' ? 'delete' : 'update', filter: q, sort };
-  if (name === 'find') return { operation: name, filter, sort };
-  if (name === 'count' || name === 'distinct') return { operation: name, filter: query };
-  if (name.toLowerCase() === 'findandmodify') return { operation: 'findAndModify', filter: query, sort };
-  if (name === 'aggregate') return { operation: name, ...pipelineParts(listAt(command, 'pipeline')) };
-  if (name === 'update' || name === 'delete') {
-    // A statement of bulkWrite names its collection by number.
-    if (typeof command[name] === 'number') return { operation: name, filter, sort };
-    const [first] = listAt(command, `${name}s`);
-    return { operation: `${name} batch`, filter: isMap(first) ? first['q'] : undefined };
-  }
-  return { operation: COMMAND_NAME.test(name) ? name : 'command' };
+function obstacleOf(command: Loose, { sort, pipeline = [] }: QueryParts, shape: string): string | undefined {
+  if ('hint' in command) return 'its hint overrides any new index';
+  if ('$natural' in mapAt(sort) || command['tailable'] === true) return 'it reads in natural order';
+  if (SPECIAL.test(shape) || stageName(pipeline[0]) === '$geoNear')
+    return 'it uses a text or geospatial index';
+  if (pipeline.some(isJoin))
+    return 'its count includes the joined collection, which needs an index on the joined field';
+  return undefined;
 }
 
-/** An index serves the leading $match stages and one $sort among them. */
-function pipelineParts(pipeline: readonly unknown[]): Omit<Parts, 'operation'> {
-  const matches: unknown[] = [];
-  let sort: unknown;
-  for (const stage of pipeline) {
-    if (isMap(stage) && '$match' in stage) matches.push(stage['$match']);
-    else if (isMap(stage) && '$sort' in stage && sort === undefined) sort = stage['$sort'];
-    else break;
-  }
-  return { pipeline, filter: { $and: matches }, sort };
-}
+const isJoin = (stage: unknown): boolean =>
+  JOINS.includes(stageName(stage)) || Object.values(mapAt(stage, '$facet')).flat().some(isJoin);
 
 function stageText(stage: unknown): string {
-  const [name = ''] = isMap(stage) ? Object.keys(stage) : [];
+  const name = stageName(stage);
   if (name === '$match') return `$match ${filterText(mapAt(stage, name))}`;
   if (name === '$sort') return `$sort ${sortText(mapAt(stage, name))}`;
+  if (JOINS.includes(name)) return `${name} ${joinText(mapAt(stage)[name])}`;
   return /^\$[a-zA-Z_]{1,60}$/.test(name) ? name : '?';
+}
+
+/** The joined collection and field. */
+function joinText(spec: unknown): string {
+  const join = typeof spec === 'string' ? { coll: spec } : spec;
+  return braces(
+    ['from', 'coll', 'foreignField', 'connectToField'].flatMap((option) => {
+      const name = textAt(join, option) ?? textAt(join, option, 'coll');
+      return name === undefined ? [] : `${option}: ${fieldText(name)}`;
+    }),
+  );
 }
 
 const braces = (items: readonly string[]): string => `{${items.join(', ')}}`;
@@ -120,7 +124,7 @@ function conditionText(condition: unknown, depth: number): string {
 }
 
 /** The direction is 0 for `$meta`. */
-const sortKeys = (sort: unknown): AccessPattern['sort'] =>
+export const sortKeys = (sort: unknown): AccessPattern['sort'] =>
   Object.entries(isMap(sort) ? sort : {})
     .filter(([name]) => !name.startsWith('$'))
     .map(([name, direction]) => [name, typeof direction === 'number' ? Math.sign(direction) : 0]);

@@ -14,7 +14,7 @@ import { bounded } from '../../system/clock.ts';
 import { derivedWrite, PRIVATE, readJson } from '../../system/files.ts';
 import { LOG_START, readLog } from './logReader.ts';
 import { SlowEntries } from './slowEntries.ts';
-import { SlowTotals, savedTotals } from './slowTotals.ts';
+import { SlowTotals, savedTotals, type TrackedShape } from './slowTotals.ts';
 
 const READ_EVERY: Millis = 15 * SECOND;
 const SAVE_EVERY: Millis = MINUTE;
@@ -27,12 +27,15 @@ const savedState = z.object({
   cursor: z.string().regex(LOG_CURSOR),
   newest: z.number(),
   totals: savedTotals,
+  slowMillis: z.number().default(0),
 });
 
 interface Options {
   readonly path: string;
   /** False for a router, whose operations the shards log. */
   readonly isEnabled: () => boolean;
+  /** Called with the hint of a slow query. */
+  readonly hinted?: (namespace: string, hint: unknown) => void;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -70,6 +73,10 @@ export class SlowLog {
     const behind = !(await bounded(this.#options.clock, caughtUp, CATCH_UP).catch(() => false));
     this.#waiting.delete(done);
     return { ...this.#load().since(time), behind };
+  }
+
+  shape(id: string): Readonly<TrackedShape> | undefined {
+    return this.#load().get(id);
   }
 
   close(): void {
@@ -115,6 +122,7 @@ export class SlowLog {
       const entry = this.#entries.parse(line, Math.max(this.#counted, oldest - (oldest % HOUR)));
       if (entry === null) continue;
       totals.add(entry);
+      if ('hint' in entry.command) this.#options.hinted?.(entry.query.namespace, entry.command['hint']);
       this.#newest = Math.max(this.#newest, entry.at);
       this.#unsaved = true;
     }
@@ -129,6 +137,7 @@ export class SlowLog {
     const { data } = savedState.safeParse(readJson(this.#file));
     this.#cursor = data?.cursor ?? LOG_START;
     this.#newest = data?.newest ?? 0;
+    this.#entries.slowMillis = data?.slowMillis ?? 0;
     this.#totals = new SlowTotals(data?.totals);
     return this.#totals;
   }
@@ -139,7 +148,8 @@ export class SlowLog {
     const isSkipping = this.#counted > 0 && this.#counted === this.#newest;
     if (!this.#unsaved || isSkipping || Math.abs(now - this.#savedAt) < SAVE_EVERY) return;
     this.#savedAt = now;
-    const state = { cursor: this.#cursor, newest: this.#newest, totals: this.#totals };
+    const { slowMillis } = this.#entries;
+    const state = { cursor: this.#cursor, newest: this.#newest, totals: this.#totals, slowMillis };
     derivedWrite(this.#file, JSON.stringify(state), PRIVATE);
     this.#unsaved = false;
   }

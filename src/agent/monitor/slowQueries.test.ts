@@ -92,7 +92,8 @@ test('values, the order of conditions and the lengths of lists do not change a s
 test.each<[Loose, string]>([
   [find({ r: { $gt: 1 }, e: { $date: '' } }, { sort: { e: 1, s: -1 } }), 'e|s|r'],
   [find({ r: { $gt: 1 } }, { sort: { r: -1 } }), '|r|'],
-  [find({ a: 1, $or: [{ b: 1 }, { c: 1 }] }), 'a||'],
+  [find({ a: 1, $or: [{ b: 1 }, { c: 1 }] }), 'b,a|| c,a||'],
+  [find({ a: 1, $or: [{ b: 1 }, { c: { $ne: 1 } }] }), 'a||'],
   [find({ $or: [{ b: 1 }, { _id: 1 }, { c: { $lt: 1 } }] }), 'b|| ||c'],
   [find({ $or: [{ b: 1 }, { c: { $ne: 1 } }] }), ''],
   [find({ x: { $elemMatch: { a: 1 } }, y: { $all: [1] } }), 'x.a||'],
@@ -100,7 +101,15 @@ test.each<[Loose, string]>([
   [find({ a: 1, $text: { $search: '' } }), ''],
   [find({ a: 1 }, { hint: 'b_1' }), ''],
   [find({}, { sort: { $natural: -1 } }), ''],
-  [find({ a: 1, 2024: { $gt: 1 } }), ''],
+  [find({ a: 1 }, { sort: { $natural: -1 } }), ''],
+  [find({ a: 1, 2024: { $gt: 1 } }), 'a||'],
+  [find({ a: { $regex: '^ab' }, b: { $regex: 'ab' }, c: { $regex: '^a', $options: 'i' } }), '||a'],
+  [find({ a: { $regex: '^a?' }, b: { $regex: '^a|b' }, c: { $in: [{ $regularExpression: {} }] } }), ''],
+  [find({ r: { $gt: 1 } }, { sort: { s: 1 } }), '|s|'],
+  [{ distinct: 'c', key: 'k', query: { a: 1 } }, 'a||k'],
+  [{ aggregate: 'c', pipeline: [{ $project: { a: 1, b: '$x' } }, { $match: { a: 1, b: 1 } }] }, 'a||'],
+  [{ aggregate: 'c', pipeline: [{ $set: { 'a.x': 1 } }, { $match: { a: 1, b: 1 } }] }, 'b||'],
+  [{ aggregate: 'c', pipeline: [{ $match: { a: 1 } }, { $facet: { f: [{ $unionWith: 'u' }] } }] }, ''],
   [
     {
       aggregate: 'c',

@@ -1,5 +1,5 @@
 /** Hourly totals of a member's slow operations, for a bounded number of shapes. */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { HOUR, type Millis } from '../../base/units.ts';
 import {
@@ -8,11 +8,15 @@ import {
   execution,
   MAX_SHAPES,
   noTotals,
+  type QueryShape,
   queryShape,
   queryTotals,
   type SlowShapes,
 } from '../../protocol/queryStatistics.ts';
 import type { SlowEntry } from './slowEntries.ts';
+
+const MAX_APPS = 5;
+const MAX_EXAMPLES = 8;
 
 const trackedShape = z.object({
   query: queryShape,
@@ -20,14 +24,21 @@ const trackedShape = z.object({
   /** Decides which shape is evicted. */
   weight: z.number(),
   hours: z.record(z.string(), queryTotals),
+  /** The most recent first, each with the time of its latest execution. */
+  apps: z.array(z.tuple([z.string(), z.number()])).default([]),
+  /** The times of recent executions with the latest plan, by which their entries are found in the log. */
+  examples: z.array(z.number()).default([]),
 });
-type TrackedShape = z.output<typeof trackedShape>;
+export type TrackedShape = z.output<typeof trackedShape>;
 
 export const savedTotals = z.object({
   shapes: z.array(z.tuple([z.string(), trackedShape])).max(MAX_SHAPES),
   dropped: z.record(z.string(), z.number()),
 });
 type SavedTotals = z.output<typeof savedTotals>;
+
+export const shapeId = ({ namespace, operation, shape }: QueryShape): string =>
+  hash('sha256', `${namespace}\0${operation}\0${shape}`).slice(0, 12);
 
 const hourOf = (at: Millis): number => Math.floor(at / HOUR);
 const from = <T>(hours: Readonly<Record<string, T>>, first: number): [string, T][] =>
@@ -48,16 +59,32 @@ export class SlowTotals {
     return { shapes: [...this.#shapes], dropped: this.#dropped };
   }
 
-  add({ query, at, plan, inMemorySort, millis, examined, results }: SlowEntry): void {
-    const id = createHash('sha256')
-      .update(`${query.namespace}\0${query.operation}\0${query.shape}`)
-      .digest('hex')
-      .slice(0, 12);
+  get(id: string): Readonly<TrackedShape> | undefined {
+    return this.#shapes.get(id);
+  }
+
+  add({ query, at, plan, inMemorySort, millis, examined, results, app }: SlowEntry): void {
+    const id = shapeId(query);
     const latest = { at, plan, inMemorySort };
-    const shape = this.#shapes.get(id) ?? { query, latest, weight: this.#makeRoom(), hours: {} };
+    const shape = this.#shapes.get(id) ?? {
+      query,
+      latest,
+      weight: this.#makeRoom(),
+      hours: {},
+      apps: [],
+      examples: [],
+    };
     this.#shapes.set(id, shape);
     // An operation that fails early has no plan.
-    shape.latest = plan === '' ? { ...shape.latest, at } : latest;
+    if (plan === '') shape.latest = { ...shape.latest, at };
+    else {
+      const earlier = plan === shape.latest.plan ? shape.examples.filter((time) => time !== at) : [];
+      shape.examples = [at, ...earlier].slice(0, MAX_EXAMPLES);
+      shape.latest = latest;
+      shape.query = query;
+    }
+    if (app !== '')
+      shape.apps = [[app, at], ...shape.apps.filter(([name]) => name !== app).slice(0, MAX_APPS - 1)];
     shape.weight += Math.max(1, millis);
     shape.hours[hourOf(at)] = addTotals(shape.hours[hourOf(at)] ?? noTotals(), {
       count: 1,
@@ -71,9 +98,16 @@ export class SlowTotals {
 
   /** From the start of the hour of `time`. */
   since(time: Millis): Omit<SlowShapes, 'behind'> {
-    const shapes = [...this.#shapes].map(([id, { query, latest, hours }]) => {
-      const totals = from(hours, hourOf(time)).reduce((sum, [, part]) => addTotals(sum, part), noTotals());
-      return { id, query, latest, totals };
+    const shapes = [...this.#shapes].map(([id, { query, latest, hours, apps }]) => {
+      const parts = from(hours, hourOf(time));
+      return {
+        id,
+        query,
+        latest,
+        totals: parts.reduce((sum, [, part]) => addTotals(sum, part), noTotals()),
+        hours: parts.map(([hour, { count, totalMillis }]) => ({ at: Number(hour) * HOUR, count, totalMillis })),
+        apps: apps.flatMap(([name, at]) => (hourOf(at) >= hourOf(time) ? name : [])),
+      };
     });
     return {
       shapes: shapes.filter(({ totals }) => totals.count > 0),

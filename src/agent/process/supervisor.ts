@@ -105,6 +105,8 @@ export interface SupervisorOptions {
   readonly beforeRestart?: () => Promise<void>;
   /** The same for a process whose config says that it is stopped. */
   readonly beforeStop?: () => Promise<void>;
+  /** Awaited before every orderly stop; must be bounded. */
+  readonly beforeShutdown?: () => Promise<void> | undefined;
   /** The time to allow for a shutdown that begins now; null unless the process is a working mongod. */
   readonly shutdownTimeout?: () => Millis | null;
 }
@@ -502,7 +504,9 @@ export class Supervisor {
     this.#stopping = true;
     this.#options.changed();
     const gone = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));
-    const { beforeRestart, beforeStop } = this.#options;
+    const { beforeShutdown, beforeRestart, beforeStop } = this.#options;
+    const preparing = beforeShutdown?.();
+    if (preparing) await preparing;
     if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
     else if (beforeStop && this.#goal.kind === 'stopped') await beforeStop().catch(() => {});
     if (this.#closed) return;

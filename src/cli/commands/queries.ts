@@ -1,11 +1,15 @@
 /** `belay queries`, `belay current-ops` and `belay kill-op`. */
 import { belay } from '../../base/commandLine.ts';
-import { formatCount, formatDuration } from '../../base/units.ts';
+import { formatCount, formatDuration, formatLimit, SECOND } from '../../base/units.ts';
 import {
   type CurrentOpReport,
+  estimateText,
   type MemberOp,
   type MissingMember,
+  operationText,
   planText,
+  transactionText,
+  type SlowQuery,
   type SlowQueryReport,
   stateOf,
   type UnusedIndexReport,
@@ -15,6 +19,16 @@ import { type Context, structured } from '../context.ts';
 import { age, asText, inLine, table } from '../display/output.ts';
 
 const SHORT_SHAPE = 100;
+const BARS = '▁▂▃▄▅▆▇█';
+const TREND_WIDTH = 9;
+
+interface QueryOptions {
+  readonly hours: number | undefined;
+  readonly limit: number | undefined;
+  readonly all: boolean;
+  readonly collection: string | undefined;
+  readonly unusedSeconds: number | undefined;
+}
 
 const bare = (word: string): string => word.replace(/^(mongodb|mdb)\//i, '');
 const pathOf = ({ namespace }: Context, word: string): string => objectPath('mongodb', namespace, bare(word));
@@ -30,14 +44,15 @@ function warn({ terminal, quiet }: Context, missing: readonly MissingMember[], w
 export async function queries(
   context: Context,
   name: string,
-  { hours, limit }: { readonly hours: number | undefined; readonly limit: number | undefined },
+  { hours, limit, all, collection, unusedSeconds }: QueryOptions,
 ): Promise<void> {
   const { client, terminal } = context;
   const path = pathOf(context, name);
-  const query = { ...(hours && { hours: String(hours) }), ...(limit && { limit: String(limit) }) };
+  const scope = collection === undefined ? {} : { collection };
   const [slow, unused] = await Promise.all([
-    client.get<SlowQueryReport>(`${path}/slow-queries`, query),
-    client.get<UnusedIndexReport>(`${path}/unused-indexes`),
+    client.get<SlowQueryReport>(`${path}/slow-queries`, {
+ ...scope, ...(hours && { hours: String(hours) }), ...(limit && { limit: String(limit) }), ...(all && { all: 'true' }) }),
+    client.get<UnusedIndexReport>(`${path}/unused-indexes`, { ...scope, ...(unusedSeconds && { periodSeconds: String(unusedSeconds) }) }),
   ]);
   warn(context, slow.missing, 'slow queries');
   warn(context, unused.missing, 'index statistics');
@@ -48,9 +63,25 @@ export async function queries(
   terminal.out(sections.filter((section) => section !== '').join('\n\n'));
 }
 
-function slowText(context: Context, { since, queries, shapes, dropped, missing }: SlowQueryReport): string {
+/** The total time, oldest first. Each bar has the same number of hours; a dot stands for no slow execution. */
+function trendText({ trend = [] }: SlowQuery): string {
+  const width = Math.ceil(trend.length / TREND_WIDTH);
+  const bars = [...Map.groupBy(trend, (_, at) => Math.floor((trend.length - 1 - at) / width)).values()].map(
+    (hours) => hours.reduce((sum, { count, totalMillis }) => sum + Math.max(count, totalMillis), 0),
+  );
+  const highest = Math.max(...bars);
+  return bars.map((bar) => (bar === 0 ? '·' : BARS[Math.ceil((BARS.length * bar) / highest) - 1])).join('');
+}
+
+const appsText = ({ apps = [] }: SlowQuery, wide: boolean): string =>
+  wide || apps.length <= 2 ? apps.join(',') : `${apps[0]},+${apps.length - 1}`;
+
+function slowText(context: Context, report: SlowQueryReport): string {
+  const { since, queries, shapes, otherShapes, dropped, missing } = report;
+  const others =
+    otherShapes > 0 ? [`${formatCount(otherShapes, 'shape')} of other slow commands; add --all to see them.`] : [];
   if (queries.length === 0)
-    return `No slow queries since ${since}${missing.length > 0 ? ' on the members that answered' : ''}.`;
+    return [`No slow queries since ${since}${missing.length > 0 ? ' on the members that answered' : ''}.`, ...others].join('\n');
   const wide = context.output === 'wide';
   const headings = ['#', 'COUNT', 'TOTAL', 'P95', 'EXAMINED/RESULT', 'LAST', 'PLAN', 'COLLECTION'];
   const rows = queries.map((query, at) => [
@@ -63,14 +94,17 @@ function slowText(context: Context, { since, queries, shapes, dropped, missing }
     wide ? planText(query) : planText(query).replace(/ \{.*?(\}|$)/g, ''),
     query.namespace,
     ...(wide ? [query.members.join(',')] : []),
+    appsText(query, wide) || '–',
+    trendText(query) || '–',
     `${query.operation} ${shortened(query.shape, wide)}`,
   ]);
   return [
     `Slow queries since ${since}:`,
-    table([...headings, ...(wide ? ['MEMBERS'] : []), 'SHAPE'], rows),
+    table([...headings, ...(wide ? ['MEMBERS'] : []), 'APP', 'TREND', 'SHAPE'], rows),
     ...(shapes > queries.length
       ? [`${formatCount(shapes - queries.length, 'more shape')}; raise --limit to see them.`]
       : []),
+    ...others,
     ...(dropped > 0 ? [`Not counted: ${formatCount(dropped, 'execution')} of minor shapes.`] : []),
   ].join('\n');
 }
@@ -79,13 +113,17 @@ function slowText(context: Context, { since, queries, shapes, dropped, missing }
 function adviceText({ queries }: SlowQueryReport, shell: string): string {
   const numbered = queries.map((query, at) => ({ ...query, number: `#${at + 1}` }));
   const commands = Map.groupBy(
-    numbered.flatMap(({ suggestions, number }) => suggestions.map((command) => ({ command, number }))),
+    numbered.flatMap(({ suggestions, number, estimate }) => suggestions.map((command) => ({ command, number, estimate }))),
     ({ command }) => command,
   );
-  const suggested = [...commands].map(
-    ([command, users]) => `${command}  // ${users.map(({ number }) => number).join(', ')}`,
+  const numbers = (users: readonly { number: string }[]): string => users.map(({ number }) => number).join(', ');
+  const suggested = [...commands].map(([command, users]) => {
+    const estimate = users.length === 1 && users[0]?.estimate;
+    return `${command}  // ${numbers(users)}${estimate ? `: ${estimateText(estimate)}` : ''}`;
+  });
+  const notes = [...Map.groupBy(numbered, ({ note }) => note)].flatMap(([note, users]) =>
+    note === undefined ? [] : `${numbers(users)}: ${note}`,
   );
-  const notes = numbered.flatMap(({ number, note }) => (note === undefined ? [] : `${number}: ${note}`));
   const section = (heading: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
   return [
@@ -94,9 +132,11 @@ function adviceText({ queries }: SlowQueryReport, shell: string): string {
   ].join('\n\n');
 }
 
-function unusedText({ output }: Context, { indexes, missing }: UnusedIndexReport): string {
+function unusedText({ output }: Context, { indexes, missing, periodSeconds }: UnusedIndexReport): string {
   if (indexes.length === 0) return missing.length === 0 ? 'No unused indexes.' : '';
   const wide = output === 'wide';
+  // A control plane of an earlier release has no period.
+  const period = periodSeconds ? formatLimit(periodSeconds * SECOND) : undefined;
   const rows = indexes.map(({ namespace, name, key, usage, since, hidden, command = '' }) => [
     namespace,
     name,
@@ -106,7 +146,14 @@ function unusedText({ output }: Context, { indexes, missing }: UnusedIndexReport
     ...(wide ? [command] : []),
   ]);
   const headings = ['COLLECTION', 'INDEX', 'USAGE', 'COUNTED SINCE', 'KEY', ...(wide ? ['TO HIDE IT'] : [])];
-  return `${missing.length === 0 ? 'Unused indexes' : 'Indexes unused on the members that answered'}:\n${table(headings, rows)}`;
+  const unknown = missing.length > 0 ? 'a member that did not answer may use it' : `not yet observed for ${period} without interruption`;
+  return [
+    `Indexes without a known use${period ? ` in the last ${period}` : ''}:`,
+    table(headings, rows),
+    ...(indexes.some(({ usage }) => usage === 'unknown') ? [`unknown: ${unknown}.`] : []),
+    ...indexes.flatMap(({ namespace, name, warning }) => (warning ? inLine(`Warning: ${namespace} ${name}: ${warning}.`) : [])),
+    ...(indexes.some(({ command }) => command) ? ['A query that names a hidden or dropped index in a hint fails.'] : []),
+  ].join('\n');
 }
 
 export async function currentOps(context: Context, name: string, all: boolean): Promise<void> {
@@ -131,7 +178,7 @@ export async function currentOps(context: Context, name: string, all: boolean): 
       op.appName,
       ...(wide ? [op.client, op.plan] : []),
       op.namespace,
-      `${op.operation} ${shortened(op.shape, wide)}`,
+      `${op.operation} ${shortened(op.shape, wide)}${transactionText(op)}`.trimEnd(),
     ].map((cell) => cell || '–'),
   );
   const headings = ['ID', 'TIME', 'STATE', 'USER', 'APP', ...(wide ? ['CLIENT', 'PLAN'] : [])];
@@ -142,6 +189,12 @@ export async function killOp(context: Context, name: string, id: string): Promis
   const path = `${pathOf(context, name)}/current-ops/${encodeURIComponent(id)}/kill`;
   const op = await context.client.request<MemberOp>('POST', path);
   const format = structured(context);
-  const text = `killing ${op.operation} on ${op.namespace} after ${formatDuration(op.runningMillis)}`;
-  context.terminal.out(format === null ? inLine(text) : await asText(op, format));
+  if (format !== null) return context.terminal.out(await asText(op, format));
+  const check = belay(context.namespace, 'current-ops', bare(name));
+  context.terminal.out(
+    [
+      inLine(`killing ${operationText(op)} after ${formatDuration(op.runningMillis)}`),
+      op.ended ? 'it has ended' : `it ends at its next interruption point; check with: ${check}`,
+    ].join('\n'),
+  );
 }

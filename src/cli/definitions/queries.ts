@@ -8,6 +8,13 @@ function parseHours(value: string): number {
   throw new InvalidArgumentError('Expected whole hours from 1h to 24h.');
 }
 
+function parsePeriod(value: string): number {
+  const [, count, unit = ''] = /^([1-9]\d{0,7})([smhd])$/.exec(value) ?? [];
+  const seconds = Number(count) * ({ s: 1, m: 60, h: 3_600, d: 86_400 }[unit] ?? 0);
+  if (seconds <= 400 * 86_400) return seconds;
+  throw new InvalidArgumentError('Expected a duration such as 12h or 35d, of at most 400d.');
+}
+
 export function inspectCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
     subcommand(
@@ -44,23 +51,30 @@ export function inspectCommands(program: Command, subcommand: AddSubcommand): vo
         (await import('../commands/queries.ts')).queries(c, name, {
           hours: o['since'] as number | undefined,
           limit: o['limit'] as number | undefined,
+          all: flag(o, 'all'),
+          collection: text(o, 'collection'),
+          unusedSeconds: o['unusedFor'] as number | undefined,
         }),
     )
       .option('--since <hours>', 'length of the period, from 1h to 24h (default: 24h)', parseHours)
-      .option('--limit <number>', 'number of query shapes (default: 20)', parseCount),
+      .option('--limit <number>', 'number of query shapes (default: 20)', parseCount)
+      .option('--all', 'include commands that are not queries, such as inserts and index builds')
+      .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
+      .option('--unused-for <duration>', 'time without use after which an index is unused (default: 7d)', parsePeriod),
     'belay queries orders --since 1h',
+    'belay queries orders --collection shop.orders --unused-for 35d',
   );
   subcommand(
     program,
     'current-ops <name>',
-    'list the operations that are running in a database',
+    'list the running operations and open transactions of a database',
     async (c, o, [name = '']) => (await import('../commands/queries.ts')).currentOps(c, name, flag(o, 'all')),
   ).option('--all', 'include internal operations');
   examples(
     subcommand(
       program,
       'kill-op <name> <id>',
-      'kill an operation that current-ops lists',
+      'kill an operation or transaction that current-ops lists',
       async (c, _o, [name = '', id = '']) => (await import('../commands/queries.ts')).killOp(c, name, id),
     ).helpGroup('Operate:'),
     'belay kill-op orders orders-0:4711:9f2c1a',

@@ -1,29 +1,35 @@
-/** Decides which indexes to suggest, and which are unused. */
-import { formatMoment } from '../../base/units.ts';
-import type { SlowQuery, UnusedIndex } from '../../protocol/queries.ts';
-import type {
-  AccessPattern,
-  Collation,
-  IndexKey,
-  IndexUsage,
-  QueryShape,
-  ShardKeys,
+/** Decides which indexes to suggest. */
+import type { SlowQuery, SuggestedIndex } from '../../protocol/queries.ts';
+import {
+  type AccessPattern,
+  type Collation,
+  type Execution,
+  type IndexEstimate,
+  type IndexKey,
+  type IndexUsage,
+  isWorthwhile,
+  MIN_EXAMINED,
+  type QueryShape,
 } from '../../protocol/queryStatistics.ts';
 
-type Index = Pick<IndexUsage, 'key' | 'collation' | 'unique'>;
-type Advice = Pick<SlowQuery, 'suggestions' | 'note'>;
+const MAX_INDEXES = 64;
 
-interface Candidate {
+type Index = Pick<IndexUsage, 'key' | 'collation' | 'unique'>;
+type Advice = Pick<SlowQuery, 'suggestions' | 'indexes' | 'estimate' | 'note'>;
+
+export interface Candidate {
   readonly query: QueryShape;
+  readonly latest: Execution;
   /** The collection's indexes on each member that ran the query, or on a peer of it. Null if unknown. */
   readonly existing: readonly (readonly IndexUsage[])[] | null;
+  readonly estimate: Omit<IndexEstimate, 'id'>;
 }
 
 const quote = JSON.stringify;
-const keyText = (key: IndexKey): string =>
+export const keyText = (key: IndexKey): string =>
   `{${key.map(([field, value]) => `${quote(field)}: ${quote(value)}`).join(', ')}}`;
 
-function collectionText(namespace: string): string {
+export function collectionText(namespace: string): string {
   const dot = namespace.indexOf('.');
   return `db.getSiblingDB(${quote(namespace.slice(0, dot))}).getCollection(${quote(namespace.slice(dot + 1))})`;
 }
@@ -67,39 +73,90 @@ function covers(
   );
 }
 
+/** An existing index for the pattern, if every shard with the collection has one. A hidden one takes precedence. */
+function existingFor(
+  pattern: AccessPattern,
+  existing: readonly (readonly IndexUsage[])[],
+  collation: Collation | null,
+): IndexUsage | undefined {
+  const found = existing
+    .filter((indexes) => indexes.length > 0)
+    .map((indexes) => {
+      const covering = indexes.filter((index) => !index.partial && covers(index, pattern, collation));
+      return covering.find(({ hidden }) => !hidden) ?? covering[0];
+    });
+  return found.includes(undefined) ? undefined : (found.find((index) => index?.hidden) ?? found[0]);
+}
+
+/** The latest slow execution may have run without it. A restart also resets `since`, so the plan is checked too. */
+function isNewer({ since, key, hidden, building }: IndexUsage, { at, plan }: Execution): boolean {
+  const inPlan = plan.includes(`{ ${key.map(([field, value]) => `${field}: ${quote(value)}`).join(', ')} }`);
+  return !hidden && (building || (since >= at && !inPlan));
+}
+
+const newerNote = ({ name, building }: IndexUsage): string =>
+  building ? `the index ${name} is being built` : `it has not been slow since the index ${name} became available`;
+
+/** What each pattern needs: a new index, or a hidden one. A text says why there is no suggestion. */
+function needsOf({ query, latest, existing, estimate }: Candidate): string | readonly (AccessPattern | IndexUsage)[] {
+  if (query.patterns.length === 0) return query.obstacle ?? 'Belay cannot derive an index from this shape';
+  if (existing === null) return 'the existing indexes could not be read';
+  const all = existing.flat();
+  if (all.length === 0) return 'the collection no longer exists';
+  // The _id index has the collection's default collation.
+  const collation = query.collation ?? all.find(({ name }) => name === '_id_')?.collation ?? null;
+  const patterns = isWorthwhile(estimate) ? estimate.patterns : query.patterns;
+  const found = patterns.map((pattern) => existingFor(pattern, existing, collation));
+  const needs = patterns.flatMap((pattern, at) => (found[at]?.hidden === false ? [] : (found[at] ?? pattern)));
+  const fields = patterns.flatMap(keyFor).map(([field]) => field);
+  // With some of an $or's indexes in place, the others are still needed.
+  const newer = all.find(
+    (index) =>
+      isNewer(index, latest) &&
+      fields.includes(index.key[0]?.[0] ?? '') &&
+      index.name !== '_id_' &&
+      (needs.length === 0 || !found.some((each) => each?.name === index.name)),
+  );
+  if (newer !== undefined) return newerNote(newer);
+  if (needs.length === 0) return `it is slow although the index ${found[0]?.name} has its fields`;
+  if (estimate.obstacle !== undefined) return estimate.obstacle;
+  if (estimate.before < MIN_EXAMINED) return 'it examines few documents';
+  if (!isWorthwhile(estimate)) return 'by a sample of the collection, an index might not halve the documents examined';
+  if (existing.some((indexes) => indexes.length + needs.length > MAX_INDEXES))
+    return `a collection can have only ${MAX_INDEXES} indexes`;
+  return needs;
+}
+
+type Planned = Index & { readonly namespace: string; readonly name: string };
+
 /** Where one index serves several candidates, they all get that one. */
 export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<QueryShape, Advice> {
   const advice = new Map<QueryShape, Advice>();
-  const wanted: { query: QueryShape; pattern: AccessPattern; all: readonly IndexUsage[] }[] = [];
-  for (const { query, existing } of candidates) {
-    const all = existing?.flat() ?? [];
-    const entry: Advice = { suggestions: [] };
-    advice.set(query, entry);
-    if (query.patterns.length === 0) entry.note = 'Belay cannot derive an index from this shape';
-    else if (existing === null) entry.note = 'the existing indexes could not be read';
-    else if (all.length === 0) entry.note = 'the collection no longer exists';
-    if (existing === null || entry.note !== undefined) continue;
-    // The _id index has the collection's default collation.
-    const collation = query.collation ?? all.find(({ name }) => name === '_id_')?.collation ?? null;
-    for (const pattern of query.patterns) {
-      const found = existing
-        .filter((indexes) => indexes.length > 0)
-        .map((indexes) => {
-          const covering = indexes.filter((index) => !index.partial && covers(index, pattern, collation));
-          return covering.find(({ hidden }) => !hidden) ?? covering[0];
-        });
-      const hidden = found.find((index) => index?.hidden);
-      if (found.includes(undefined)) wanted.push({ query, pattern, all });
-      else if (hidden)
-        entry.suggestions.push(`${collectionText(query.namespace)}.unhideIndex(${quote(hidden.name)})`);
-      else entry.note = `the index ${found[0]?.name} ${found[0]?.building ? 'is being built' : 'covers it'}`;
-    }
+  const suggest = ({ query, estimate: { before, after } }: Candidate, index: SuggestedIndex): void => {
+    const { suggestions = [], indexes = [] } = advice.get(query) ?? {};
+    const command = commandFor(query.namespace, index);
+    if (!suggestions.includes(command))
+      advice.set(query, {
+        suggestions: [...suggestions, command],
+        indexes: [...indexes, index],
+        estimate: { before, after },
+      });
+  };
+  const wanted: { candidate: Candidate; pattern: AccessPattern }[] = [];
+  for (const candidate of candidates) {
+    const needs = needsOf(candidate);
+    if (typeof needs === 'string') advice.set(candidate.query, { suggestions: [], note: needs });
+    else
+      for (const need of needs)
+        if ('name' in need) suggest(candidate, { name: need.name, key: keyText(need.key), unhide: true });
+        else wanted.push({ candidate, pattern: need });
   }
 
-  const planned: (Index & { namespace: string; name: string; command: string })[] = [];
+  const planned: Planned[] = [];
   const longestFirst = wanted.toSorted((a, b) => keyFor(b.pattern).length - keyFor(a.pattern).length);
-  for (const { query, pattern, all } of longestFirst) {
-    const { namespace, collation } = query;
+  for (const { candidate, pattern } of longestFirst) {
+    const { namespace, collation } = candidate.query;
+    const all = candidate.existing?.flat() ?? [];
     const siblings = planned.filter((index) => index.namespace === namespace);
     let index = siblings.find((sibling) => covers(sibling, pattern, collation));
     if (index === undefined) {
@@ -109,24 +166,26 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
         (other) => !other.partial && keyText(other.key) === keyText(key) && covers(other, pattern, collation),
       );
       const name = twin?.name ?? freeName(key, collation, [...all, ...siblings]);
-      const options = optionsText({
-        ...(name !== defaultName(key) && { name }),
-        ...(collation && { collation }),
-      });
-      const command = `${collectionText(namespace)}.createIndex(${keyText(key)}${options})`;
-      index = { namespace, name, key, collation, unique: false, command };
+      index = { namespace, name, key, collation, unique: false };
       planned.push(index);
     }
-    const entry = advice.get(query);
-    if (entry && !entry.suggestions.includes(index.command)) entry.suggestions.push(index.command);
+    suggest(candidate, {
+      name: index.name,
+      key: keyText(index.key),
+      ...(index.collation && { collation: index.collation }),
+      unhide: false,
+    });
   }
-  for (const entry of advice.values()) if (entry.suggestions.length > 0) delete entry.note;
   return advice;
 }
 
+function commandFor(namespace: string, { name, key, collation, unhide }: SuggestedIndex): string {
+  if (unhide) return `${collectionText(namespace)}.unhideIndex(${quote(name)})`;
+  const options = { ...(name !== defaultName(Object.entries(JSON.parse(key))) && { name }), collation };
+  return `${collectionText(namespace)}.createIndex(${key}${quote(options) === '{}' ? '' : `, ${quote(options)}`})`;
+}
+
 const defaultName = (key: IndexKey): string => key.flat().join('_');
-const optionsText = (options: object): string =>
-  Object.keys(options).length === 0 ? '' : `, ${quote(options)}`;
 
 /** The default name may belong to an index with the same key and other options. */
 function freeName(
@@ -138,32 +197,4 @@ function freeName(
   let name = base;
   for (let n = 2; others.some((other) => other.name === name); n++) name = `${base}_${n}`;
   return name;
-}
-
-/** `indexes` are those of all members that answered; `complete` says that all did. */
-export function unusedIndexes(
-  indexes: readonly IndexUsage[],
-  shardKeys: ShardKeys,
-  complete: boolean,
-): UnusedIndex[] {
-  const keys = new Map(shardKeys.map(({ namespace, fields }) => [namespace, fields]));
-  const isNeeded = ({ accesses, unique, expires, building, namespace, key }: IndexUsage): boolean =>
-    accesses > 0 ||
-    unique ||
-    expires ||
-    building ||
-    keys.get(namespace)?.every((field, at) => key[at]?.[0] === field) === true;
-  return [...Map.groupBy(indexes, ({ namespace, name }) => `${namespace}\0${name}`)]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .flatMap(([, copies]): UnusedIndex[] => {
-      const [first] = copies;
-      if (first === undefined || copies.some(isNeeded)) return [];
-      const { namespace, name, key, hidden } = first;
-      const since = formatMoment(Math.max(...copies.map((copy) => copy.since)));
-      const command = `${collectionText(namespace)}.hideIndex(${quote(name)})`;
-      const usage = complete ? 'unused' : 'unknown';
-      return [
-        { namespace, name, key: keyText(key), usage, since, hidden, ...(complete && !hidden && { command }) },
-      ];
-    });
 }

@@ -1,71 +1,90 @@
 /** Combines the members' answers into the reports of a database. */
 import type { Clock } from '../../base/clock.ts';
-import { BelayError } from '../../base/error.ts';
-import { formatLimit, formatMoment, HOUR, type Millis, SECOND } from '../../base/units.ts';
+import { formatMoment, HOUR, type Millis, SECOND } from '../../base/units.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type {
   CurrentOpReport,
   MissingMember,
+  SlowQuery,
   SlowQueryReport,
   UnusedIndexReport,
 } from '../../protocol/queries.ts';
 import {
   addTotals,
-  type IndexPage,
+  type IndexEstimate,
   type IndexUsage,
   MAX_CURRENT_OPS,
+  MIN_GAIN,
   noTotals,
   p95Millis,
   type ShardKeys,
   type SlowShapes,
 } from '../../protocol/queryStatistics.ts';
 import type { AgentMonitor } from '../agentMonitor.ts';
-import { adviseIndexes, unusedIndexes } from './indexAdvice.ts';
-import { type Answers, askMembers } from './members.ts';
+import { adviseIndexes, type Candidate } from './indexAdvice.ts';
+import { type Answers, askIndexes, askMembers, holdsData } from './members.ts';
+import { unusedIndexes } from './unusedIndexes.ts';
+import { rememberUse, type UseStore } from './useRecord.ts';
 
 /** An index scan that examines this many documents per result uses a poor index. */
 const POOR_RATIO = 100;
-const INDEX_TIME: Millis = 12 * SECOND;
+const ESTIMATE_TIME: Millis = 8 * SECOND;
+const MAX_APPS = 10;
+const QUERY = /^(find|aggregate|count|distinct|findAndModify|mapReduce|(update|delete)( batch)?)$/i;
 
 export type Topology = Pick<MongoDBStatus, 'members' | 'replicaSets'>;
 
-const holdsData = ({ role, stage }: MemberStatus): boolean =>
-  role !== 'router' && role !== 'config' && stage !== 'planned';
+export interface Selection {
+  readonly period: Millis;
+  readonly limit: number;
+  /** Includes the commands that are not queries. */
+  readonly all?: boolean;
+  /** `DATABASE` or `DATABASE.COLLECTION`. */
+  readonly collection?: string | undefined;
+}
+
+const isIn = (namespace: string, collection: string | undefined): boolean =>
+  collection === undefined || collection === namespace || collection === namespace.split('.')[0];
+
+/** A command that the log cut off entirely has no name, but a query has a plan. */
+const isQuery = ({ query: { operation }, latest }: Merged): boolean =>
+  QUERY.test(operation) || (operation === 'command' && latest.plan !== '');
+
+const isPoor = (shape: Merged): boolean =>
+  isQuery(shape) &&
+  (shape.latest.plan.includes('COLLSCAN') || shape.latest.inMemorySort || shape.examinedPerResult >= POOR_RATIO);
+
+/** No index spares the documents that a query returns. An interrupted execution has no counters. */
+const canGain = ({ totals }: Merged): boolean => totals.examined >= MIN_GAIN * totals.results;
+
+const withoutEstimate = (obstacle: string): Candidate['estimate'] => ({ patterns: [], before: 0, after: 0, obstacle });
 
 export class QueryReports {
   readonly #monitor: AgentMonitor;
   readonly #clock: Clock;
+  readonly #store: UseStore;
 
-  constructor(monitor: AgentMonitor, clock: Clock) {
+  constructor(monitor: AgentMonitor, clock: Clock, store: UseStore) {
     this.#monitor = monitor;
     this.#clock = clock;
+    this.#store = store;
   }
 
-  async slowQueries(topology: Topology, period: Millis, limit: number): Promise<SlowQueryReport> {
-    const since = Math.floor((this.#clock.now() - period) / HOUR) * HOUR;
+  async slowQueries(topology: Topology, { period, limit, all, collection }: Selection): Promise<SlowQueryReport> {
+    const now = this.#clock.now();
+    const since = Math.floor((now - period) / HOUR) * HOUR;
     const members = topology.members.filter(holdsData);
     const { answers, missing } = await askMembers(members, ({ host, serviceId }) =>
       this.#monitor.ask<'slowQueries'>(host, { kind: 'slowQueries', serviceId, since }),
     );
-    const all = merge(answers);
-    const shown = all.slice(0, limit);
-    const poor = shown.filter(
-      ({ latest, examinedPerResult }) =>
-        latest.plan.includes('COLLSCAN') || latest.inMemorySort || examinedPerResult >= POOR_RATIO,
-    );
-    const namespaces = poor.flatMap(({ query }) => (query.patterns.length > 0 ? query.namespace : []));
-    const indexes = await this.#indexesBySet(members, [...new Set(namespaces)]);
-    const advice = adviseIndexes(
-      poor.map(({ query, members: ranOn }) => {
-        const sets = [...new Set(ranOn.map(({ replicaSet }) => replicaSet))];
-        const existing = sets.map((set) => indexes.get(set)?.filter((i) => i.namespace === query.namespace));
-        return { query, existing: existing.every((each) => each !== undefined) ? existing : null };
-      }),
-    );
+    const found = merge(answers).filter(({ query }) => isIn(query.namespace, collection));
+    const listed = found.filter((shape) => all || isQuery(shape));
+    const shown = listed.slice(0, limit);
+    const advice = adviseIndexes(await this.#candidates(members, shown.filter(isPoor)));
     const behind = answers.filter(({ value }) => value.behind);
     return {
       since: formatMoment(since),
-      queries: shown.map(({ id, query, latest, totals, examinedPerResult, members: ranOn }) => ({
+      queries: shown.map(({ id, query, latest, totals, examinedPerResult, parts }) => ({
         id,
         namespace: query.namespace,
         operation: query.operation,
@@ -78,10 +97,13 @@ export class QueryReports {
         plan: latest.plan,
         inMemorySort: latest.inMemorySort,
         lastSeen: formatMoment(latest.at),
-        members: ranOn.map(({ name }) => name),
+        members: parts.map(({ member }) => member.name),
+        apps: [...new Set(parts.flatMap(({ apps = [] }) => apps))].slice(0, MAX_APPS),
+        ...trendOf(parts, since, now),
         ...(advice.get(query) ?? { suggestions: [] }),
       })),
-      shapes: all.length,
+      shapes: listed.length,
+      otherShapes: found.length - listed.length,
       dropped: answers.reduce((sum, { value }) => sum + value.dropped, 0),
       missing: [
         ...missing,
@@ -94,14 +116,27 @@ export class QueryReports {
     };
   }
 
-  async unusedIndexes(topology: Topology): Promise<UnusedIndexReport> {
+  async unusedIndexes(
+    topology: Topology & { readonly uid: string },
+    period: Millis,
+    collection?: string,
+  ): Promise<UnusedIndexReport> {
+    const start = this.#clock.now() - period;
     const [indexes, shardKeys] = await Promise.all([
-      this.#indexes(topology.members.filter(holdsData), null),
+      askIndexes(this.#monitor, this.#clock, topology.members.filter(holdsData), null),
       this.#shardKeys(topology.members.filter(({ role }) => role === 'config')),
     ]);
     const missing = [...indexes.missing, ...shardKeys.missing, ...unmanaged(topology)];
     const all = indexes.answers.flatMap(({ value }) => value);
-    return { indexes: unusedIndexes(all, shardKeys.keys, missing.length === 0), missing };
+    const lastUse = await rememberUse(this.#store, topology.uid, all, this.#clock.now());
+    return {
+      periodSeconds: period / SECOND,
+      indexes: unusedIndexes(
+        all.filter(({ namespace }) => isIn(namespace, collection)),
+        { shardKeys: shardKeys.keys, complete: missing.length === 0, start, lastUse },
+      ),
+      missing,
+    };
   }
 
   async currentOps(topology: Topology, internal: boolean): Promise<CurrentOpReport> {
@@ -125,25 +160,47 @@ export class QueryReports {
     };
   }
 
-  #indexes(members: readonly MemberStatus[], only: readonly string[] | null): Promise<Answers<IndexUsage[]>> {
-    const end = this.#clock.now() + INDEX_TIME;
-    return askMembers(members, async ({ host, serviceId }) => {
-      const indexes: IndexUsage[] = [];
-      let after: string | null = null;
-      do {
-        if (this.#clock.now() > end)
-          throw new BelayError('NotReady', `its indexes could not be read within ${formatLimit(INDEX_TIME)}`);
-        const page: IndexPage = await this.#monitor.ask<'indexes'>(host, {
-          kind: 'indexes',
-          serviceId,
-          only,
-          after,
-        });
-        indexes.push(...page.indexes);
-        after = page.next;
-      } while (after !== null);
-      return indexes;
+  async #candidates(members: readonly MemberStatus[], poor: readonly Merged[]): Promise<readonly Candidate[]> {
+    const indexable = poor.filter(({ query }) => query.patterns.length > 0);
+    const [indexes, estimates] = await Promise.all([
+      this.#indexesBySet(members, [...new Set(indexable.map(({ query }) => query.namespace))]),
+      this.#estimates(indexable.filter(canGain)),
+    ]);
+    return poor.map(({ id, query, latest, parts }) => {
+      const sets = [...new Set(parts.map(({ member }) => member.replicaSet))];
+      const existing = sets.map((set) => indexes.get(set)?.filter((i) => i.namespace === query.namespace));
+      return {
+        query,
+        latest,
+        existing: existing.every((each) => each !== undefined) ? existing : null,
+        estimate: estimates.get(id) ?? withoutEstimate('it returns a third or more of the documents that it examines'),
+      };
     });
+  }
+
+  /** In each replica set, the member with the latest execution has the log entries and samples its own data. */
+  async #estimates(shapes: readonly Merged[]): Promise<ReadonlyMap<string, Candidate['estimate']>> {
+    const end = this.#clock.now() + ESTIMATE_TIME;
+    const sources = shapes.flatMap(({ parts }) =>
+      parts
+        .toSorted((a, b) => b.latest.at - a.latest.at)
+        .filter(({ member }, at, all) => all.findIndex((p) => p.member.replicaSet === member.replicaSet) === at),
+    );
+    const byMember = Map.groupBy(sources, ({ member }) => member);
+    const { answers, missing } = await askMembers([...byMember.keys()], async ({ host, serviceId }, member) => {
+      const ids = byMember.get(member)?.map(({ id }) => id) ?? [];
+      let ready: readonly IndexEstimate[];
+      do ready = await this.#monitor.ask<'indexEstimates'>(host, { kind: 'indexEstimates', serviceId, ids });
+      while (ready.length < ids.length && this.#clock.now() < end);
+      return ready;
+    });
+    const estimateOf = ({ id, member }: Part): Candidate['estimate'] =>
+      answers.find((answer) => answer.member === member)?.value.find((each) => each.id === id) ??
+      withoutEstimate(
+        missing.find((each) => each.member === member.name)?.reason ??
+          'its collection is still being sampled; ask again in a minute',
+      );
+    return new Map([...Map.groupBy(sources, ({ id }) => id)].map(([id, parts]) => [id, sum(parts.map(estimateOf))]));
   }
 
   /** From the primary of each replica set, or else from a secondary. */
@@ -155,7 +212,7 @@ export class QueryReports {
     if (namespaces.length === 0) return bySet;
     for (const primary of [true, false]) {
       const asked = members.filter((m) => (m.state === 'PRIMARY') === primary && !bySet.has(m.replicaSet));
-      const { answers } = await this.#indexes(asked, namespaces);
+      const { answers } = await askIndexes(this.#monitor, this.#clock, asked, namespaces);
       const byLag = answers.toSorted((a, b) => (a.member.lagMillis ?? 0) - (b.member.lagMillis ?? 0));
       for (const { member, value } of byLag)
         if (!bySet.has(member.replicaSet)) bySet.set(member.replicaSet, value);
@@ -174,21 +231,50 @@ export class QueryReports {
   }
 }
 
-type Merged = SlowShapes['shapes'][number] & { members: MemberStatus[]; examinedPerResult: number };
+/** A shape's executions on one member. */
+type Part = SlowShapes['shapes'][number] & { readonly member: MemberStatus };
+type Merged = Pick<Part, 'id' | 'query' | 'latest' | 'totals'> & {
+  readonly parts: readonly Part[];
+  readonly examinedPerResult: number;
+};
 
 /** By total time, descending. */
 function merge(answers: Answers<SlowShapes>['answers']): readonly Merged[] {
-  const merged = new Map<string, Merged>();
-  for (const { member, value } of answers)
-    for (const shape of value.shapes) {
-      const sum = merged.get(shape.id) ?? { ...shape, totals: noTotals(), members: [], examinedPerResult: 0 };
-      merged.set(shape.id, sum);
-      const { examined, results } = addTotals(sum.totals, shape.totals);
-      sum.examinedPerResult = Math.round((10 * examined) / Math.max(1, results)) / 10;
-      sum.members.push(member);
-      if (shape.latest.at > sum.latest.at) sum.latest = shape.latest;
-    }
-  return [...merged.values()].sort((a, b) => b.totals.totalMillis - a.totals.totalMillis);
+  const all = answers.flatMap(({ member, value }) => value.shapes.map((shape): Part => ({ ...shape, member })));
+  return [...Map.groupBy(all, ({ id }) => id).values()]
+    .map((parts) => {
+      const { id, query, latest } = parts.reduce((a, b) => (b.latest.at > a.latest.at ? b : a));
+      const totals = parts.reduce((total, part) => addTotals(total, part.totals), noTotals());
+      const examinedPerResult = Math.round((10 * totals.examined) / Math.max(1, totals.results)) / 10;
+      return { id, query, latest, totals, parts, examinedPerResult };
+    })
+    .sort((a, b) => b.totals.totalMillis - a.totals.totalMillis);
+}
+
+/** Of several shards. A shard that would choose other indexes is assumed to gain nothing. */
+function sum(estimates: readonly Candidate['estimate'][]): Candidate['estimate'] {
+  const failed = estimates.find(({ obstacle }) => obstacle !== undefined);
+  if (failed !== undefined) return failed;
+  const { patterns } = estimates.reduce((a, b) => (b.before - b.after > a.before - a.after ? b : a));
+  const agrees = (other: Candidate['estimate']): boolean => JSON.stringify(other.patterns) === JSON.stringify(patterns);
+  return {
+    patterns,
+    before: estimates.reduce((total, { before }) => total + before, 0),
+    after: estimates.reduce((total, each) => total + (agrees(each) ? each.after : each.before), 0),
+  };
+}
+
+function trendOf(parts: readonly Part[], since: Millis, now: Millis): Pick<SlowQuery, 'trend'> {
+  if (parts.some(({ hours }) => hours === undefined)) return {};
+  const trend = Array.from({ length: Math.floor((now - since) / HOUR) + 1 }, () => ({ count: 0, totalMillis: 0 }));
+  for (const { at, count, totalMillis } of parts.flatMap(({ hours = [] }) => hours)) {
+    // A host's clock may be ahead.
+    const hour = trend[Math.min(trend.length - 1, (at - since) / HOUR)];
+    if (hour === undefined) continue;
+    hour.count += count;
+    hour.totalMillis += totalMillis;
+  }
+  return { trend };
 }
 
 const unmanaged = ({ replicaSets }: Topology): readonly MissingMember[] =>

@@ -2,14 +2,17 @@
 import { z } from 'zod';
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import { formatDuration, HOUR } from '../../base/units.ts';
+import { formatDuration, HOUR, SECOND } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { systemPasswordSecret } from '../../mongodb/effects/core/names.ts';
 import {
   currentOpReport,
   DEFAULT_QUERY_LIMIT,
+  DEFAULT_UNUSED_SECONDS,
   killedOp,
+  MAX_UNUSED_SECONDS,
   type MemberOp,
+  operationText,
   SLOW_QUERY_HOURS,
   slowQueryReport,
   unusedIndexReport,
@@ -25,7 +28,7 @@ import { type Call, flag, type Json, PAGE_LIMIT, query, type Route } from './rou
 export const DATABASE = '/api/v1/namespaces/{ns}/mongodb/{name}';
 const ADMIN = 'clusterAdmin';
 /** The member, and the agent's id of the operation. */
-const OPERATION_ID = /^([\w.-]+):(-?\d{1,10}:[0-9a-f]{6})$/;
+const OPERATION_ID = /^([\w.-]+):(-?\d{1,10}:[0-9a-f]{6}|txn:[0-9a-f]{10})$/;
 
 export async function topologyOf(deps: ApiDeps, call: Call): Promise<Topology & { readonly uid: string }> {
   const { metadata, status } = await getObject(deps, {
@@ -44,12 +47,18 @@ export function integerOf(call: Call, name: string, min: number, max: number): n
   throw new BelayError('Malformed', `${name} must be an integer from ${min} to ${max}`, { retry: 'never' });
 }
 
+function collectionOf({ query: { collection } }: Call): string | undefined {
+  if (collection === undefined || /^[^.]+(\..+)?$/.test(collection)) return collection;
+  throw new BelayError('Malformed', 'collection must be DATABASE or DATABASE.COLLECTION', { retry: 'never' });
+}
+
 const answers = (description: string, schema: z.ZodType): Route['answers'] => ({
   200: { description, schema: z.toJSONSchema(schema) as Json },
 });
 
 export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Route[] {
-  const reports = new QueryReports(monitor, deps.clock);
+  const reports = new QueryReports(monitor, deps.clock, deps.store);
+  const collection = query('collection', 'Only this DATABASE or DATABASE.COLLECTION.');
   const base = { method: 'GET', tag: 'monitoring' } as const;
   const upTo = (maximum: number, usual: number): Json => ({
     type: 'integer',
@@ -67,12 +76,14 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
       parameters: [
         query('hours', 'Length of the period.', upTo(SLOW_QUERY_HOURS, SLOW_QUERY_HOURS)),
         query('limit', 'Number of shapes.', upTo(PAGE_LIMIT, DEFAULT_QUERY_LIMIT)),
+        query('all', 'Include commands that are not queries, such as inserts and index builds.', { type: 'boolean' }),
+        collection,
       ],
       answers: answers('Totals of all members', slowQueryReport),
       handle: async (call) => {
         const hours = integerOf(call, 'hours', 1, SLOW_QUERY_HOURS) ?? SLOW_QUERY_HOURS;
         const limit = integerOf(call, 'limit', 1, PAGE_LIMIT) ?? DEFAULT_QUERY_LIMIT;
-        return reports.slowQueries(await topologyOf(deps, call), hours * HOUR, limit);
+        return reports.slowQueries(await topologyOf(deps, call), { period: hours * HOUR, limit, all: flag(call, 'all'), collection: collectionOf(call) });
       },
     },
     {
@@ -81,14 +92,21 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
       id: 'listUnusedIndexes',
       summary: 'List the indexes that no member has used',
       role: 'viewer',
+      parameters: [
+        query('periodSeconds', 'Time without use after which an index is unused.', upTo(MAX_UNUSED_SECONDS, DEFAULT_UNUSED_SECONDS)),
+        collection,
+      ],
       answers: answers('Without unique, TTL and shard key indexes', unusedIndexReport),
-      handle: async (call) => reports.unusedIndexes(await topologyOf(deps, call)),
+      handle: async (call) => {
+        const seconds = integerOf(call, 'periodSeconds', 1, MAX_UNUSED_SECONDS) ?? DEFAULT_UNUSED_SECONDS;
+        return reports.unusedIndexes(await topologyOf(deps, call), seconds * SECOND, collectionOf(call));
+      },
     },
     {
       ...base,
       path: `${DATABASE}/current-ops`,
       id: 'listCurrentOps',
-      summary: 'List the operations that are running on the members',
+      summary: 'List the running operations and open transactions of the members',
       // They name users and client addresses.
       role: 'operator',
       parameters: [query('all', 'Include internal operations.', { type: 'boolean' })],
@@ -100,9 +118,9 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
       method: 'POST',
       path: `${DATABASE}/current-ops/{id}/kill`,
       id: 'killOp',
-      summary: "Kill an application's operation",
+      summary: "Kill an application's operation or idle transaction",
       role: 'operator',
-      answers: answers('The server ends the operation at its next interruption point', killedOp),
+      answers: answers('Unless it has ended, the operation ends at its next interruption point', killedOp),
       handle: (call) => kill(deps, monitor, call),
     },
   ];
@@ -126,7 +144,7 @@ async function kill(deps: ApiDeps, monitor: AgentMonitor, call: Call): Promise<M
   noteAudit(call.request, { target: `MongoDB/${database}/${fullId}` });
   try {
     const op = await monitor.ask<'killOp'>(host, { kind: 'killOp', serviceId, id, login });
-    const detail = `${op.operation} on ${op.namespace} by ${op.user || op.client} after ${formatDuration(op.runningMillis)}: ${op.shape}`;
+    const detail = `${operationText(op)} by ${op.user || op.client} after ${formatDuration(op.runningMillis)}${op.shape && `: ${op.shape}`}`;
     noteAudit(call.request, { detail });
     return { ...op, id: fullId, member: name };
   } catch (failure) {

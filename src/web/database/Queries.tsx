@@ -1,7 +1,7 @@
 import { Checkbox, NativeSelect } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { belay } from '../../base/commandLine.ts';
-import { formatCount, formatDuration } from '../../base/units.ts';
+import { formatCount, formatDuration, formatLimit, HOUR, SECOND } from '../../base/units.ts';
 import type {
   CurrentOpReport,
   MemberOp,
@@ -10,7 +10,7 @@ import type {
   SlowQueryReport,
   UnusedIndexReport,
 } from '../../protocol/queries.ts';
-import { planText, stateOf } from '../../protocol/queries.ts';
+import { DEFAULT_UNUSED_SECONDS, estimateText, planText, stateOf, transactionText } from '../../protocol/queries.ts';
 import { objectPath, request, useGet } from '../api/client.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { capitalize, utc } from '../ui/format.ts';
@@ -23,6 +23,10 @@ const PERIODS = [
   { value: '6', label: 'Last 6 hours' },
   { value: '24', label: 'Last 24 hours' },
 ];
+const UNUSED_PERIODS = [1, 7, 35, 100].map((days) => ({
+  value: String(days * 86_400),
+  label: `Unused for ${formatCount(days, 'day')}`,
+}));
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 }).format;
 
 export function Queries({ database }: DatabaseProps): ReactNode {
@@ -54,16 +58,40 @@ const Shape = ({ of }: { of: Pick<SlowQuery, 'namespace' | 'operation' | 'shape'
   </div>
 );
 
+/** One bar for each hour's total time. */
+function Trend({ of: { trend }, since }: { of: SlowQuery; since: string }): ReactNode {
+  if (trend === undefined) return '–';
+  const highest = Math.max(1, ...trend.map(({ totalMillis }) => totalMillis));
+  return (
+    <div className="trend" role="img" aria-label={`Executions by hour: ${trend.map(({ count }) => count).join(', ')}`}>
+      {trend.map(({ count, totalMillis }, hour) => {
+        const start = new Date(Date.parse(since) + hour * HOUR).toISOString();
+        return (
+          <span
+            key={start}
+            title={`${utc(start).slice(0, 16)} UTC: ${formatCount(count, 'execution')}, ${formatDuration(totalMillis)}`}
+            data-empty={count === 0 || undefined}
+            style={{ height: `${(100 * totalMillis) / highest}%` }}
+          />
+        );
+      })}
+    </div>
+  );
+}
+
 function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode {
   const [hours, setHours] = useState('24');
+  const [all, setAll] = useState(false);
   const query = useGet<SlowQueryReport>(
-    `${objectPath('mongodb', metadata)}/slow-queries?limit=100&hours=${hours}`,
+    `${objectPath('mongodb', metadata)}/slow-queries?limit=100&hours=${hours}&all=${all}`,
     15_000,
   );
   return (
     <Card
       title="Slow queries"
       actions={
+        <>
+        <Checkbox label="Show other commands" checked={all} onChange={(event) => setAll(event.target.checked)} />
         <NativeSelect
           size="xs"
           aria-label="Period"
@@ -71,10 +99,11 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
           value={hours}
           onChange={(event) => setHours(event.target.value)}
         />
+        </>
       }
     >
       <Loaded query={query}>
-        {({ since, queries, shapes, dropped, missing }) => (
+        {({ since, queries, shapes, otherShapes, dropped, missing }) => (
           <>
             <Missing members={missing} />
             <Table
@@ -91,14 +120,17 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
                 Query: (row) => (
                   <div className="query">
                     <Shape of={row} />
+                    {row.apps.length > 0 && <div className="muted small shape">From {row.apps.join(', ')}</div>}
                     {row.suggestions.map((command) => (
                       <Copyable key={command} text={command} />
                     ))}
+                    {row.estimate && <div className="muted small">{estimateText(row.estimate)}.</div>}
                     {row.note && <div className="muted small">No suggestion: {row.note}.</div>}
                   </div>
                 ),
                 Count: ({ count }) => whole(count),
                 Total: ({ totalMillis }) => <time>{formatDuration(totalMillis)}</time>,
+                Trend: (row) => <Trend of={row} since={since} />,
                 p95: ({ p95Millis }) => <time>{formatDuration(p95Millis)}</time>,
                 'Examined per result': ({ examinedPerResult }) => whole(examinedPerResult),
                 Plan: (row) => <span className="small">{planText(row)}</span>,
@@ -108,6 +140,7 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
             <div className="muted small">
               Since {utc(since).slice(0, 16)} UTC, by total time.
               {shapes > queries.length && ` ${formatCount(shapes - queries.length, 'more shape')} not shown.`}
+              {otherShapes > 0 && ` Not shown: ${formatCount(otherShapes, 'shape')} of other commands.`}
               {dropped > 0 && ` Not counted: ${formatCount(dropped, 'execution')} of minor shapes.`}
               {queries.some(({ suggestions }) => suggestions.length > 0) && (
                 <>
@@ -128,14 +161,15 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
 }
 
 function UnusedIndexes({ database }: DatabaseProps): ReactNode {
+  const [period, setPeriod] = useState(String(DEFAULT_UNUSED_SECONDS));
   const query = useGet<UnusedIndexReport>(
-    `${objectPath('mongodb', database.metadata)}/unused-indexes`,
+    `${objectPath('mongodb', database.metadata)}/unused-indexes?periodSeconds=${period}`,
     120_000,
   );
   return (
-    <Card title="Unused indexes">
+    <Card title="Unused indexes" actions={<NativeSelect size="xs" aria-label="Time without use" data={UNUSED_PERIODS} value={period} onChange={(event) => setPeriod(event.target.value)} />}>
       <Loaded query={query}>
-        {({ indexes, missing }) => (
+        {({ indexes, missing, periodSeconds }) => (
           <>
             <Missing members={missing} />
             <Table
@@ -144,9 +178,10 @@ function UnusedIndexes({ database }: DatabaseProps): ReactNode {
               pageSize={10}
               empty={missing.length === 0 && <Empty title="No unused indexes" />}
               columns={{
-                Index: ({ namespace, name, key, command }) => (
+                Index: ({ namespace, name, key, warning, command }) => (
                   <div className="query">
                     <Shape of={{ operation: name, namespace, shape: key }} />
+                    {warning && <strong className="small">Warning: {warning}.</strong>}
                     {command && <Copyable text={command} />}
                   </div>
                 ),
@@ -161,7 +196,7 @@ function UnusedIndexes({ database }: DatabaseProps): ReactNode {
             />
             {indexes.length > 0 && (
               <div className="muted small">
-                A restart resets a member's counters. Hide an index for a while before you drop it.
+                Usage is unknown until all members have been observed for {formatLimit(periodSeconds * SECOND)} without interruption. Hide an index for a while before you drop it. A query that names it in a hint then fails.
               </div>
             )}
           </>
@@ -198,11 +233,11 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
                 </div>
               }
               columns={{
-                Operation: (op) => <Shape of={op} />,
+                Operation: (op) => (<><Shape of={op} /><div className="muted small">{transactionText(op)}</div></>),
                 Member: ({ member }) => <span className="member-name">{member}</span>,
                 Time: ({ runningMillis }) => <time>{formatDuration(runningMillis)}</time>,
                 State: (op) => (
-                  <Pill tone={op.waitingForLock ? 'warn' : 'neutral'}>{capitalize(stateOf(op))}</Pill>
+                  <Pill tone={op.waitingForLock || op.transaction?.idle ? 'warn' : 'neutral'}>{capitalize(stateOf(op))}</Pill>
                 ),
                 Client: ({ user, appName, client }) => (
                   <div className="shape">
@@ -223,15 +258,14 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
       </Loaded>
       {chosen && (
         <FormDialog
-          title={`Kill this operation on ${chosen.member}?`}
+          title={`Kill this ${chosen.transaction?.idle ? 'transaction' : 'operation'} on ${chosen.member}?`}
           submit="Kill operation"
           action={() => request('POST', `${path}/${encodeURIComponent(chosen.id)}/kill`)}
           onClose={() => setChosen(undefined)}
         >
           <Shape of={chosen} />
           <div>
-            Its client gets an error. Outside a transaction, documents that it has already changed stay
-            changed.
+            {chosen.transaction ? 'The transaction is aborted, and its changes are undone. Its client gets an error.' : 'Its client gets an error. Documents that it has already changed stay changed.'}
           </div>
         </FormDialog>
       )}

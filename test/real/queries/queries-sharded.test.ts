@@ -1,4 +1,5 @@
 /** Slow queries, unused indexes and current operations on a real sharded cluster. The tests build on each other. */
+import { setTimeout } from 'node:timers/promises';
 import type { Db, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { CurrentOpReport, UnusedIndexReport } from '../../../src/protocol/queries.ts';
@@ -53,7 +54,8 @@ test('no value of a query reaches the control plane', () => expectNoLiterals(db)
 test('the index of a shard key is never unused', async () => {
   await db.command({ shardCollection: 'shop.stock', key: { depot: 1 } });
   await shop.collection('stock').createIndex({ idle: 1 });
-  const { indexes } = await completeReport<UnusedIndexReport>(db, 'unused-indexes');
+  await setTimeout(1000);
+  const { indexes } = await completeReport<UnusedIndexReport>(db, 'unused-indexes?periodSeconds=1');
   expect(indexes.filter(({ namespace }) => namespace === 'shop.stock')).toMatchObject([
     { name: 'idle_1', usage: 'unused' },
   ]);
@@ -76,4 +78,15 @@ test.each(['router', 'shard'] as const)('an operation is killed on the %s', asyn
     async () => (await completeReport<CurrentOpReport>(db, 'current-ops')).operations.length === 0,
     'the end of the operation on all members',
   );
+});
+
+test('an idle transaction is listed and killed on its shard', async () => {
+  const session = client.startSession();
+  session.startTransaction();
+  await shop.collection('jobs').insertOne({}, { session });
+  const { operations } = await completeReport<CurrentOpReport>(db, 'current-ops');
+  expect(operations).toMatchObject([{ user: 'app@admin', appName: 'shop', transaction: { idle: true } }]);
+  expect(await stack.run('kill-op', 'orders', operations[0]?.id ?? '')).toContain('it has ended');
+  await expect(session.commitTransaction()).rejects.toMatchObject({ codeName: 'NoSuchTransaction' });
+  expect((await completeReport<CurrentOpReport>(db, 'current-ops')).operations).toEqual([]);
 });

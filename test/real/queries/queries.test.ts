@@ -1,6 +1,7 @@
 /** Slow queries, unused indexes and current operations on a real replica set. The tests build on each other. */
 import { once } from 'node:events';
 import { renameSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { type Db, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { SlowQueryReport, UnusedIndexReport } from '../../../src/protocol/queries.ts';
@@ -61,7 +62,9 @@ test('viewers read statistics, operators see and kill operations, other namespac
   for (const [method, route, viewer, operator] of [
     ['GET', 'slow-queries', 200, 200],
     ['GET', 'slow-queries?hours=25', 400, 400],
+    ['GET', 'slow-queries?collection=.', 400, 400],
     ['GET', 'unused-indexes', 200, 200],
+    ['GET', 'unused-indexes?periodSeconds=0', 400, 400],
     ['GET', 'current-ops', 403, 200],
     ['POST', 'current-ops/orders-0:1:000000/kill', 403, 404],
     ['POST', 'current-ops/17/kill', 403, 400],
@@ -99,7 +102,7 @@ test("an application's operation is killed and audited, and replication is refus
   const ofOtherProcess = op.id.replace(/\w+$/, '000000');
   expect((await stack.belay(['kill-op', 'orders', ofOtherProcess])).err).toContain('no longer running');
 
-  expect(await stack.run('kill-op', 'orders', op.id)).toContain('killing find on shop.jobs');
+  expect(await stack.run('kill-op', 'orders', op.id)).toMatch(/^killing find on shop.jobs .*\nit has ended/);
   expect(await ended).toBe('Interrupted');
   const audit = (await stack.run('audit', '-o', 'wide')).split('\n');
   expect(audit.find((line) => line.includes(op.id))).toMatch(/killOp.*find on shop\.jobs by app@admin/);
@@ -138,9 +141,13 @@ test('an index is unused only if no member uses it, and unknown while one is sil
   await stock.findOne({ read: 1 }, { readPreference: 'secondary' });
   const ofStock = ({ indexes }: UnusedIndexReport): unknown =>
     indexes.filter(({ namespace }) => namespace === 'shop.stock');
-  expect(ofStock(await completeReport(db, 'unused-indexes'))).toMatchObject([
-    { name: 'idle_1', usage: 'unused', command: expect.stringContaining('.hideIndex("idle_1")') },
+  expect(ofStock(await completeReport(db, 'unused-indexes'))).toEqual([
+    { namespace: 'shop.stock', name: 'idle_1', key: '{"idle": 1}', usage: 'unknown', since: expect.any(String), hidden: false },
   ]);
+  await setTimeout(1000);
+  expect(ofStock(await completeReport(db, 'unused-indexes?periodSeconds=1'))).toContainEqual(
+    expect.objectContaining({ usage: 'unused', command: expect.stringContaining('.hideIndex("idle_1")') }),
+  );
 
   const silent = await db.member({ state: 'SECONDARY' });
   const pid = db.pidOf(silent) as number;

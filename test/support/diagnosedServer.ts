@@ -1,0 +1,91 @@
+/** An agent's diagnostics and the control plane's reports on one mongod, without the rest of Belay. */
+import path from 'node:path';
+import type { MongoClient } from 'mongodb';
+import { answerMonitor } from '../../src/agent/monitor/answer.ts';
+import { Diagnostics } from '../../src/agent/monitor/diagnostics.ts';
+import { Secret } from '../../src/base/secret.ts';
+import type { MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
+import { AgentMonitor } from '../../src/server/agentMonitor.ts';
+import { QueryReports } from '../../src/server/queries/reports.ts';
+import { systemClock } from '../../src/system/clock.ts';
+import { hostFacts } from './channel/facts.ts';
+import { type ExternalMember, ExternalSet, MONITOR, ROOT } from './external/replicaSet.ts';
+
+const LOGGER = { debug() {}, info() {}, warn() {}, error() {} };
+
+export class DiagnosedServer {
+  readonly topology = {
+    uid: 'uid',
+    members: [{ name: 'm', hostName: 'h', serviceId: 's', state: 'PRIMARY' }],
+    replicaSets: [],
+  };
+  readonly reports: QueryReports;
+  readonly set: ExternalSet;
+  readonly client: MongoClient;
+  diagnostics: Diagnostics;
+
+  static async start(): Promise<DiagnosedServer> {
+    const version = process.env['BELAY_TEST_VERSION'];
+    const set = await ExternalSet.start({ members: [{}], ...(version && { version }) });
+    return new DiagnosedServer(set, await set.connect(ROOT, { appName: 'shop', heartbeatFrequencyMS: 500 }));
+  }
+
+  private constructor(set: ExternalSet, client: MongoClient) {
+    this.set = set;
+    this.client = client;
+    this.diagnostics = this.#open();
+    const monitor = new AgentMonitor({
+      host: () => ({ facts: hostFacts('h', { features: ['queries', 'indexAdvice'] }), connected: true, seenAt: 0 }),
+      monitor: (_, query) => answerMonitor(query, {} as never, [], () => this as never),
+    });
+    // The agent's history is all that the reports know.
+    this.reports = new QueryReports(monitor, systemClock, {
+      loadState: async () => null,
+      commit: async () => ({ stateVersion: 1, wrote: true }),
+    });
+  }
+
+  get member(): ExternalMember {
+    return this.set.member(0);
+  }
+
+  #open(): Diagnostics {
+    const config = {
+      product: 'mongod',
+      port: Number(this.member.host.split(':')[1]),
+      tlsMode: 'disabled',
+      keyFile: new Secret(this.set.key.replaceAll('\n', '')),
+      monitor: { user: MONITOR.user, db: 'admin', password: new Secret(MONITOR.pwd) },
+      nextMonitor: null,
+    } as MemberGoalConfig;
+    const diagnostics = new Diagnostics({
+      logPath: path.join(this.member.directory, 'mongod.log'),
+      config: () => config,
+      pid: () => (this.set.isRunning(this.member) ? (this.member.process?.pid ?? null) : null),
+      clock: systemClock,
+      log: LOGGER,
+    });
+    diagnostics.processChanged();
+    return diagnostics;
+  }
+
+  restartAgent(): void {
+    this.diagnostics.close();
+    this.diagnostics = this.#open();
+  }
+
+  async restartServer(how: 'orderly' | 'crash'): Promise<void> {
+    if (how === 'orderly') await this.diagnostics.beforeShutdown();
+    await this.set.kill(this.member);
+    this.diagnostics.processChanged();
+    await this.set.startMember(this.member);
+    this.diagnostics.processChanged();
+    await this.set.untilHealthy();
+  }
+
+  async stop(): Promise<void> {
+    this.diagnostics.close();
+    await this.client.close();
+    await this.set.stop();
+  }
+}
