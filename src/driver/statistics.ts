@@ -3,6 +3,7 @@ import type { MongoClient, Timestamp } from 'mongodb';
 import { MIB } from '../base/units.ts';
 import type { MemberStatistics, Sample } from '../protocol/monitor.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
+import { serverMetrics } from './serverMetrics.ts';
 
 /** Totals since the process started; NaN if the server does not report them. */
 interface Latency {
@@ -11,7 +12,7 @@ interface Latency {
 }
 
 export interface Activity
-  extends Pick<MemberStatistics, 'operations' | 'connections'>,
+  extends Pick<MemberStatistics, 'operations' | 'connections' | 'server'>,
     Pick<Sample, 'memoryBytes' | 'cacheBytes' | 'cacheLimitBytes'> {
   readonly reads: Latency;
   readonly writes: Latency;
@@ -45,6 +46,7 @@ export async function readActivity(client: MongoClient): Promise<Activity> {
     memoryBytes: finite(Number(status['mem']?.resident) * MIB),
     cacheBytes: finite(Number(cache?.['bytes currently in the cache'])),
     cacheLimitBytes: finite(Number(cache?.['maximum bytes configured'])),
+    server: serverMetrics(status),
     pid: Number(status['pid']),
     uptimeMillis: Number(status['uptimeMillis']),
     self: status['repl']?.me ?? null,

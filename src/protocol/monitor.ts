@@ -64,6 +64,8 @@ const statistics = z.object({
   connections: measured,
   oplogSeconds: measured,
   oplogUsedRatio: measured,
+  /** By the names in `SERVER_METRICS`. Older agents leave it out. */
+  server: z.partialRecord(text, number).optional(),
 });
 export type MemberStatistics = Readonly<z.output<typeof statistics>>;
 

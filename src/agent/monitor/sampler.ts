@@ -48,8 +48,8 @@ export class Sampler {
   get latest(): MemberStatistics | null {
     if (this.#activity === null) return null;
     const { serviceId } = this.#options;
-    const { operations, connections } = this.#activity;
-    return { serviceId, operations, connections, oplogSeconds: null, oplogUsedRatio: null, ...this.#oplog };
+    const { operations, connections, server } = this.#activity;
+    return { serviceId, operations, connections, server, oplogSeconds: null, oplogUsedRatio: null, ...this.#oplog };
   }
 
   since(time: Millis): readonly Sample[] {

@@ -42,7 +42,7 @@ function fleet(count: number, fields: object = {}) {
   };
   const host = { connected: true, facts: { features: ['monitor'] } };
   const monitor = vi.fn(async () => [
-    { serviceId: 's', operations: 9, connections: 4, oplogSeconds: null, oplogUsedRatio: null },
+    { serviceId: 's', operations: 9, connections: 4, oplogSeconds: null, oplogUsedRatio: null, server: { cache_bytes: 7, of_a_later_release: 1 } },
   ]);
   const facts = { database: { kind: 'reachable', writablePrimary: true }, volume: { freeBytes: 5 } };
   const clock = new ManualClock();
@@ -67,7 +67,9 @@ test('a Ready status does not count once the agent is disconnected', async () =>
     database_writable: 1,
     member_healthy: 1,
     member_connections: 4,
+    member_cache_bytes: 7,
   });
+  expect(await values()).not.toHaveProperty('member_of_a_later_release');
   host.connected = false;
   expect(await values()).toEqual({
     database_info: 1,

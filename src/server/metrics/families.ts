@@ -6,6 +6,7 @@ import { isWritable } from '../../model/kinds/health.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
+import { SERVER_METRICS } from '../../protocol/serverMetrics.ts';
 import type { Family, Labelled } from './exposition.ts';
 
 export interface MemberRow extends Labelled {
@@ -201,6 +202,12 @@ export const MEMBER_FAMILIES: readonly Family<MemberRow>[] = [
     value: ({ statistics }) => statistics?.operations,
   },
 ];
+
+export const SERVER_FAMILIES: readonly Family<MemberRow>[] = Object.entries(SERVER_METRICS).map(([name, help]) => ({
+  name: `belay_member_${name}`,
+  help,
+  value: ({ statistics }) => statistics?.server?.[name],
+}));
 
 export const BACKUP_FAMILIES: readonly Family<JobsRow>[] = [
   { name: 'belay_backups', help: 'Backups by state', value: ({ count }) => count },

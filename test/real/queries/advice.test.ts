@@ -8,6 +8,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { shapeOf } from '../../../src/agent/monitor/queryShape.ts';
 import { makeRng } from '../../../src/base/rng.ts';
 import { HOUR } from '../../../src/base/units.ts';
+import { readActivity } from '../../../src/driver/statistics.ts';
+import { SERVER_METRICS } from '../../../src/protocol/serverMetrics.ts';
 import type { CurrentOp, SlowQuery, SuggestedIndex } from '../../../src/protocol/queries.ts';
 import { DiagnosedServer } from '../../support/diagnosedServer.ts';
 import { APP } from '../../support/external/replicaSet.ts';
@@ -202,6 +204,11 @@ test('(core) an idle transaction is listed and killed, which frees the writer th
   await expect(session.commitTransaction()).rejects.toMatchObject({ codeName: 'NoSuchTransaction' });
   await expect(server.diagnostics.killOp(id, null)).rejects.toMatchObject({ code: 'NotFound' });
   await app.close();
+});
+
+test('the server reports every metric', async () => {
+  const { server: values = {} } = await readActivity(server.client);
+  expect(Object.keys(values)).toEqual(Object.keys(SERVER_METRICS));
 });
 
 test('(core) a member answers again after its first connection failed', async () => {

@@ -1,0 +1,32 @@
+/** The values of a member's serverStatus that Prometheus gets, each as one series `belay_member_NAME`. */
+export const SERVER_METRICS = {
+  reads_total: 'Read operations',
+  read_seconds_total: 'Time spent in read operations',
+  writes_total: 'Write operations',
+  write_seconds_total: 'Time spent in write operations',
+  commands_total: 'Other commands',
+  command_seconds_total: 'Time spent in other commands',
+  cache_bytes: 'Used part of the WiredTiger cache',
+  cache_dirty_bytes: 'Changed data in the cache',
+  cache_limit_bytes: 'Size of the cache',
+  cache_read_bytes_total: 'Data read into the cache',
+  read_tickets: 'Reads that the storage engine admits at once',
+  read_tickets_used: 'Reads that hold a ticket',
+  write_tickets: 'Writes that the storage engine admits at once',
+  write_tickets_used: 'Writes that hold a ticket',
+  queued_readers: 'Reads that wait for a lock or ticket',
+  queued_writers: 'Writes that wait for a lock or ticket',
+  documents_scanned_total: 'Documents examined by queries',
+  keys_scanned_total: 'Index keys examined by queries',
+  documents_returned_total: 'Documents returned by queries',
+  replicated_operations_total: 'Oplog entries applied',
+  replication_buffer_bytes: 'Oplog entries that wait to be applied',
+  flow_control_seconds_total: 'Time for which writes waited for lagging secondaries',
+  connections_active: 'Connections with an operation in progress',
+  connections_available: 'Further connections that the member accepts',
+  connections_created_total: 'Connections opened',
+  cpu_seconds_total: 'CPU time of the process',
+  memory_bytes: 'Resident memory of the process',
+} as const;
+
+export type ServerMetric = keyof typeof SERVER_METRICS;
