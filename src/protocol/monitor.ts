@@ -3,7 +3,14 @@ import { z } from 'zod';
 import { type Millis, SECOND } from '../base/units.ts';
 import { login } from './login.ts';
 import { currentOp } from './queries.ts';
-import { indexEstimate, indexPage, MAX_CURRENT_OPS, MAX_SHAPES, shardKeys, slowShapes } from './queryStatistics.ts';
+import {
+  indexEstimate,
+  indexPage,
+  MAX_CURRENT_OPS,
+  MAX_SHAPES,
+  shardKeys,
+  slowShapes,
+} from './queryStatistics.ts';
 import { flag, list, number, type ObjectOf, text, union } from './schema.ts';
 
 export const SAMPLE_INTERVAL: Millis = 15 * SECOND;

@@ -9,8 +9,10 @@ import { AgentMonitor } from '../../src/server/agentMonitor.ts';
 import { QueryReports } from '../../src/server/queries/reports.ts';
 import { systemClock } from '../../src/system/clock.ts';
 import { hostFacts } from './channel/facts.ts';
-import { type ExternalMember, ExternalSet, MONITOR, ROOT } from './external/replicaSet.ts';
+import { type ExternalMember, ExternalSet, ROOT } from './external/replicaSet.ts';
 
+/** Like Belay's monitoring user, it may read but not write or kill. */
+const MONITOR = { user: 'reader', pwd: 'reader-secret', roles: ['clusterMonitor', 'readAnyDatabase'] };
 const LOGGER = { debug() {}, info() {}, warn() {}, error() {} };
 
 export class DiagnosedServer {
@@ -26,7 +28,7 @@ export class DiagnosedServer {
 
   static async start(): Promise<DiagnosedServer> {
     const version = process.env['BELAY_TEST_VERSION'];
-    const set = await ExternalSet.start({ members: [{}], ...(version && { version }) });
+    const set = await ExternalSet.start({ members: [{}], users: [MONITOR], ...(version && { version }) });
     return new DiagnosedServer(set, await set.connect(ROOT, { appName: 'shop', heartbeatFrequencyMS: 500 }));
   }
 
@@ -35,7 +37,11 @@ export class DiagnosedServer {
     this.client = client;
     this.diagnostics = this.#open();
     const monitor = new AgentMonitor({
-      host: () => ({ facts: hostFacts('h', { features: ['queries', 'indexAdvice'] }), connected: true, seenAt: 0 }),
+      host: () => ({
+        facts: hostFacts('h', { features: ['queries', 'indexAdvice'] }),
+        connected: true,
+        seenAt: 0,
+      }),
       monitor: (_, query) => answerMonitor(query, {} as never, [], () => this as never),
     });
     // The agent's history is all that the reports know.

@@ -13,7 +13,7 @@ const DISTRIBUTIONS: Readonly<Record<string, Distribution>> = {
   hundreds: (rng) => rng.below(400),
   unique: (_, n, size) => (n * 7919) % size,
   skewed: (rng) => (rng.chance(0.9) ? 0 : 1 + rng.below(50)),
-  zipf: (rng) => Math.floor(1 / (rng.next() + 0.002)) - 1,
+  zipf: (rng) => Math.floor(1 / (rng.next() + 0.002)),
   ascending: (_, n) => n,
   clustered: (_, n, size) => Math.floor((8 * n) / size),
 };
@@ -26,7 +26,17 @@ const SCALARS = {
   objectId,
   long: (rank: number) => Long.fromBigInt(2n ** 60n + BigInt(2 * rank + 1)),
 };
-const LAYOUTS = ['plain', 'plain', 'plain', 'plain', 'nested', 'sparse', 'array', 'elements', 'dbRef'] as const;
+const LAYOUTS = [
+  'plain',
+  'plain',
+  'plain',
+  'plain',
+  'nested',
+  'sparse',
+  'array',
+  'elements',
+  'dbRef',
+] as const;
 
 interface Field {
   readonly name: string;
@@ -130,7 +140,9 @@ function conditionOn(rng: Rng, field: Field, size: number): Template {
         ]
       : []),
     ...(field.layout === 'elements'
-      ? Array<Template>(4).fill((values) => ({ [field.name]: { $elemMatch: { v: value(values), w: { $gte: 5 } } } }))
+      ? Array<Template>(4).fill((values) => ({
+          [field.name]: { $elemMatch: { v: value(values), w: { $gte: 5 } } },
+        }))
       : []),
   ]);
 }
@@ -138,7 +150,9 @@ function conditionOn(rng: Rng, field: Field, size: number): Template {
 function filterOf(rng: Rng, schema: Schema, count: number, mayBranch: boolean): Template {
   const parts = Array.from({ length: count }, () => conditionOn(rng, rng.pick(schema.fields), schema.size));
   if (mayBranch && rng.chance(0.25)) {
-    const branches = Array.from({ length: 2 + rng.below(2) }, () => filterOf(rng, schema, rng.pick([1, 1, 2]), false));
+    const branches = Array.from({ length: 2 + rng.below(2) }, () =>
+      filterOf(rng, schema, rng.pick([1, 1, 2]), false),
+    );
     parts.push((values) => ({ $or: branches.map((branch) => branch(values)) }));
   }
   return (values) => {
@@ -158,10 +172,17 @@ export function commandOf(rng: Rng, schema: Schema): Template {
   const [limit, skip] = [rng.pick([1, 10, 200]), rng.pick([0, 0, 0, 50, 3000])];
   const collation = rng.chance(0.08) ? { collation: { locale: 'en', strength: 2 } } : {};
   const projection = Object.fromEntries(fields.filter(() => rng.chance(0.8)).map((each) => [each.name, 1]));
-  const find = (rest: Document): Template => (values) => ({ find: name, filter: filter(values), ...rest, ...collation });
+  const find =
+    (rest: Document): Template =>
+    (values) => ({ find: name, filter: filter(values), ...rest, ...collation });
   const aggregate =
     (before: Document[], after: Document[]): Template =>
-    (values) => ({ aggregate: name, pipeline: [...before, { $match: filter(values) }, ...after], cursor: {}, ...collation });
+    (values) => ({
+      aggregate: name,
+      pipeline: [...before, { $match: filter(values) }, ...after],
+      cursor: {},
+      ...collation,
+    });
   const [multi, u] = [rng.chance(0.5), { $set: { touched: true } }];
   const join = { $lookup: { from: name, localField: '_id', foreignField: '_id', as: 'joined' } };
   return rng.pick<Template>([
@@ -176,7 +197,10 @@ export function commandOf(rng: Rng, schema: Schema): Template {
     (values) => ({ distinct: name, key, query: filter(values), ...collation }),
     aggregate([], [{ $group: { _id: `$${key}`, n: { $sum: 1 } } }]),
     aggregate([], [{ $sort: sort }, { $skip: skip }, { $limit: limit }]),
-    aggregate([{ $project: { _id: 1, ...projection } }], rng.pick([[], [{ $limit: limit }], [{ $sort: sort }]])),
+    aggregate(
+      [{ $project: { _id: 1, ...projection } }],
+      rng.pick([[], [{ $limit: limit }], [{ $sort: sort }]]),
+    ),
     aggregate([{ $set: { [field().name]: 0 } }], rng.pick([[], [{ $limit: limit }, join]])),
     (values) => ({ update: name, updates: [{ q: filter(values), u, multi, ...collation }] }),
     (values) => ({ delete: name, deletes: [{ q: filter(values), limit: multi ? 0 : 1, ...collation }] }),

@@ -458,7 +458,8 @@ export class Member {
       this.#resources.inspect(this.#observer.client, config);
       void this.#expiry.apply();
       this.#identity.checkSetName(database.setName);
-      if (database.config) this.diagnostics.history.notePeers(database.config.members.map(({ host }) => host));
+      if (database.config)
+        this.diagnostics.history.notePeers(database.config.members.map(({ host }) => host));
     }
     if (config && this.#identity.refusal === null) this.#firstElection.observe(config, database);
     void this.#identity.checkGeneration(database);

@@ -14,6 +14,7 @@ import type { QueryParts } from './queryParts.ts';
 
 const MAX_FIELDS = 8;
 const MAX_BRANCHES = 4;
+const MAX_LEADING_RANGES = 3;
 /** The server merges this many index scans to keep their order. */
 const MAX_MERGED_SCANS = 200;
 
@@ -43,16 +44,28 @@ const unique = (fields: readonly string[]): readonly string[] => [...new Set(fie
 const byId = (conditions: readonly Condition[]): boolean =>
   conditions.some(({ equality }) => equality.includes('_id'));
 
-/** The simplest first. Empty if no ordinary index would help. */
-export function indexOptions(parts: QueryParts, sort: Sort, data: DataTraits): readonly IndexOption[] {
+/**
+ * The simplest first. Empty if no ordinary index would help. `hasRival`: the query has an index already, which the
+ * server keeps using unless another one reads fewer keys.
+ */
+export function indexOptions(
+  parts: QueryParts,
+  sort: Sort,
+  data: DataTraits,
+  hasRival = false,
+): readonly IndexOption[] {
   const conditions = conditionsOf(parts.filter, data);
   if (byId(conditions)) return [];
   const isSortable =
+    sort.length > 0 &&
     sort.length <= MAX_FIELDS &&
     sort.every(([field, direction]) => direction !== 0 && isIndexable(field) && !isMultikey(field, data));
+  const sorted = isSortable ? sortedScan(conditions, sort, parts.limit !== undefined && !hasRival) : null;
   const unsorted = unsortedScan(conditions, sort.length === 0);
-  const sorted = sort.length > 0 && isSortable ? sortedScan(conditions, sort, parts.limit !== undefined) : null;
-  const single = [sorted, distinctScan(unsorted, conditions, parts.key, data), unsorted]
+  const reordered = unsorted.pattern.range
+    .slice(1, MAX_LEADING_RANGES)
+    .map((leading) => unsortedScan(conditions, sort.length === 0, leading));
+  const single = [sorted, distinctScan(unsorted, conditions, parts.key, data), unsorted, ...reordered]
     .filter((scan) => scan !== null)
     .filter(({ pattern }) => fieldsIn(pattern).length > 0)
     .map((scan) => ({ scans: [scan], isOr: false }));
@@ -86,32 +99,49 @@ function patternOf(used: readonly Condition[], order: Sort): AccessPattern {
   const equality = unique(used.flatMap((each) => each.equality));
   const sort = order.filter(([field]) => !equality.includes(field));
   const placed = fieldsIn({ equality, sort, range: [] });
-  return { equality, sort, range: unique(used.flatMap(({ range }) => range)).filter((f) => !placed.includes(f)) };
+  return {
+    equality,
+    sort,
+    range: unique(used.flatMap(({ range }) => range)).filter((f) => !placed.includes(f)),
+  };
 }
 
-const enforcing = (used: readonly Condition[], all: readonly Condition[]): Pick<Scan, 'bounds' | 'exact'> => ({
+const enforcing = (
+  used: readonly Condition[],
+  all: readonly Condition[],
+): Pick<Scan, 'bounds' | 'exact'> => ({
   bounds: allOf(used.map(({ bounds }) => bounds)),
   exact: used.length === all.length && used.every(({ bounds, filter }) => bounds === filter),
 });
 
-function unsortedScan(conditions: readonly Condition[], isOrdered: boolean): Scan {
+/** Only the range on the field after the equalities shortens a scan. A later one saves documents but no keys. */
+const narrowing = (used: readonly Condition[], next: string | undefined): readonly Condition[] =>
+  used.filter(({ range }) => range.every((field) => field === next));
+
+function unsortedScan(conditions: readonly Condition[], isOrdered: boolean, leading?: string): Scan {
   const used = usable(conditions);
-  return { pattern: patternOf(used, []), ...enforcing(used, conditions), overshoot: isOrdered ? 0 : null };
+  const { equality, range } = patternOf(used, []);
+  const pattern = { equality, sort: [], range: leading ? unique([leading, ...range]) : range };
+  return {
+    pattern,
+    ...enforcing(narrowing(used, pattern.range[0]), conditions),
+    overshoot: isOrdered ? 0 : null,
+  };
 }
 
-function sortedScan(conditions: readonly Condition[], sort: Sort, hasLimit: boolean): Scan {
+/** `ignoresKeys`: a limit ends the scan early, so it is enough to save documents. */
+function sortedScan(conditions: readonly Condition[], sort: Sort, ignoresKeys: boolean): Scan {
   const candidates = usable(conditions);
   const [leading = ''] = fieldsIn(patternOf(candidates, sort));
   // Without a condition on its first field, an index only provides the order.
   const used = candidates.some((each) => fieldsOf(each).includes(leading)) ? candidates : [];
   const pattern = patternOf(used, sort);
-  // A range behind the sort saves documents but no keys, which matters if the scan runs to its end.
-  const narrowing = used.filter(({ range }) => hasLimit || range.every((f) => f === pattern.sort[0]?.[0]));
+  const enforced = ignoresKeys ? used : narrowing(used, pattern.sort[0]?.[0] ?? pattern.range[0]);
   const scans = used.reduce((product, { points }) => product * points, 1);
   const isOrdered =
     scans <= MAX_MERGED_SCANS &&
     !used.some(({ points, equality }) => points > 1 && sort.some(([field]) => equality.includes(field)));
-  return { pattern, ...enforcing(narrowing, conditions), overshoot: isOrdered ? scans : null };
+  return { pattern, ...enforcing(enforced, conditions), overshoot: isOrdered ? scans : null };
 }
 
 /** With the key behind the equality fields, the server reads the distinct values from the index. */

@@ -84,7 +84,7 @@ function conditionOf(field: string, operator: Loose, data: DataTraits): Conditio
   const filter = { [field]: operator };
   const [[name, operand] = ['', null]] = Object.entries(operator);
   const none = residual(filter);
-  const exact = { ...none, bounds: filter, multikey: isMultikey(field, data) };
+  const exact = { ...none, bounds: filter, multikey: name === '$all' || isMultikey(field, data) };
   if (name === '$elemMatch') return elementCondition(field, mapAt(operand), data);
   if (RANGE.includes(name)) return isKey(operand) ? { ...exact, range: [field] } : none;
   if (name === '$regex') {

@@ -30,10 +30,12 @@ export interface Server {
   readonly isRouter: boolean;
 }
 
+const loginsOf = (users: readonly unknown[]): string[] =>
+  users.map((user) => `${textAt(user, 'user')}@${textAt(user, 'db')}`);
 const millisOf = (micros: unknown): Millis => Math.round(Number(micros ?? 0) / 1000);
 
 export function currentOpOf(op: Document, process: string): CurrentOp {
-  const logins = listAt(op, 'effectiveUsers').map((user) => `${textAt(user, 'user')}@${textAt(user, 'db')}`);
+  const logins = loginsOf(listAt(op, 'effectiveUsers'));
   const appName = textAt(op, 'appName') ?? '';
   const origin = mapAt(op, 'cursor', 'originatingCommand');
   // As the log has it, so that shapes are the same in both.
@@ -103,35 +105,39 @@ function idleTransactionOf(op: Document, process: string, users: ReadonlyMap<str
 
 /** A router keeps reporting a transaction that its shards have ended, and holds no locks for it. */
 const currentOps = ({ client, isRouter }: Server, ...stages: readonly Document[]): AggregationCursor =>
-  client
-    .db('admin')
-    .aggregate(
-      [
-        { $currentOp: { allUsers: true, localOps: true, truncateOps: false, idleSessions: !isRouter } },
-        ...stages,
-      ],
-      // Regular expressions of other languages may be invalid in JavaScript.
-      { maxTimeMS: OBSERVE_TIMEOUT, bsonRegExp: true },
-    );
+  client.db('admin').aggregate(
+    [
+      { $currentOp: { allUsers: true, localOps: true, truncateOps: false, idleSessions: !isRouter } },
+      ...stages,
+    ],
+    // Regular expressions of other languages may be invalid in JavaScript.
+    { maxTimeMS: OBSERVE_TIMEOUT, bsonRegExp: true },
+  );
 
-/** By the hash that identifies a user in a session id. */
+/**
+ * By the hash that identifies a user in a session id. The server empties its list of sessions every five minutes, and
+ * a transaction outlives its connection, so each list may lack the user.
+ */
 async function sessionUsers(
   client: MongoClient,
   ops: readonly Document[],
 ): Promise<ReadonlyMap<string, string>> {
   if (ops.length === 0) return new Map();
-  const users = await client
-    .db('admin')
-    .aggregate(
-      [
-        { $listLocalSessions: { allUsers: true } },
-        { $match: { '_id.uid': { $in: ops.map(({ lsid }) => lsid?.uid) } } },
-        { $group: { _id: '$_id.uid', name: { $max: '$user.name' } } },
-      ],
-      { maxTimeMS: OBSERVE_TIMEOUT },
-    )
-    .toArray();
-  return new Map(users.map(({ _id, name }) => [_id.toString('hex'), name ?? '']));
+  const distinct = (source: Document, field: string): Promise<Document[]> =>
+    client
+      .db('admin')
+      .aggregate([source, { $group: { _id: field } }], { maxTimeMS: OBSERVE_TIMEOUT })
+      .toArray();
+  const sessions = await distinct({ $listLocalSessions: { allUsers: true } }, '$user');
+  const connections = await distinct(
+    { $currentOp: { allUsers: true, idleConnections: true } },
+    '$effectiveUsers',
+  );
+  const names = [
+    ...sessions.map(({ _id }) => String(_id?.name ?? _id)),
+    ...connections.flatMap(({ _id }) => loginsOf(_id ?? [])),
+  ];
+  return new Map(names.map((name) => [hash('sha256', name), name]));
 }
 
 /** The longest ones. */
@@ -143,7 +149,14 @@ export async function readCurrentOps(server: Server, internal: boolean): Promise
   // Commands can be large, so each is reduced as it arrives.
   for await (const op of currentOps(
     server,
-    { $match: { $or: [{ opid: { $exists: true }, ...wanted }, { type: 'idleSession', ...IN_TRANSACTION }] } },
+    {
+      $match: {
+        $or: [
+          { opid: { $exists: true }, ...wanted },
+          { type: 'idleSession', ...IN_TRANSACTION },
+        ],
+      },
+    },
     // Documents being written can be large, and are not part of a shape.
     { $unset: ['command.documents', 'command.u', 'command.updates.u', 'lockStats', 'locks'] },
     { $sort: { 'transaction.timeOpenMicros': -1, microsecs_running: -1 } },

@@ -62,13 +62,10 @@ export class Diagnostics {
       logPath,
       clock,
       shape: (id) => this.slowLog.shape(id),
-      // The monitoring user may not read documents.
       estimate: (entries) =>
-        this.#run(
-          (config) => [internalLogin(config)],
-          ({ client }) => estimateBenefit(client, entries),
-          { within: 2 * SAMPLE_TIME },
-        ),
+        this.#run(monitorLogins, ({ client }) => estimateBenefit(client, entries), {
+          within: 2 * SAMPLE_TIME,
+        }),
     });
   }
 

@@ -90,10 +90,12 @@ function compare(
 ): readonly Estimate[] {
   const executions = entries.map((entry) => {
     const parts = partsOf(entry.attr['type'], entry.command);
-    const options = indexOptions(parts, sortKeys(parts.sort), data).map((option) => ({
-      patterns: patternsOf(option),
-      after: examinedWith(option, entry, parts, data, count),
-    }));
+    const options = indexOptions(parts, sortKeys(parts.sort), data, entry.plan !== 'COLLSCAN').map(
+      (option) => ({
+        patterns: patternsOf(option),
+        after: examinedWith(option, entry, parts, data, count),
+      }),
+    );
     // An entry may be one batch of a cursor, or an interrupted operation.
     const isWhole = entry.attr['cursorid'] === undefined && entry.results > 0;
     const scansAll = !isWhole && entry.plan === 'COLLSCAN' && parts.limit === undefined;
@@ -145,7 +147,10 @@ function matchesOf({ attr, command }: SlowEntry, parts: QueryParts): number {
     (attr['cursorExhausted'] === true &&
       !('originatingCommand' in attr) &&
       (command['singleBatch'] !== true || results === 0));
-  return parts.returnsMatches && isExhausted && results !== undefined && results < (parts.limit ?? results + 1)
+  return parts.returnsMatches &&
+    isExhausted &&
+    results !== undefined &&
+    results < (parts.limit ?? results + 1)
     ? results + (parts.skip ?? 0)
     : Number.POSITIVE_INFINITY;
 }
@@ -157,13 +162,19 @@ async function sample(
 ): Promise<{ found: Count; atMost: Count }> {
   const distinct = [...new Set([{}, ...filters].map((filter) => JSON.stringify(filter)))];
   const $facet = Object.fromEntries(
-    distinct.map((text, at) => [`f${at}`, [{ $match: BSON.EJSON.parse(text, { relaxed: false }) }, { $count: 'n' }]]),
+    distinct.map((text, at) => [
+      `f${at}`,
+      [{ $match: BSON.EJSON.parse(text, { relaxed: false }) }, { $count: 'n' }],
+    ]),
   );
   const source =
     size >= RANDOM_READS_FROM
       ? [{ $sample: { size: SAMPLE_SIZE } }]
       : // The limit applies if the count is too low, as it can be after a crash.
-        [{ $limit: RANDOM_READS_FROM }, { $match: { $sampleRate: Math.min(1, SAMPLE_SIZE / Math.max(1, size)) } }];
+        [
+          { $limit: RANDOM_READS_FROM },
+          { $match: { $sampleRate: Math.min(1, SAMPLE_SIZE / Math.max(1, size)) } },
+        ];
   const [counts = {}]: Document[] = await db
     .collection(name)
     .aggregate([...source, { $facet }], {

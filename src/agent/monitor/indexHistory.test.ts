@@ -56,7 +56,13 @@ test.each(['agent', 'stop start', 'stop agent start agent', 'stop start stop sta
   (events) => expect(observedAfter(events)).toBeGreaterThan(DAY),
 );
 
-test.each(['read start', 'stop start start', 'stop start agent start', 'stop day start', 'stop start unhide', 'agent remove agent'])(
-  'the observation begins again after: %s',
-  (events) => expect(observedAfter(events)).toBeLessThanOrEqual(MINUTE),
+test.each([
+  'read start',
+  'stop start start',
+  'stop start agent start',
+  'stop day start',
+  'stop start unhide',
+  'agent remove agent',
+])('the observation begins again after: %s', (events) =>
+  expect(observedAfter(events)).toBeLessThanOrEqual(MINUTE),
 );

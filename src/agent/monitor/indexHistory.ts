@@ -114,7 +114,9 @@ export class IndexHistory {
     const isSame = last?.since === since;
     // Building, hiding or unhiding an index also resets its counter.
     const continues =
-      last?.finalOf === run - 1 && since - last.readAt <= MAX_DOWNTIME && since - collectionStart <= SAME_START;
+      last?.finalOf === run - 1 &&
+      since - last.readAt <= MAX_DOWNTIME &&
+      since - collectionStart <= SAME_START;
     return {
       since,
       accesses,

@@ -106,9 +106,9 @@ const fieldsOf = (filter: unknown): readonly string[] =>
 
 /** Filters with one key each, which all have to match. */
 export function conjuncts(filter: unknown): Loose[] {
-  return Object.entries(mapAt(filter)).flatMap(([name, value]) => {
+  return Object.entries(mapAt(filter)).flatMap(([name, value]): Loose[] => {
     if (name === '$comment') return [];
     const isNested = Array.isArray(value) && (name === '$and' || (name === '$or' && value.length === 1));
-    return isNested ? value.flatMap(conjuncts) : { [name]: value };
+    return isNested ? value.flatMap((part: unknown) => conjuncts(part)) : [{ [name]: value }];
   });
 }

@@ -49,7 +49,15 @@ export class Sampler {
     if (this.#activity === null) return null;
     const { serviceId } = this.#options;
     const { operations, connections, server } = this.#activity;
-    return { serviceId, operations, connections, server, oplogSeconds: null, oplogUsedRatio: null, ...this.#oplog };
+    return {
+      serviceId,
+      operations,
+      connections,
+      server,
+      oplogSeconds: null,
+      oplogUsedRatio: null,
+      ...this.#oplog,
+    };
   }
 
   since(time: Millis): readonly Sample[] {

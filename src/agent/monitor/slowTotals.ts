@@ -105,7 +105,11 @@ export class SlowTotals {
         query,
         latest,
         totals: parts.reduce((sum, [, part]) => addTotals(sum, part), noTotals()),
-        hours: parts.map(([hour, { count, totalMillis }]) => ({ at: Number(hour) * HOUR, count, totalMillis })),
+        hours: parts.map(([hour, { count, totalMillis }]) => ({
+          at: Number(hour) * HOUR,
+          count,
+          totalMillis,
+        })),
         apps: apps.flatMap(([name, at]) => (hourOf(at) >= hourOf(time) ? name : [])),
       };
     });

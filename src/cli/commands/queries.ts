@@ -8,10 +8,10 @@ import {
   type MissingMember,
   operationText,
   planText,
-  transactionText,
   type SlowQuery,
   type SlowQueryReport,
   stateOf,
+  transactionText,
   type UnusedIndexReport,
 } from '../../protocol/queries.ts';
 import { objectPath } from '../connection/client.ts';
@@ -51,8 +51,15 @@ export async function queries(
   const scope = collection === undefined ? {} : { collection };
   const [slow, unused] = await Promise.all([
     client.get<SlowQueryReport>(`${path}/slow-queries`, {
- ...scope, ...(hours && { hours: String(hours) }), ...(limit && { limit: String(limit) }), ...(all && { all: 'true' }) }),
-    client.get<UnusedIndexReport>(`${path}/unused-indexes`, { ...scope, ...(unusedSeconds && { periodSeconds: String(unusedSeconds) }) }),
+      ...scope,
+      ...(hours && { hours: String(hours) }),
+      ...(limit && { limit: String(limit) }),
+      ...(all && { all: 'true' }),
+    }),
+    client.get<UnusedIndexReport>(`${path}/unused-indexes`, {
+      ...scope,
+      ...(unusedSeconds && { periodSeconds: String(unusedSeconds) }),
+    }),
   ]);
   warn(context, slow.missing, 'slow queries');
   warn(context, unused.missing, 'index statistics');
@@ -79,9 +86,14 @@ const appsText = ({ apps = [] }: SlowQuery, wide: boolean): string =>
 function slowText(context: Context, report: SlowQueryReport): string {
   const { since, queries, shapes, otherShapes, dropped, missing } = report;
   const others =
-    otherShapes > 0 ? [`${formatCount(otherShapes, 'shape')} of other slow commands; add --all to see them.`] : [];
+    otherShapes > 0
+      ? [`${formatCount(otherShapes, 'shape')} of other slow commands; add --all to see them.`]
+      : [];
   if (queries.length === 0)
-    return [`No slow queries since ${since}${missing.length > 0 ? ' on the members that answered' : ''}.`, ...others].join('\n');
+    return [
+      `No slow queries since ${since}${missing.length > 0 ? ' on the members that answered' : ''}.`,
+      ...others,
+    ].join('\n');
   const wide = context.output === 'wide';
   const headings = ['#', 'COUNT', 'TOTAL', 'P95', 'EXAMINED/RESULT', 'LAST', 'PLAN', 'COLLECTION'];
   const rows = queries.map((query, at) => [
@@ -113,10 +125,13 @@ function slowText(context: Context, report: SlowQueryReport): string {
 function adviceText({ queries }: SlowQueryReport, shell: string): string {
   const numbered = queries.map((query, at) => ({ ...query, number: `#${at + 1}` }));
   const commands = Map.groupBy(
-    numbered.flatMap(({ suggestions, number, estimate }) => suggestions.map((command) => ({ command, number, estimate }))),
+    numbered.flatMap(({ suggestions, number, estimate }) =>
+      suggestions.map((command) => ({ command, number, estimate })),
+    ),
     ({ command }) => command,
   );
-  const numbers = (users: readonly { number: string }[]): string => users.map(({ number }) => number).join(', ');
+  const numbers = (users: readonly { number: string }[]): string =>
+    users.map(({ number }) => number).join(', ');
   const suggested = [...commands].map(([command, users]) => {
     const estimate = users.length === 1 && users[0]?.estimate;
     return `${command}  // ${numbers(users)}${estimate ? `: ${estimateText(estimate)}` : ''}`;
@@ -146,13 +161,20 @@ function unusedText({ output }: Context, { indexes, missing, periodSeconds }: Un
     ...(wide ? [command] : []),
   ]);
   const headings = ['COLLECTION', 'INDEX', 'USAGE', 'COUNTED SINCE', 'KEY', ...(wide ? ['TO HIDE IT'] : [])];
-  const unknown = missing.length > 0 ? 'a member that did not answer may use it' : `not yet observed for ${period} without interruption`;
+  const unknown =
+    missing.length > 0
+      ? 'a member that did not answer may use it'
+      : `not yet observed for ${period} without interruption`;
   return [
     `Indexes without a known use${period ? ` in the last ${period}` : ''}:`,
     table(headings, rows),
     ...(indexes.some(({ usage }) => usage === 'unknown') ? [`unknown: ${unknown}.`] : []),
-    ...indexes.flatMap(({ namespace, name, warning }) => (warning ? inLine(`Warning: ${namespace} ${name}: ${warning}.`) : [])),
-    ...(indexes.some(({ command }) => command) ? ['A query that names a hidden or dropped index in a hint fails.'] : []),
+    ...indexes.flatMap(({ namespace, name, warning }) =>
+      warning ? inLine(`Warning: ${namespace} ${name}: ${warning}.`) : [],
+    ),
+    ...(indexes.some(({ command }) => command)
+      ? ['A query that names a hidden or dropped index in a hint fails.']
+      : []),
   ].join('\n');
 }
 

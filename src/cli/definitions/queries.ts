@@ -60,7 +60,11 @@ export function inspectCommands(program: Command, subcommand: AddSubcommand): vo
       .option('--limit <number>', 'number of query shapes (default: 20)', parseCount)
       .option('--all', 'include commands that are not queries, such as inserts and index builds')
       .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
-      .option('--unused-for <duration>', 'time without use after which an index is unused (default: 7d)', parsePeriod),
+      .option(
+        '--unused-for <duration>',
+        'time without use after which an index is unused (default: 7d)',
+        parsePeriod,
+      ),
     'belay queries orders --since 1h',
     'belay queries orders --collection shop.orders --unused-for 35d',
   );

@@ -109,7 +109,13 @@ export class SetProbe {
     const client = this.#connections.get(host)?.client;
     if (client === undefined) return undefined;
     return Promise.all([readActivity(client), readOplog(client)]).then(
-      ([{ operations, connections, server }, oplog]) => ({ serviceId: '', operations, connections, server, ...oplog }),
+      ([{ operations, connections, server }, oplog]) => ({
+        serviceId: '',
+        operations,
+        connections,
+        server,
+        ...oplog,
+      }),
       () => undefined,
     );
   }

@@ -42,7 +42,14 @@ function fleet(count: number, fields: object = {}) {
   };
   const host = { connected: true, facts: { features: ['monitor'] } };
   const monitor = vi.fn(async () => [
-    { serviceId: 's', operations: 9, connections: 4, oplogSeconds: null, oplogUsedRatio: null, server: { cache_bytes: 7, of_a_later_release: 1 } },
+    {
+      serviceId: 's',
+      operations: 9,
+      connections: 4,
+      oplogSeconds: null,
+      oplogUsedRatio: null,
+      server: { cache_bytes: 7, of_a_later_release: 1 },
+    },
   ]);
   const facts = { database: { kind: 'reachable', writablePrimary: true }, volume: { freeBytes: 5 } };
   const clock = new ManualClock();

@@ -68,9 +68,14 @@ export class DatabaseMetrics {
     for await (const batch of batches(objects))
       databases.push(...batch.map((object) => this.#row(object, statistics, watched.get(object))));
     yield* render(DATABASE_FAMILIES, databases);
-    const running = databases.flatMap(({ members }) => members.filter(({ status }) => !NOT_RUNNING.has(status.stage)));
+    const running = databases.flatMap(({ members }) =>
+      members.filter(({ status }) => !NOT_RUNNING.has(status.stage)),
+    );
     yield* render(MEMBER_FAMILIES, running);
-    yield* render(SERVER_FAMILIES, running.filter((member) => member.statistics?.server));
+    yield* render(
+      SERVER_FAMILIES,
+      running.filter((member) => member.statistics?.server),
+    );
     yield* render(
       RECOVERY_FAMILIES,
       databases.filter(({ status }) => status.backup !== undefined),

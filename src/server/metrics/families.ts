@@ -203,11 +203,13 @@ export const MEMBER_FAMILIES: readonly Family<MemberRow>[] = [
   },
 ];
 
-export const SERVER_FAMILIES: readonly Family<MemberRow>[] = Object.entries(SERVER_METRICS).map(([name, help]) => ({
-  name: `belay_member_${name}`,
-  help,
-  value: ({ statistics }) => statistics?.server?.[name],
-}));
+export const SERVER_FAMILIES: readonly Family<MemberRow>[] = Object.entries(SERVER_METRICS).map(
+  ([name, help]) => ({
+    name: `belay_member_${name}`,
+    help,
+    value: ({ statistics }) => statistics?.server?.[name],
+  }),
+);
 
 export const BACKUP_FAMILIES: readonly Family<JobsRow>[] = [
   { name: 'belay_backups', help: 'Backups by state', value: ({ count }) => count },

@@ -58,7 +58,11 @@ test.each<[string, IndexUsage[][] | null, string]>([
     [[ID, index({ b: -1, a: 1, s: 1, r: 1, x: 1 }, { name: 'i' })]],
     'it is slow although the index i has its fields',
   ],
-  ['a unique equality field', [[ID, index({ b: 1 }, { unique: true })]], 'it is slow although the index b_1 has its fields'],
+  [
+    'a unique equality field',
+    [[ID, index({ b: 1 }, { unique: true })]],
+    'it is slow although the index b_1 has its fields',
+  ],
   ['a hidden index', [[ID, index(exact, { hidden: true, name: 'i' })]], '.unhideIndex("i")'],
   ['a build', [[ID, index(exact, { building: true, name: 'i' })]], 'the index i is being built'],
   [
@@ -78,8 +82,16 @@ test.each<[string, IndexUsage[][] | null, string]>([
     [[ID, index(exact, { name: 'i' })], [ID]],
     `.createIndex(${KEY}, {"name":"i"})`,
   ],
-  ['a newer index', [[ID, index(exact, { name: 'i', since: 2000 })]], 'it has not been slow since the index i became available'],
-  ['a newer index on some fields', [[ID, index({ b: 1 }, { since: 2000 })]], 'it has not been slow since the index b_1 became available'],
+  [
+    'a newer index',
+    [[ID, index(exact, { name: 'i', since: 2000 })]],
+    'it has not been slow since the index i became available',
+  ],
+  [
+    'a newer index on some fields',
+    [[ID, index({ b: 1 }, { since: 2000 })]],
+    'it has not been slow since the index b_1 became available',
+  ],
   ['a newer index on other fields', [[ID, index({ x: 1 }, { since: 2000 })]], `.createIndex(${KEY})`],
   ['a dropped collection', [[]], 'the collection no longer exists'],
   ['no answer', null, 'the existing indexes could not be read'],
@@ -129,9 +141,16 @@ test('an index is unused only if all members were observed for the whole period'
   const lastUse = await rememberUse(memoryStore(), 'uid', indexes, 100_000);
   const evidence = { shardKeys: [{ namespace: 'd.c', fields: ['k'] }], start: 60_000, lastUse };
   const [a, c, ...others] = unusedIndexes(indexes, { ...evidence, complete: true });
-  expect(a).toMatchObject({ name: 'a_1', usage: 'unused', since: '1970-01-01T00:01:00Z', lastUsed: '1970-01-01T00:00:01Z' });
+  expect(a).toMatchObject({
+    name: 'a_1',
+    usage: 'unused',
+    since: '1970-01-01T00:01:00Z',
+    lastUsed: '1970-01-01T00:00:01Z',
+  });
   expect([c?.name, c?.usage, c?.command, others]).toEqual(['c_1', 'unknown', undefined, []]);
-  expect(unusedIndexes(indexes, { ...evidence, complete: false }).map(({ usage }) => usage)).not.toContain('unused');
+  expect(unusedIndexes(indexes, { ...evidence, complete: false }).map(({ usage }) => usage)).not.toContain(
+    'unused',
+  );
 });
 
 test('a use outlives its member, and an index in constant use is not written each time', async () => {
@@ -158,7 +177,9 @@ test('an older agent and an unmanaged member are named as missing', async () => 
 
 test("an older agent's slow queries are listed, without a suggestion that it cannot check", async () => {
   const totals = { count: 1, totalMillis: 200, maxMillis: 200, examined: 5000, results: 1, durations: {} };
-  const shapes = [{ id: 'x', query: shape(ESR), latest: { at: 1, plan: 'COLLSCAN', inMemorySort: false }, totals }];
+  const shapes = [
+    { id: 'x', query: shape(ESR), latest: { at: 1, plan: 'COLLSCAN', inMemorySort: false }, totals },
+  ];
   const monitor = new AgentMonitor({
     host: () => ({ facts: hostFacts('db1', { features: ['queries'] }), connected: true, seenAt: 0 }),
     monitor: async (_, { kind }) =>

@@ -69,6 +69,7 @@ function covers(
   return (
     holds(key.slice(0, equality.length), equality, 'hashed') &&
     (ordered(1) || ordered(-1)) &&
+    holds(key.slice(sortEnd, sortEnd + 1), range.slice(0, 1)) &&
     holds(key.slice(sortEnd, sortEnd + range.length), range)
   );
 }
@@ -95,10 +96,17 @@ function isNewer({ since, key, hidden, building }: IndexUsage, { at, plan }: Exe
 }
 
 const newerNote = ({ name, building }: IndexUsage): string =>
-  building ? `the index ${name} is being built` : `it has not been slow since the index ${name} became available`;
+  building
+    ? `the index ${name} is being built`
+    : `it has not been slow since the index ${name} became available`;
 
 /** What each pattern needs: a new index, or a hidden one. A text says why there is no suggestion. */
-function needsOf({ query, latest, existing, estimate }: Candidate): string | readonly (AccessPattern | IndexUsage)[] {
+function needsOf({
+  query,
+  latest,
+  existing,
+  estimate,
+}: Candidate): string | readonly (AccessPattern | IndexUsage)[] {
   if (query.patterns.length === 0) return query.obstacle ?? 'Belay cannot derive an index from this shape';
   if (existing === null) return 'the existing indexes could not be read';
   const all = existing.flat();
@@ -107,7 +115,9 @@ function needsOf({ query, latest, existing, estimate }: Candidate): string | rea
   const collation = query.collation ?? all.find(({ name }) => name === '_id_')?.collation ?? null;
   const patterns = isWorthwhile(estimate) ? estimate.patterns : query.patterns;
   const found = patterns.map((pattern) => existingFor(pattern, existing, collation));
-  const needs = patterns.flatMap((pattern, at) => (found[at]?.hidden === false ? [] : (found[at] ?? pattern)));
+  const needs = patterns.flatMap((pattern, at) =>
+    found[at]?.hidden === false ? [] : (found[at] ?? pattern),
+  );
   const fields = patterns.flatMap(keyFor).map(([field]) => field);
   // With some of an $or's indexes in place, the others are still needed.
   const newer = all.find(
@@ -121,7 +131,8 @@ function needsOf({ query, latest, existing, estimate }: Candidate): string | rea
   if (needs.length === 0) return `it is slow although the index ${found[0]?.name} has its fields`;
   if (estimate.obstacle !== undefined) return estimate.obstacle;
   if (estimate.before < MIN_EXAMINED) return 'it examines few documents';
-  if (!isWorthwhile(estimate)) return 'by a sample of the collection, an index might not halve the documents examined';
+  if (!isWorthwhile(estimate))
+    return 'by a sample of the collection, an index might not halve the documents examined';
   if (existing.some((indexes) => indexes.length + needs.length > MAX_INDEXES))
     return `a collection can have only ${MAX_INDEXES} indexes`;
   return needs;

@@ -52,12 +52,19 @@ const isQuery = ({ query: { operation }, latest }: Merged): boolean =>
 
 const isPoor = (shape: Merged): boolean =>
   isQuery(shape) &&
-  (shape.latest.plan.includes('COLLSCAN') || shape.latest.inMemorySort || shape.examinedPerResult >= POOR_RATIO);
+  (shape.latest.plan.includes('COLLSCAN') ||
+    shape.latest.inMemorySort ||
+    shape.examinedPerResult >= POOR_RATIO);
 
 /** No index spares the documents that a query returns. An interrupted execution has no counters. */
 const canGain = ({ totals }: Merged): boolean => totals.examined >= MIN_GAIN * totals.results;
 
-const withoutEstimate = (obstacle: string): Candidate['estimate'] => ({ patterns: [], before: 0, after: 0, obstacle });
+const withoutEstimate = (obstacle: string): Candidate['estimate'] => ({
+  patterns: [],
+  before: 0,
+  after: 0,
+  obstacle,
+});
 
 export class QueryReports {
   readonly #monitor: AgentMonitor;
@@ -70,7 +77,10 @@ export class QueryReports {
     this.#store = store;
   }
 
-  async slowQueries(topology: Topology, { period, limit, all, collection }: Selection): Promise<SlowQueryReport> {
+  async slowQueries(
+    topology: Topology,
+    { period, limit, all, collection }: Selection,
+  ): Promise<SlowQueryReport> {
     const now = this.#clock.now();
     const since = Math.floor((now - period) / HOUR) * HOUR;
     const members = topology.members.filter(holdsData);
@@ -160,7 +170,10 @@ export class QueryReports {
     };
   }
 
-  async #candidates(members: readonly MemberStatus[], poor: readonly Merged[]): Promise<readonly Candidate[]> {
+  async #candidates(
+    members: readonly MemberStatus[],
+    poor: readonly Merged[],
+  ): Promise<readonly Candidate[]> {
     const indexable = poor.filter(({ query }) => query.patterns.length > 0);
     const [indexes, estimates] = await Promise.all([
       this.#indexesBySet(members, [...new Set(indexable.map(({ query }) => query.namespace))]),
@@ -173,7 +186,9 @@ export class QueryReports {
         query,
         latest,
         existing: existing.every((each) => each !== undefined) ? existing : null,
-        estimate: estimates.get(id) ?? withoutEstimate('it returns a third or more of the documents that it examines'),
+        estimate:
+          estimates.get(id) ??
+          withoutEstimate('it returns a third or more of the documents that it examines'),
       };
     });
   }
@@ -184,23 +199,31 @@ export class QueryReports {
     const sources = shapes.flatMap(({ parts }) =>
       parts
         .toSorted((a, b) => b.latest.at - a.latest.at)
-        .filter(({ member }, at, all) => all.findIndex((p) => p.member.replicaSet === member.replicaSet) === at),
+        .filter(
+          ({ member }, at, all) => all.findIndex((p) => p.member.replicaSet === member.replicaSet) === at,
+        ),
     );
     const byMember = Map.groupBy(sources, ({ member }) => member);
-    const { answers, missing } = await askMembers([...byMember.keys()], async ({ host, serviceId }, member) => {
-      const ids = byMember.get(member)?.map(({ id }) => id) ?? [];
-      let ready: readonly IndexEstimate[];
-      do ready = await this.#monitor.ask<'indexEstimates'>(host, { kind: 'indexEstimates', serviceId, ids });
-      while (ready.length < ids.length && this.#clock.now() < end);
-      return ready;
-    });
+    const { answers, missing } = await askMembers(
+      [...byMember.keys()],
+      async ({ host, serviceId }, member) => {
+        const ids = byMember.get(member)?.map(({ id }) => id) ?? [];
+        let ready: readonly IndexEstimate[];
+        do
+          ready = await this.#monitor.ask<'indexEstimates'>(host, { kind: 'indexEstimates', serviceId, ids });
+        while (ready.length < ids.length && this.#clock.now() < end);
+        return ready;
+      },
+    );
     const estimateOf = ({ id, member }: Part): Candidate['estimate'] =>
       answers.find((answer) => answer.member === member)?.value.find((each) => each.id === id) ??
       withoutEstimate(
         missing.find((each) => each.member === member.name)?.reason ??
           'its collection is still being sampled; ask again in a minute',
       );
-    return new Map([...Map.groupBy(sources, ({ id }) => id)].map(([id, parts]) => [id, sum(parts.map(estimateOf))]));
+    return new Map(
+      [...Map.groupBy(sources, ({ id }) => id)].map(([id, parts]) => [id, sum(parts.map(estimateOf))]),
+    );
   }
 
   /** From the primary of each replica set, or else from a secondary. */
@@ -240,7 +263,9 @@ type Merged = Pick<Part, 'id' | 'query' | 'latest' | 'totals'> & {
 
 /** By total time, descending. */
 function merge(answers: Answers<SlowShapes>['answers']): readonly Merged[] {
-  const all = answers.flatMap(({ member, value }) => value.shapes.map((shape): Part => ({ ...shape, member })));
+  const all = answers.flatMap(({ member, value }) =>
+    value.shapes.map((shape): Part => ({ ...shape, member })),
+  );
   return [...Map.groupBy(all, ({ id }) => id).values()]
     .map((parts) => {
       const { id, query, latest } = parts.reduce((a, b) => (b.latest.at > a.latest.at ? b : a));
@@ -256,7 +281,8 @@ function sum(estimates: readonly Candidate['estimate'][]): Candidate['estimate']
   const failed = estimates.find(({ obstacle }) => obstacle !== undefined);
   if (failed !== undefined) return failed;
   const { patterns } = estimates.reduce((a, b) => (b.before - b.after > a.before - a.after ? b : a));
-  const agrees = (other: Candidate['estimate']): boolean => JSON.stringify(other.patterns) === JSON.stringify(patterns);
+  const agrees = (other: Candidate['estimate']): boolean =>
+    JSON.stringify(other.patterns) === JSON.stringify(patterns);
   return {
     patterns,
     before: estimates.reduce((total, { before }) => total + before, 0),
@@ -266,7 +292,10 @@ function sum(estimates: readonly Candidate['estimate'][]): Candidate['estimate']
 
 function trendOf(parts: readonly Part[], since: Millis, now: Millis): Pick<SlowQuery, 'trend'> {
   if (parts.some(({ hours }) => hours === undefined)) return {};
-  const trend = Array.from({ length: Math.floor((now - since) / HOUR) + 1 }, () => ({ count: 0, totalMillis: 0 }));
+  const trend = Array.from({ length: Math.floor((now - since) / HOUR) + 1 }, () => ({
+    count: 0,
+    totalMillis: 0,
+  }));
   for (const { at, count, totalMillis } of parts.flatMap(({ hours = [] }) => hours)) {
     // A host's clock may be ahead.
     const hour = trend[Math.min(trend.length - 1, (at - since) / HOUR)];

@@ -21,7 +21,10 @@ export function unusedIndexes(
 ): UnusedIndex[] {
   const keys = new Map(shardKeys.map(({ namespace, fields }) => [namespace, fields]));
   const isNeeded = ({ unique, expires, building, namespace, key }: IndexUsage): boolean =>
-    unique || expires || building || keys.get(namespace)?.every((field, at) => key[at]?.[0] === field) === true;
+    unique ||
+    expires ||
+    building ||
+    keys.get(namespace)?.every((field, at) => key[at]?.[0] === field) === true;
   return [...Map.groupBy(indexes, ({ namespace, name }) => `${namespace}\0${name}`)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .flatMap(([, copies]): UnusedIndex[] => {
@@ -43,7 +46,8 @@ export function unusedIndexes(
           ...(usedAt !== undefined && { lastUsed: formatMoment(usedAt) }),
           ...(warning !== undefined && { warning }),
           hidden,
-          ...(isUnused && !hidden && { command: `${collectionText(namespace)}.hideIndex(${JSON.stringify(name)})` }),
+          ...(isUnused &&
+            !hidden && { command: `${collectionText(namespace)}.hideIndex(${JSON.stringify(name)})` }),
         },
       ];
     });

@@ -14,7 +14,8 @@ const MAX_INDEXES = 20_000;
 export type UseStore = Pick<Store, 'loadState' | 'commit'>;
 
 const recordOf = (databaseUid: string): string => `index-use/${databaseUid}`;
-const idOf = ({ namespace, name }: IndexUsage): string => hash('sha256', `${namespace}\0${name}`).slice(0, 16);
+const idOf = ({ namespace, name }: IndexUsage): string =>
+  hash('sha256', `${namespace}\0${name}`).slice(0, 16);
 
 /** An older agent does not know when its counter rose. */
 const usedAt = ({ history, accesses, unique, expires }: IndexUsage, now: Millis): Millis | null =>

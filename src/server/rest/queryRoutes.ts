@@ -76,14 +76,21 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
       parameters: [
         query('hours', 'Length of the period.', upTo(SLOW_QUERY_HOURS, SLOW_QUERY_HOURS)),
         query('limit', 'Number of shapes.', upTo(PAGE_LIMIT, DEFAULT_QUERY_LIMIT)),
-        query('all', 'Include commands that are not queries, such as inserts and index builds.', { type: 'boolean' }),
+        query('all', 'Include commands that are not queries, such as inserts and index builds.', {
+          type: 'boolean',
+        }),
         collection,
       ],
       answers: answers('Totals of all members', slowQueryReport),
       handle: async (call) => {
         const hours = integerOf(call, 'hours', 1, SLOW_QUERY_HOURS) ?? SLOW_QUERY_HOURS;
         const limit = integerOf(call, 'limit', 1, PAGE_LIMIT) ?? DEFAULT_QUERY_LIMIT;
-        return reports.slowQueries(await topologyOf(deps, call), { period: hours * HOUR, limit, all: flag(call, 'all'), collection: collectionOf(call) });
+        return reports.slowQueries(await topologyOf(deps, call), {
+          period: hours * HOUR,
+          limit,
+          all: flag(call, 'all'),
+          collection: collectionOf(call),
+        });
       },
     },
     {
@@ -93,7 +100,11 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
       summary: 'List the indexes that no member has used',
       role: 'viewer',
       parameters: [
-        query('periodSeconds', 'Time without use after which an index is unused.', upTo(MAX_UNUSED_SECONDS, DEFAULT_UNUSED_SECONDS)),
+        query(
+          'periodSeconds',
+          'Time without use after which an index is unused.',
+          upTo(MAX_UNUSED_SECONDS, DEFAULT_UNUSED_SECONDS),
+        ),
         collection,
       ],
       answers: answers('Without unique, TTL and shard key indexes', unusedIndexReport),

@@ -10,7 +10,13 @@ import type {
   SlowQueryReport,
   UnusedIndexReport,
 } from '../../protocol/queries.ts';
-import { DEFAULT_UNUSED_SECONDS, estimateText, planText, stateOf, transactionText } from '../../protocol/queries.ts';
+import {
+  DEFAULT_UNUSED_SECONDS,
+  estimateText,
+  planText,
+  stateOf,
+  transactionText,
+} from '../../protocol/queries.ts';
 import { objectPath, request, useGet } from '../api/client.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { capitalize, utc } from '../ui/format.ts';
@@ -63,7 +69,11 @@ function Trend({ of: { trend }, since }: { of: SlowQuery; since: string }): Reac
   if (trend === undefined) return '–';
   const highest = Math.max(1, ...trend.map(({ totalMillis }) => totalMillis));
   return (
-    <div className="trend" role="img" aria-label={`Executions by hour: ${trend.map(({ count }) => count).join(', ')}`}>
+    <div
+      className="trend"
+      role="img"
+      aria-label={`Executions by hour: ${trend.map(({ count }) => count).join(', ')}`}
+    >
       {trend.map(({ count, totalMillis }, hour) => {
         const start = new Date(Date.parse(since) + hour * HOUR).toISOString();
         return (
@@ -91,14 +101,18 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
       title="Slow queries"
       actions={
         <>
-        <Checkbox label="Show other commands" checked={all} onChange={(event) => setAll(event.target.checked)} />
-        <NativeSelect
-          size="xs"
-          aria-label="Period"
-          data={PERIODS}
-          value={hours}
-          onChange={(event) => setHours(event.target.value)}
-        />
+          <Checkbox
+            label="Show other commands"
+            checked={all}
+            onChange={(event) => setAll(event.target.checked)}
+          />
+          <NativeSelect
+            size="xs"
+            aria-label="Period"
+            data={PERIODS}
+            value={hours}
+            onChange={(event) => setHours(event.target.value)}
+          />
         </>
       }
     >
@@ -120,7 +134,9 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
                 Query: (row) => (
                   <div className="query">
                     <Shape of={row} />
-                    {row.apps.length > 0 && <div className="muted small shape">From {row.apps.join(', ')}</div>}
+                    {row.apps.length > 0 && (
+                      <div className="muted small shape">From {row.apps.join(', ')}</div>
+                    )}
                     {row.suggestions.map((command) => (
                       <Copyable key={command} text={command} />
                     ))}
@@ -167,7 +183,18 @@ function UnusedIndexes({ database }: DatabaseProps): ReactNode {
     120_000,
   );
   return (
-    <Card title="Unused indexes" actions={<NativeSelect size="xs" aria-label="Time without use" data={UNUSED_PERIODS} value={period} onChange={(event) => setPeriod(event.target.value)} />}>
+    <Card
+      title="Unused indexes"
+      actions={
+        <NativeSelect
+          size="xs"
+          aria-label="Time without use"
+          data={UNUSED_PERIODS}
+          value={period}
+          onChange={(event) => setPeriod(event.target.value)}
+        />
+      }
+    >
       <Loaded query={query}>
         {({ indexes, missing, periodSeconds }) => (
           <>
@@ -196,7 +223,9 @@ function UnusedIndexes({ database }: DatabaseProps): ReactNode {
             />
             {indexes.length > 0 && (
               <div className="muted small">
-                Usage is unknown until all members have been observed for {formatLimit(periodSeconds * SECOND)} without interruption. Hide an index for a while before you drop it. A query that names it in a hint then fails.
+                Usage is unknown until all members have been observed for{' '}
+                {formatLimit(periodSeconds * SECOND)} without interruption. Hide an index for a while before
+                you drop it. A query that names it in a hint then fails.
               </div>
             )}
           </>
@@ -233,11 +262,18 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
                 </div>
               }
               columns={{
-                Operation: (op) => (<><Shape of={op} /><div className="muted small">{transactionText(op)}</div></>),
+                Operation: (op) => (
+                  <>
+                    <Shape of={op} />
+                    <div className="muted small">{transactionText(op)}</div>
+                  </>
+                ),
                 Member: ({ member }) => <span className="member-name">{member}</span>,
                 Time: ({ runningMillis }) => <time>{formatDuration(runningMillis)}</time>,
                 State: (op) => (
-                  <Pill tone={op.waitingForLock || op.transaction?.idle ? 'warn' : 'neutral'}>{capitalize(stateOf(op))}</Pill>
+                  <Pill tone={op.waitingForLock || op.transaction?.idle ? 'warn' : 'neutral'}>
+                    {capitalize(stateOf(op))}
+                  </Pill>
                 ),
                 Client: ({ user, appName, client }) => (
                   <div className="shape">
@@ -265,7 +301,9 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
         >
           <Shape of={chosen} />
           <div>
-            {chosen.transaction ? 'The transaction is aborted, and its changes are undone. Its client gets an error.' : 'Its client gets an error. Documents that it has already changed stay changed.'}
+            {chosen.transaction
+              ? 'The transaction is aborted, and its changes are undone. Its client gets an error.'
+              : 'Its client gets an error. Documents that it has already changed stay changed.'}
           </div>
         </FormDialog>
       )}

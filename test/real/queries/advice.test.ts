@@ -9,8 +9,8 @@ import { shapeOf } from '../../../src/agent/monitor/queryShape.ts';
 import { makeRng } from '../../../src/base/rng.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { readActivity } from '../../../src/driver/statistics.ts';
-import { SERVER_METRICS } from '../../../src/protocol/serverMetrics.ts';
 import type { CurrentOp, SlowQuery, SuggestedIndex } from '../../../src/protocol/queries.ts';
+import { SERVER_METRICS } from '../../../src/protocol/serverMetrics.ts';
 import { DiagnosedServer } from '../../support/diagnosedServer.ts';
 import { APP } from '../../support/external/replicaSet.ts';
 import { commandOf, documentsOf, pathOf, schemaOf } from '../../support/queryGenerator.ts';
@@ -61,12 +61,21 @@ async function report(collection: string, all = false): Promise<readonly SlowQue
   const selection = { period: HOUR, limit: 200, collection: `shop.${collection}`, all };
   for (;;) {
     const { queries, missing } = await server.reports.slowQueries(server.topology, selection);
-    if (missing.length === 0 && !queries.some(({ note }) => note?.includes('still being sampled'))) return queries;
+    if (missing.length === 0 && !queries.some(({ note }) => note?.includes('still being sampled')))
+      return queries;
   }
 }
 
-async function examinedWith(collection: string, indexes: readonly SuggestedIndex[], commands: readonly Document[]) {
-  const specs = indexes.map(({ name, key, collation }) => ({ name, key: JSON.parse(key), ...(collation && { collation }) }));
+async function examinedWith(
+  collection: string,
+  indexes: readonly SuggestedIndex[],
+  commands: readonly Document[],
+) {
+  const specs = indexes.map(({ name, key, collation }) => ({
+    name,
+    key: JSON.parse(key),
+    ...(collation && { collation }),
+  }));
   await shop.command({ createIndexes: collection, indexes: specs });
   return examined(commands).finally(() =>
     shop.command({ dropIndexes: collection, index: indexes.map(({ name }) => name) }),
@@ -86,9 +95,13 @@ test('every index suggested for generated queries at least halves the documents 
     const rng = makeRng(seed);
     // The server samples a large collection in another way.
     const schema = schemaOf(rng, `generated${seed}`, seed % 3 === 0 ? 22_000 : 4_000);
-    const collection = await shop.createCollection(schema.name, rng.chance(0.15) ? { collation: { locale: 'fr' } } : {});
+    const collection = await shop.createCollection(
+      schema.name,
+      rng.chance(0.15) ? { collation: { locale: 'fr' } } : {},
+    );
     await collection.insertMany(documentsOf(rng, schema));
-    for (let n = rng.below(3); n > 0; n--) await collection.createIndex({ [pathOf(rng.pick(schema.fields))]: 1 });
+    for (let n = rng.below(3); n > 0; n--)
+      await collection.createIndex({ [pathOf(rng.pick(schema.fields))]: 1 });
     const shapes = new Map<string, Document[]>();
     while (shapes.size < SHAPES) {
       const template = commandOf(rng, schema);
@@ -111,7 +124,9 @@ test('every index suggested for generated queries at least halves the documents 
     }
     await collection.drop();
   }
-  const counts = [...Map.groupBy(outcomes, (outcome) => outcome)].map(([outcome, all]) => `${all.length} ${outcome}`);
+  const counts = [...Map.groupBy(outcomes, (outcome) => outcome)].map(
+    ([outcome, all]) => `${all.length} ${outcome}`,
+  );
   console.info(counts.join('\n'));
   expect(outcomes.filter((outcome) => outcome === 'suggested').length).toBeGreaterThan((ROUNDS * SHAPES) / 5);
 });
@@ -200,7 +215,10 @@ test('(core) an idle transaction is listed and killed, which frees the writer th
   expect(await server.diagnostics.killOp(id, null)).toMatchObject({ id, ended: true });
   await blocked;
   await bystander.commitTransaction();
-  expect(await stock.find().toArray()).toEqual([{ _id: 1, n: 10 }, { _id: 2, n: 0 }]);
+  expect(await stock.find().toArray()).toEqual([
+    { _id: 1, n: 10 },
+    { _id: 2, n: 0 },
+  ]);
   await expect(session.commitTransaction()).rejects.toMatchObject({ codeName: 'NoSuchTransaction' });
   await expect(server.diagnostics.killOp(id, null)).rejects.toMatchObject({ code: 'NotFound' });
   await app.close();
@@ -227,7 +245,9 @@ test('no index in use is called unused, across restarts and crashes', async () =
   const point = { type: 'Point', coordinates: [1, 1] };
   await places.insertMany([1, 2].map((n) => ({ a: n, b: n, c: n, d: n, e: n, words: 'word', at: point })));
   await places.createIndexes(
-    [...[...'abcde', 'never'].map((field) => ({ [field]: 1 })), { words: 'text' }, { at: '2dsphere' }].map((key) => ({ key })),
+    [...[...'abcde', 'never'].map((field) => ({ [field]: 1 })), { words: 'text' }, { at: '2dsphere' }].map(
+      (key: Document) => ({ key }),
+    ),
   );
   const find = (filter: Document, rest: Document = {}): Document => ({ find: 'places', filter, ...rest });
   const commands = [
@@ -247,7 +267,11 @@ test('no index in use is called unused, across restarts and crashes', async () =
   ];
   const usedAt = new Map<string, number>();
   const unusedSince = async (start: number) => {
-    const { indexes, missing } = await server.reports.unusedIndexes(server.topology, Date.now() - start, 'shop.places');
+    const { indexes, missing } = await server.reports.unusedIndexes(
+      server.topology,
+      Date.now() - start,
+      'shop.places',
+    );
     expect(missing).toEqual([]);
     return indexes.filter(({ usage }) => usage === 'unused');
   };
@@ -255,12 +279,19 @@ test('no index in use is called unused, across restarts and crashes', async () =
     const { winningPlan } = (await shop.command({ explain, verbosity: 'queryPlanner' }))['queryPlanner'];
     const at = Date.now();
     await run(explain);
-    for (const [, name = ''] of JSON.stringify(winningPlan).matchAll(/"indexName":"(.*?)"/g)) usedAt.set(name, at);
+    for (const [, name = ''] of JSON.stringify(winningPlan).matchAll(/"indexName":"(.*?)"/g))
+      usedAt.set(name, at);
   };
   await logged(commands.slice(0, 3));
   await report('places');
-    let observedSince = Date.now();
-  const events = ['orderly', 'crash', 'agent', 'orderly', ...Array.from({ length: ROUNDS - 1 }, () => rng.pick(['orderly', 'crash']))];
+  let observedSince = Date.now();
+  const events = [
+    'orderly',
+    'crash',
+    'agent',
+    'orderly',
+    ...Array.from({ length: ROUNDS - 1 }, () => rng.pick(['orderly', 'crash'])),
+  ];
   for (const event of events) {
     await setTimeout(1000);
     for (let n = 0; n < 4; n++) await use(rng.pick(commands));
@@ -272,8 +303,14 @@ test('no index in use is called unused, across restarts and crashes', async () =
       observedSince = Date.now();
     }
     for (const [name, at] of usedAt)
-      expect((await unusedSince(at)).map((index) => index.name), event).not.toContain(name);
-    expect((await unusedSince(observedSince)).map(({ name }) => name), event).toContain('never_1');
+      expect(
+        (await unusedSince(at)).map((index) => index.name),
+        event,
+      ).not.toContain(name);
+    expect(
+      (await unusedSince(observedSince)).map(({ name }) => name),
+      event,
+    ).toContain('never_1');
   }
   await unusedSince(0);
   await setTimeout(10);

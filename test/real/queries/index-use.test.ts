@@ -22,7 +22,9 @@ beforeAll(async () => {
   client = await stack.connect('orders', 'orders-app', { appName: 'shop' });
   shop = client.db('shop');
   await shop.collection('stock').insertOne({ words: 'rope' });
-  await shop.collection('stock').createIndexes([{ key: { idle: 1 } }, { key: { words: 'text' } }, { key: { report: 1 } }]);
+  await shop
+    .collection('stock')
+    .createIndexes([{ key: { idle: 1 } }, { key: { words: 'text' } }, { key: { report: 1 } }]);
   await shop.collection('stock').insertOne({}, { writeConcern: { w: 3 } });
   builtAt = Date.now();
   await setTimeout(5000);

@@ -142,7 +142,14 @@ test('an index is unused only if no member uses it, and unknown while one is sil
   const ofStock = ({ indexes }: UnusedIndexReport): unknown =>
     indexes.filter(({ namespace }) => namespace === 'shop.stock');
   expect(ofStock(await completeReport(db, 'unused-indexes'))).toEqual([
-    { namespace: 'shop.stock', name: 'idle_1', key: '{"idle": 1}', usage: 'unknown', since: expect.any(String), hidden: false },
+    {
+      namespace: 'shop.stock',
+      name: 'idle_1',
+      key: '{"idle": 1}',
+      usage: 'unknown',
+      since: expect.any(String),
+      hidden: false,
+    },
   ]);
   await setTimeout(1000);
   expect(ofStock(await completeReport(db, 'unused-indexes?periodSeconds=1'))).toContainEqual(
