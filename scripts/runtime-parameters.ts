@@ -16,6 +16,7 @@ const TABLE = path.join(import.meta.dirname, '../src/model/runtimeParameters.jso
 const VERSIONS = [MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3];
 /** Their defaults depend on the machine, or on other options. */
 const COMPUTED = /^tcmalloc|Concurren|MemoryUsageThreshold$|Directory/;
+const OF_MACHINE = /^tcmallocMax|MemoryUsageThreshold$|Directory(Path)?$/;
 
 /** Setting the parameter in `message` crashed the server, or never returned. */
 class Crash extends Error {}
@@ -31,6 +32,8 @@ interface Finding {
   readonly series: string;
   readonly settable: boolean;
   readonly value: unknown;
+  /** Found on a member of a plain replica set. */
+  readonly member?: true;
 }
 
 /** Some parameters claim to be settable and then refuse every value, so each is set to the value that it has. */
@@ -85,8 +88,8 @@ async function inspectVersion(version: string): Promise<Finding[]> {
     const router = await start('mongos', ['--configdb', `set/${config.host}`]);
     const series = version.replace(/\.\d+$/, '');
     const ofRouter = await inspect(router.admin, series);
-    const ofServers = [...(await inspect(member.admin, series)), ...(await inspect(config.admin, series))];
-    return [...ofRouter, ...ofServers];
+    const ofMember = (await inspect(member.admin, series)).map((one) => ({ ...one, member: true as const }));
+    return [...ofRouter, ...ofMember, ...(await inspect(config.admin, series))];
   } catch (failure) {
     if (!(failure instanceof Crash)) throw failure;
     console.error(`setting ${failure.message} crashes or hangs ${version}`);
@@ -101,6 +104,7 @@ const findings: Finding[] = [];
 for (const version of VERSIONS) findings.push(...(await inspectVersion(version)));
 
 const defaults: Record<string, unknown> = {};
+const seriesDefaults: Record<string, Record<string, unknown>> = {};
 const since: Record<string, string> = {};
 for (const name of [...new Set(findings.map((one) => one.name))].sort()) {
   const all = findings.filter((one) => one.name === name);
@@ -114,5 +118,11 @@ for (const name of [...new Set(findings.map((one) => one.name))].sort()) {
   const stable = series.length > 1 && all.every((one) => one.value === all[0]?.value) && !COMPUTED.test(name);
   defaults[name] = stable ? all[0]?.value : null;
 }
-writeFileSync(TABLE, `${JSON.stringify({ since, defaults }, null, 2)}\n`);
+for (const { name, series, value, member, settable } of findings.toSorted((a, b) => a.name.localeCompare(b.name)))
+  if (member && settable && (defaults[name] ?? null) === null && !OF_MACHINE.test(name) && !managedKey(`setParameter.${name}`))
+    seriesDefaults[name] = { ...seriesDefaults[name], [series]: value };
+writeFileSync(
+  TABLE,
+  `${JSON.stringify({ since, defaults, seriesDefaults }, null, 2).replace(/\{\n {6}/g, '{ ')}\n`,
+);
 execFileSync('npx', ['biome', 'format', '--write', TABLE]);

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Bytes, Millis } from '../base/units.ts';
 import type { AuthMode, TlsMode } from '../model/kinds/security.ts';
 import { type Client, type DirectClient, MOST_CLIENTS } from './clients.ts';
+import type { EffectiveSettings } from './effectiveSettings.ts';
 import { databaseFacts } from './facts.ts';
 import { type DatabaseCommand, memberCommand } from './goalConfig.ts';
 import { login } from './login.ts';
@@ -26,6 +27,8 @@ export const inspectRequest = object({
   /** With `status` or `details`, each adds the members' field of its name. */
   oplog: flag.exactOptional(),
   directClients: flag.exactOptional(),
+  /** With `connection`: reports every host, with its settings in effect. An older agent ignores it. */
+  settings: flag.exactOptional(),
 });
 export type InspectRequest = z.output<typeof inspectRequest>;
 
@@ -40,6 +43,7 @@ export const externalMemberFacts = object({
   /** Of a primary or secondary. */
   oplog: opaque<OplogFacts>().exactOptional(),
   directClients: list(opaque<DirectClient>(), MOST_CLIENTS).exactOptional(),
+  settings: opaque<EffectiveSettings>().exactOptional(),
 });
 export type ExternalMemberFacts = z.output<typeof externalMemberFacts>;
 
@@ -49,6 +53,8 @@ export interface SetDetails {
   readonly dataBytes: Bytes;
   /** For each mechanism that some user has no alternative to, one such user. */
   readonly requiredModes: readonly { readonly mode: AuthMode; readonly user: string }[];
+  /** Absent for older agents, and if they could not be read in time. */
+  readonly settings?: EffectiveSettings;
 }
 
 export interface OplogFacts {
@@ -66,7 +72,7 @@ export interface ExternalClient extends Client {
 
 type Supported = Extract<
   DatabaseCommand,
-  { readonly kind: 'reconfig' | 'stepDown' | 'reconcileUsers' | 'setDefaultConcerns' }
+  { readonly kind: 'reconfig' | 'stepDown' | 'reconcileUsers' | 'setDefaultConcerns' | 'returnPbm' }
 >;
 
 export const externalCommand = object({

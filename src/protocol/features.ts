@@ -48,6 +48,8 @@ export const FEATURES = [
   'shardedSnapshots',
   /** Runs members that authenticate to each other with certificates, and reports their `clusterAuthMode`. */
   'x509Members',
+  /** Sets aside the PBM configuration of an adopted replica set, and puts it back. */
+  'claimPbm',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -9,6 +9,7 @@ import { TLS_MODES } from '../model/kinds/security.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
 import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';
+import { existingPbmCommands } from './effectiveSettings.ts';
 import { expiryCommands, expiryGoal } from './expiry.ts';
 import { type ConfigMember, ownerMarker, type ReplSetConfig } from './facts.ts';
 import { type Login, login } from './login.ts';
@@ -142,6 +143,7 @@ const config: z.ZodType<ReplSetConfig> = object({
 const databaseCommands = {
   ...databaseSettingsCommands,
   ...dataCheckCommands,
+  ...existingPbmCommands,
   initiate: { config },
   createFirstUser: { user: managedUser },
   /** Logs in as `as` and makes users and roles equal to these; writes only what differs. */

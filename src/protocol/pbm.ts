@@ -196,6 +196,8 @@ const pbmInventory = object({
       storageEmptied: unchecked<boolean>(),
     }),
   ),
+  /** In an adopted replica set, the addresses of pbm-agents that Belay does not run. Absent if there are none. */
+  foreignAgents: list(text).exactOptional(),
   /** Holders of PBM's locks, except oplog slicing. `stale`: the heartbeat is over 30 s old, and the lock blocks nothing. */
   operations: list(object({ type: text, replicaSet: text, stale: flag })),
   /** Newest first, whatever their replica set names. */

@@ -6,6 +6,7 @@ import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.
 import { mayHaveHappened, refusal } from '../database/mongo.ts';
 import { checkRestore } from '../databaseSettings/check.ts';
 import { restoreClusterSettings, restoreConfigSettings } from '../databaseSettings/commands.ts';
+import { claimPbm, returnPbm } from '../pbm/existing.ts';
 import { rotateCertificates } from './certificates.ts';
 import { checkData } from './checkData.ts';
 import { type CommandContext, tryLogin } from './context.ts';
@@ -118,6 +119,10 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
       return reopenReplicaSet(context, command);
     case 'clearPbmConfig':
       return clearPbmConfig(context);
+    case 'claimPbm':
+      return claimPbm(context, command);
+    case 'returnPbm':
+      return returnPbm(context, command);
     case 'setFcv':
       return setFcv(context, command);
     case 'stepDown':

@@ -1,5 +1,5 @@
 /** Reads the record of a database's settings, which every backup stores, and compares restored data with it. */
-import { BSON, type Document, type MongoClient, Timestamp } from 'mongodb';
+import { BSON, type MongoClient, Timestamp } from 'mongodb';
 import { z } from 'zod';
 import {
   type ClusterDocuments,
@@ -7,20 +7,16 @@ import {
   readClusterDocuments,
 } from '../../backup/settings/cluster.ts';
 import { changedSince, contentDifferences, readContents } from '../../backup/settings/contents.ts';
-import { MIB, MINUTE } from '../../base/units.ts';
+import { ask, readOptions, recordedValue } from '../../backup/settings/options.ts';
 import { codeOf } from '../../driver/command.ts';
-import { isHarmlessOption } from '../../model/harmlessOptions.ts';
 import {
   databaseSettingsSchema,
   LISTED_NAMES,
   type ReplicaSetSettings,
-  VALUE_NOT_RECORDED,
 } from '../../model/kinds/databaseSettings.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
-import { flattenConfig, managedKey } from '../../model/managedKeys.ts';
-import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/runtimeSettings.ts';
+import { managedKey } from '../../model/managedKeys.ts';
 import { seriesOf } from '../../model/series.ts';
-import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/serverOptions.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { refusal } from '../database/mongo.ts';
@@ -56,43 +52,14 @@ export interface RecordSource {
 export const systemUserPrefixOf = (config: MemberGoalConfig | null): string =>
   config?.monitor.user.replace(/clusterMonitor$/, '') ?? '';
 
-const ask = (client: MongoClient, command: Document, db = 'admin'): Promise<Document> =>
-  client.db(db).command(command, { readPreference: 'primaryPreferred', timeoutMS: MINUTE });
-
 /** These follow from the host, from the member's memory or from a restore, or only affect the log and the profiler. */
 const NOT_RECORDED =
   /cacheSize|ShutdownTimeoutMillis|defaultStartupFCV|^systemLog\.|^operationProfiling\.|logLevel|logComponentVerbosity/i;
 
-/** Text may be a password, unless the option is known to be harmless. */
-const recordedValue = (name: string, value: unknown): string | number | boolean =>
-  typeof value === 'number' ||
-  typeof value === 'boolean' ||
-  (typeof value === 'string' && isHarmlessOption(name))
-    ? value
-    : VALUE_NOT_RECORDED;
-
-/** The values in effect, which commands may have changed since the server started. */
-async function readOptions(client: MongoClient): Promise<ReplicaSetSettings['options']> {
-  const options = new Map(flattenConfig((await ask(client, { getCmdLineOpts: 1 }))['parsed']));
-  for (const [name, value] of Object.entries(await ask(client, { getParameter: '*' }))) {
-    const option = optionOfParameter(name);
-    const fallback = RUNTIME_PARAMETERS.get(name) ?? null;
-    if (fallback === null ? options.has(option) : String(value) !== String(fallback))
-      options.set(option, value);
-    else if (fallback !== null) options.delete(option);
-  }
-  const stats = { aggregate: 'oplog.rs', pipeline: [{ $collStats: { storageStats: {} } }], cursor: {} };
-  const size = Number((await ask(client, stats, 'local'))['cursor'].firstBatch[0].storageStats.maxSize) / MIB;
-  // The default size is a share of the free disk space, and a size that was set is a whole number.
-  if (options.has(OPLOG_SIZE) || (Number.isInteger(size) && size !== MIN_OPLOG_RESIZE_MB))
-    options.set(OPLOG_SIZE, size);
-  const hours = (await ask(client, { serverStatus: 1 }))['oplogTruncation']?.oplogMinRetentionHours ?? 0;
-  options.set('storage.oplogMinRetentionHours', hours || undefined);
+async function recordedOptions(client: MongoClient): Promise<ReplicaSetSettings['options']> {
   return Object.fromEntries(
-    [...options]
-      .filter(
-        ([name, value]) => value !== undefined && managedKey(name) === undefined && !NOT_RECORDED.test(name),
-      )
+    [...(await readOptions(client)).options]
+      .filter(([name]) => managedKey(name) === undefined && !NOT_RECORDED.test(name))
       .map(([name, value]) => [name, recordedValue(name, value)]),
   );
 }
@@ -113,7 +80,7 @@ async function readReplicaSet(client: MongoClient): Promise<ReplicaSetSettings> 
         secondaryDelaySecs,
         tags,
       })),
-    options: await readOptions(client),
+    options: await recordedOptions(client),
   };
 }
 

@@ -1,5 +1,6 @@
 /** Inspects and changes a replica set over the network, for an adoption. */
 import type { Db, Document } from 'mongodb';
+import { readEffectiveSettings } from '../../backup/settings/effective.ts';
 import type { Clock } from '../../base/clock.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { readClients, readConnected } from '../../driver/clients.ts';
@@ -23,6 +24,7 @@ import { setDefaultConcerns } from '../commands/restore.ts';
 import { reconcileUsers } from '../commands/users.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
 import { probe } from '../database/peers.ts';
+import { returnPbm } from '../pbm/existing.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */
@@ -134,12 +136,24 @@ export class ExternalSets {
   ): Promise<readonly ExternalMemberFacts[]> {
     const inspectOne = async (host: string): Promise<readonly ExternalMemberFacts[]> => {
       const failure = await probe(host);
-      if (failure === null && request.depth === 'connection') return [];
-      if (failure === null) return [{ host, ...(await this.#inspectMember(request, host)) }];
+      if (failure === null && request.depth === 'connection' && !request.settings) return [];
+      if (failure === null)
+        return [await this.#withSettings(request, { host, ...(await this.#inspectMember(request, host)) })];
       const reason = failure.slice(failure.indexOf(': ') + 2);
       return [{ host, ...unreachable(reason, reason.includes('getaddrinfo') ? 'unresolved' : undefined) }];
     };
     return (await Promise.all(hosts.map(inspectOne))).flat();
+  }
+
+  /** A failure leaves them out, and does not make the member count as unreachable. */
+  async #withSettings(request: InspectRequest, facts: ExternalMemberFacts): Promise<ExternalMemberFacts> {
+    const { host, database, details } = facts;
+    const wanted = details !== undefined || request.settings === true;
+    if (!wanted || database.kind !== 'reachable') return facts;
+    const read = readEffectiveSettings(this.#clients.get(endpointOf(host, request.tls), request.login));
+    const settings = await bounded(this.#clock, read, MEMBER_TIMEOUT).catch(() => null);
+    if (settings === null) return facts;
+    return details === undefined ? { ...facts, settings } : { ...facts, details: { ...details, settings } };
   }
 
   async #inspectMember(request: InspectRequest, host: string): Promise<Report> {
@@ -175,6 +189,8 @@ function dispatch(connection: Connection, command: ExternalCommand['command']): 
       return reconcileUsers(connection, command);
     case 'setDefaultConcerns':
       return setDefaultConcerns(connection, command);
+    case 'returnPbm':
+      return returnPbm(connection, command);
   }
 }
 

@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { MongoClient } from 'mongodb';
+import { foreignPbmAgents } from '../../backup/existingPbm.ts';
 import { Redactor } from '../../backup/redact.ts';
 import { MarkerMissing, MarkerWatch } from '../../backup/storage/marker.ts';
 import { asBelayError } from '../../base/error.ts';
@@ -20,9 +21,11 @@ import {
   internalLogin,
   openClient,
 } from '../database/mongo.ts';
+import { systemUserPrefixOf } from '../databaseSettings/record.ts';
 import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
 import type { SnapshotMember } from './context.ts';
+import { ADOPTED_PBM_USER } from './existing.ts';
 import { PbmJournal } from './journal.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';
 import { PbmQueue } from './queue.ts';
@@ -32,6 +35,8 @@ import { type Role, SlicingWatch } from './slicingWatch.ts';
 const TICK: Millis = SECOND;
 const STARTING_TICK: Millis = 100;
 const INVENTORY_INTERVAL: Millis = 2 * SECOND;
+/** The search lists every connection of the primary. */
+const FOREIGN_AGENTS_INTERVAL: Millis = 15 * SECOND;
 const WATCH_TIMEOUT: Millis = 5 * SECOND;
 const AUTHENTICATION_FAILED = 18;
 
@@ -69,6 +74,7 @@ export class Sidecar {
   #rejected: Login | null = null;
   #inventory: PbmInventory | null = null;
   #inventoryDue: Millis = 0;
+  #foreign: { readonly found: readonly string[]; readonly due: Millis } = { found: [], due: 0 };
   #refreshing: Promise<void> = Promise.resolve();
   #ticking: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
@@ -289,7 +295,21 @@ export class Sidecar {
         error: this.#redactor.message(asBelayError(error).message),
       }),
     );
-    return this.#rangeCheck.apply(inventory);
+    const foreignAgents = await this.#foreignAgents();
+    return {
+      ...(await this.#rangeCheck.apply(inventory)),
+      ...(foreignAgents.length > 0 && { foreignAgents }),
+    };
+  }
+
+  /** The hosts of an adopted replica set's old members may start their pbm-agents again. */
+  async #foreignAgents(): Promise<readonly string[]> {
+    if (systemUserPrefixOf(this.#options.config()) === '') return [];
+    if (Date.now() >= this.#foreign.due) {
+      const found = await foreignPbmAgents(this.#client(), ADOPTED_PBM_USER).catch(() => this.#foreign.found);
+      this.#foreign = { found, due: Date.now() + FOREIGN_AGENTS_INTERVAL };
+    }
+    return this.#foreign.found;
   }
 
   get #reportsInventory(): boolean {

@@ -2,6 +2,7 @@
 
 import { belay } from '../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
+import type { PlanAnswer } from '../../protocol/responses.ts';
 import { confirm } from '../backup/confirm.ts';
 import { remove } from '../commands/delete.ts';
 import { type OperationOptions, requestOperation } from '../commands/operations.ts';
@@ -19,9 +20,11 @@ export async function finish(context: Context, name: string, options: Options): 
     // A refusal comes before the question.
     const body = { spec: { type: 'FinishAdoption', mongodbResourceRef: { name } } };
     const path = objectPath('operations', context.namespace);
-    if (!options.yes && !options.plan)
-      await context.client.request('POST', path, { body, query: { dryRun: 'validate' } });
-    if (!context.quiet) context.terminal.err(clientsText(adoption));
+    const plan = options.plan
+      ? null
+      : await context.client.request<PlanAnswer>('POST', path, { body, query: { dryRun: 'plan' } });
+    const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
+    if (!context.quiet) context.terminal.err([clientsText(adoption), ...warnings].join('\n'));
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;
     if (!options.yes && !options.plan) await confirm(context, consequence, 'add --yes to confirm');
   }

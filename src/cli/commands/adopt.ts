@@ -39,7 +39,8 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   const blockers = report.findings.filter(({ level }) => level === 'blocker').length;
   if (output === 'json') terminal.out(await asText(report, 'json'));
   else {
-    if (report.document !== null) terminal.out(await asText(report.document, 'yaml'));
+    // A pipe into belay apply must not start what a blocker has stopped.
+    if (report.document !== null && blockers === 0) terminal.out(await asText(report.document, 'yaml'));
     if (!context.quiet || blockers > 0)
       terminal.err(describe(report, blockers, namespace, options).join('\n'));
   }

@@ -80,6 +80,12 @@ export const adoptionStatusSchema = z.strictObject({
     .describe(
       'Until the first vote moves: clients that are connected to only one old member, and may not follow the replica set.',
     ),
+  differences: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'During AwaitingFinish, the settings in which the new members differ from the old primary. Absent if they were not compared.',
+    ),
 });
 
 export function adoptionProblems(spec: Loose): readonly Problem[] {

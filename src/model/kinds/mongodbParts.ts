@@ -157,6 +157,12 @@ export const backupSchema = z.strictObject({
     .describe(
       'Let a snapshot stall writes for at most this long, from 1s to 1m, when they need the member that it locks, for example while another is down. Needs data volumes with reflinks, such as XFS. If omitted, 10s with maintenance.interruption Allowed, and otherwise no stall.',
     ),
+  replacePbmConfig: z
+    .boolean()
+    .optional()
+    .describe(
+      'Let Belay replace the configuration of a PBM installation that an adopted replica set already has. Without it, Belay takes no backups of such a set.',
+    ),
 });
 export type BackupPolicy = DeepReadonly<z.output<typeof backupSchema>>;
 

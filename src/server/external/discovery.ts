@@ -1,11 +1,14 @@
 /** Discovers an external replica set, and stores the Secrets that its document refers to. The set is not changed. */
+import { X509Certificate } from 'node:crypto';
 import { hostPort } from '../../base/address.ts';
+import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { sharedHosts } from '../../channel/dedicatedHosts.ts';
+import type { StoredObject } from '../../engine/store.ts';
 import { parseKeyfile } from '../../model/keyfile.ts';
 import { isWatched, WATCH_KEYS } from '../../model/kinds/watch.ts';
-import { verifyChain } from '../../mongodb/effects/changes/tls/chain.ts';
+import { certificateBlocks, covers, verifyChain } from '../../mongodb/effects/changes/tls/chain.ts';
 import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import { secretNames } from '../../mongodb/plan/external/discovery/document.ts';
 import { discoveryReport } from '../../mongodb/plan/external/discovery/report.ts';
@@ -43,18 +46,20 @@ export async function discover(
   const certificate = await certificateOf(deps, request);
   const names = secretNames(name);
   const stored = await deps.secrets.get(namedSecret(namespace, names.certificate, 'tls.crt'));
+  const hosts = hostsOf(deps);
   const report = discoveryReport({
     name,
     namespace,
     watch,
-    servers: await surveyServers(access.value, key),
+    servers: await surveyServers(access.value, key, watch),
     expectedSet: access.value.replicaSet,
     hasKey: key !== null,
     hasCertificate: certificate !== null || stored !== null,
-    hosts: hostsOf(deps),
+    uncertified: uncertified(certificate?.['tls.crt'] ?? stored, hosts),
+    hosts,
     ownerOf: ownersOf(deps, namespace, name),
   });
-  const findings = [...(await nameBlockers(deps, namespace, name, report)), ...report.findings];
+  const findings = [...(await nameBlockers(deps, namespace, request, report)), ...report.findings];
   if (!request.saveSecrets || findings.some(({ level }) => level === 'blocker'))
     return { ...report, findings, secrets: [] };
   const secrets: Readonly<Record<string, Values>> = {
@@ -97,6 +102,16 @@ async function certificateOf(
   return { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': ca };
 }
 
+/** A stored Secret may hold anything, which the plan then reports. */
+function uncertified(pem: Secret<string> | null, hosts: DiscoveryInput['hosts']): readonly string[] {
+  try {
+    const leaf = new X509Certificate(certificateBlocks(pem?.reveal() ?? '')[0] ?? '');
+    return [...new Set(hosts.map(({ address }) => address))].filter((address) => !covers(leaf, address));
+  } catch {
+    return [];
+  }
+}
+
 const hostsOf = ({ agents, informer }: ApiDeps): DiscoveryInput['hosts'] =>
   sharedHosts(agents).flatMap(({ connected, facts: { name, address, diskFreeBytes } }) => {
     const host = informer.get({ kind: 'Host', namespace: 'default', name });
@@ -115,15 +130,31 @@ function ownersOf({ informer }: ApiDeps, namespace: string, name: string): Disco
   return (host) => owners.get(host);
 }
 
-/** Another database must not lose its name or its Secrets. */
+const stageOf = ({ spec, status }: StoredObject<'MongoDB'>): string | undefined =>
+  spec.type === 'ReplicaSet' && spec.adoption
+    ? (knownStatus(status)?.adoption?.stage ?? 'Checking')
+    : undefined;
+
+/** Another database must not lose its name or its Secrets. An adoption that has changed nothing may get corrected ones. */
 async function nameBlockers(
   { store }: ApiDeps,
   namespace: string,
-  name: string,
+  { name, watch }: DiscoveryRequest,
   { replicaSet }: Pick<DiscoveryReport, 'replicaSet'>,
 ): Promise<readonly Finding[]> {
   const existing = await store.get({ kind: 'MongoDB', namespace, name });
-  const setName = (existing?.spec.type === 'ReplicaSet' ? existing.spec.replicaSetName : undefined) ?? name;
-  if (existing === null || (isWatched(existing) && setName === (replicaSet?.name ?? setName))) return [];
-  return [blocker('NameTaken', `the database ${namespace}/${name} already exists`, 'choose another name')];
+  if (existing === null) return [];
+  const { replicaSetName = name, adoption } = existing.spec.type === 'ReplicaSet' ? existing.spec : {};
+  const sameName = replicaSetName === (replicaSet?.name ?? replicaSetName);
+  const sameSet =
+    sameName && replicaSet?.members.some(({ host }) => adoption?.seeds.includes(host)) !== false;
+  const stage = sameSet ? stageOf(existing) : undefined;
+  if ((isWatched(existing) && sameName) || (stage === 'Checking' && !watch)) return [];
+  const message = `the database ${namespace}/${name} already exists`;
+  if (stage === undefined) return [blocker('NameTaken', message, 'choose another name')];
+  const fix =
+    stage === 'Aborted'
+      ? `delete it with ${belay(namespace, 'delete', 'mongodb', name)}`
+      : `see ${belay(namespace, 'describe', 'mongodb', name)}; to correct its key or certificate, apply that Secret`;
+  return [blocker('NameTaken', `${message}, and its adoption is at the stage ${stage}`, fix)];
 }

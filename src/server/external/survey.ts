@@ -1,5 +1,6 @@
 /** Reads what discovery needs from an external deployment. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
+import { readEffectiveSettings } from '../../backup/settings/effective.ts';
 import type { Secret } from '../../base/secret.ts';
 import { plainConfig, readHello, readStatus } from '../../driver/replies.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
@@ -32,9 +33,12 @@ const MAX_USERS = 1000;
 export async function surveyServers(
   access: Access,
   key: Secret<string> | null,
+  watch: boolean,
 ): Promise<readonly SurveyedServer[]> {
   const surveyAll = (hosts: readonly string[]): Promise<SurveyedServer[]> =>
-    Promise.all([...new Set(hosts)].slice(0, MAX_MEMBERS).map((host) => surveyServer(access, host, key)));
+    Promise.all(
+      [...new Set(hosts)].slice(0, MAX_MEMBERS).map((host) => surveyServer(access, host, key, watch)),
+    );
   const seeds = await surveyAll(access.seeds);
   const members = referenceOf(seeds)?.config.members.map(({ host }) => host) ?? [];
   return [...seeds, ...(await surveyAll(members.filter((host) => !access.seeds.includes(host))))];
@@ -44,6 +48,7 @@ async function surveyServer(
   access: Access,
   host: string,
   key: Secret<string> | null,
+  watch: boolean,
 ): Promise<SurveyedServer> {
   const using = async <T>(
     login: Credentials | null,
@@ -67,7 +72,7 @@ async function surveyServer(
     let rejected: unknown;
     for (const login of [...logins, null]) {
       try {
-        const details = await using(login, readDetails);
+        const details = await using(login, (client) => readDetails(client, watch));
         return {
           ...server,
           details,
@@ -92,12 +97,11 @@ function kindOf(hello: Document): SurveyedServer['kind'] {
   return state === 'ARBITER' ? 'arbiter' : 'member';
 }
 
-async function readDetails(client: MongoClient): Promise<MemberDetails> {
+async function readDetails(client: MongoClient, watch: boolean): Promise<MemberDetails> {
   const ask = (command: Document): Promise<Document> => adminCommand(client, command);
   // A member in initial sync refuses some commands, and a shard's secondary others.
   const optional = (reply: Promise<Document>): Promise<Document> => reply.catch(() => ({}));
   const build = await ask({ buildInfo: 1 });
-  const oplog = await optional(client.db('local').command({ collStats: 'oplog.rs' }));
   return {
     config: plainConfig(await ask({ replSetGetConfig: 1 })),
     peers: readStatus(await ask({ replSetGetStatus: 1 })).peers,
@@ -108,7 +112,7 @@ async function readDetails(client: MongoClient): Promise<MemberDetails> {
     hasWriteConcern:
       (await optional(ask({ getDefaultRWConcern: 1 })))['defaultWriteConcernSource'] === 'global',
     dataBytes: dataBytes(await optional(ask({ listDatabases: 1 }))),
-    oplogBytes: oplog['maxSize'] === undefined ? null : Number(oplog['maxSize']),
+    settings: watch ? null : await readEffectiveSettings(client).catch(() => null),
     users: await readUsers(client).catch(() => []),
   };
 }

@@ -19,6 +19,7 @@ import { asAdoptionWarning } from '../admission/adoption.ts';
 import type { Applied } from '../admission/objects.ts';
 import { type AdmittedOperation, sceneOf } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
+import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
 import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
 import { planRestore } from './restore.ts';
@@ -106,7 +107,7 @@ export async function planOperation(
     about: `${operation.spec.type} of ${cluster.metadata.namespace}/${cluster.metadata.name}`,
     generation: { from: null, to: 1 },
     changes: [],
-    warnings: [],
+    warnings: adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
     // The cluster's current blocks do not belong to an operation that has not started.
     ...(await annotatePlan(deps, cluster, state, {
       ...seen,
@@ -134,7 +135,12 @@ async function previewOf(
     ...clientWarnings({ observed, desired, state }),
     ...finishWarnings({ ...preview, desired, now, all: views(preview.state, preview.observed) }),
   ].map(asAdoptionWarning);
-  return { ...(await annotatePlan(deps, { ...object, metadata }, state, preview)), warnings };
+  const refusals = await certificateRefusals(deps, { observed, desired, state }, preview);
+  const checked = refusals.length === 0 ? preview : { ...preview, refusals, converges: false };
+  return {
+    ...(await annotatePlan(deps, { ...object, metadata }, state, checked)),
+    warnings: [...adoptionPlanWarnings({ observed, desired, state }), ...warnings],
+  };
 }
 
 /** Adds duration estimates and blocking maintenance tasks. */

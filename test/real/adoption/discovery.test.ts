@@ -1,16 +1,18 @@
 /** Deployments that cannot be adopted as they are. In namespaces, so that a failing name lookup stays on this machine. */
 import { spawn } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { makeCertificate, type TestCertificate } from '../../support/certificates.ts';
 import { freePort } from '../../support/engine/freePort.ts';
-import { adopt, blockersOf } from '../../support/external/adopt.ts';
+import { adopt, blockersOf, type Run } from '../../support/external/adopt.ts';
 import { ExternalSet, type ExternalSetOptions, MONITOR } from '../../support/external/replicaSet.ts';
 import { crashControlPlane, killChild } from '../../support/hosts.ts';
 import { MONGODB_6, MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
 import { lineOf, Stack } from '../../support/stack.ts';
+import { secretOf } from '../../support/suppliedCertificates.ts';
 
 isolated('discovery explains what blocks an adoption', import.meta.filename, () => {
   let stack: Stack;
@@ -62,6 +64,53 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
   test('config servers', async () => {
     const set = await start({ args: ['--configsvr'] });
     expect(await blockers(set.uri(MONITOR), '--watch')).toEqual(['Sharded']);
+  });
+
+  test('two sets of one name, and a delayed member that lacks the new user', async () => {
+    const [set, namesake] = await Promise.all([
+      start({ members: [{}, { config: { hidden: true, priority: 0, votes: 0 } }] }),
+      start({}),
+    ]);
+    const both = set.uri(MONITOR).replace(set.member(1).host, namesake.member(0).host);
+    const mixed = await adopt(stack, both, 'delayed', '--watch');
+    expect([blockersOf(mixed), mixed.out]).toEqual([['WrongReplicaSet'], '']);
+
+    await set.reconfigure(({ members: [first, second], ...config }) => ({
+      ...config,
+      members: [first, { ...second, secondaryDelaySecs: 3600 }],
+    }));
+    const watcher = { ...MONITOR, user: 'watcher' };
+    await set.command({ createUser: watcher.user, pwd: watcher.pwd, roles: watcher.roles });
+    const { code, out, err } = await adopt(stack, set.uri(watcher), 'delayed', '--watch');
+    expect([code, err]).toEqual([0, expect.stringContaining('warning LoginDelayed')]);
+    const applied = await stack.belay(['apply', '-f', '-', '--wait', '--timeout', '30s'], out);
+    expect(applied.code, applied.out + applied.err).toBe(0);
+    await stack.run('delete', 'mongodb', 'delayed');
+  });
+
+  test("a certificate without the host's name is refused before the apply, and can be corrected after it", async () => {
+    const set = await start({ tlsMode: 'requireTLS' });
+    const file = path.join(set.dir, 'new.pem');
+    const discover = async (name: string): Promise<Run & TestCertificate> => {
+      const certificate = await makeCertificate('new', { issuer: set.ca!, names: [name] });
+      writeFileSync(file, certificate.key + certificate.cert);
+      const files = ['--keyfile', set.keyFile, '--certificate', file];
+      return { ...certificate, ...(await adopt(stack, set.uri(null), 'secure', ...files)) };
+    };
+    const wrong = await discover('elsewhere');
+    expect(blockersOf(wrong)).toEqual(['CertificateNames']);
+    const { out: document } = await discover('localhost');
+    const values = { 'tls.crt': wrong.cert, 'tls.key': wrong.key, 'ca.crt': set.ca?.cert };
+    await stack.apply(secretOf('adopted-secure-cert', values));
+    const plan = await stack.belay(['plan', '-f', '-'], document);
+    expect([plan.code, plan.out]).toEqual([4, expect.stringContaining('alternative name localhost')]);
+
+    await stack.apply(parse(document));
+    const status = async (): Promise<string> => JSON.stringify(await stack.status('secure'));
+    await expect.poll(status, { timeout: stack.patience }).toContain('alternative name localhost');
+    expect(blockersOf(await discover('localhost'))).toEqual([]);
+    await expect.poll(status, { timeout: stack.patience }).toMatch(/"stage":"(Moving|AwaitingFinish)"/);
+    await stack.run('adopt', 'abort', 'secure');
   });
 
   test('6.0 with a hidden, delayed member, which then dies', async () => {

@@ -137,7 +137,7 @@ test('the keyfile alone yields a document that can replace the watched one', asy
   for (const text of [
     'ArbiterRetired',
     'WriteConcernImplicit',
-    'oplogFetcherUsesExhaust is not carried over',
+    'oplogFetcherUsesExhaust: false is not carried over',
   ])
     expect(err).toContain(text);
   expect(out + err).not.toContain(set.key.slice(0, 40));

@@ -3,8 +3,18 @@
 /**
  * How the data came back, and where: `logical` or `snapshot` into the `same` database or a `clone`, or by an `undo`.
  * A clone is `derived` if Belay wrote its spec. A member that missed the restore joins by `initialSync`.
+ * After an `adoption` the members are Belay's, and after its `abort` the old ones again.
  */
-export type RestoreKind = 'logical' | 'snapshot' | 'same' | 'clone' | 'derived' | 'undo' | 'initialSync';
+export type RestoreKind =
+  | 'logical'
+  | 'snapshot'
+  | 'same'
+  | 'clone'
+  | 'derived'
+  | 'undo'
+  | 'initialSync'
+  | 'adoption'
+  | 'abort';
 
 interface Allowed {
   readonly reason: string;
@@ -154,5 +164,24 @@ export const ALLOWED: readonly Allowed[] = [
     reason: "the cache follows from a new database's own memory, and the profiler only affects its log",
     keys: /^\w+-\d+ (option (storage\.wiredTiger\.engineConfig\.cacheSizeGB|operationProfiling\.\w+)|profiler slowms)$/,
     after: ['derived'],
+  },
+  {
+    reason: "Belay's own users and roles, whose creation is a step of the plan",
+    keys: /^rs admin\.system\.(users|roles) document admin\.belay-/,
+    after: ['adoption'],
+    when: (expected) => expected === undefined,
+  },
+  {
+    reason:
+      "new members have their own ids, ports, files and supervision; the replica set's name is compared",
+    keys: /^rs-\d+ (replSetConfig _id|option (config|net\.(port|bindIp|unixDomainSocket\.enabled)|processManagement\.fork|replication\.replSet(Name)?|security\.keyFile|storage\.dbPath|systemLog\.(path|logRotate))|parameter diagnosticDataCollectionDirectoryPath)$/,
+    after: ['adoption'],
+  },
+  {
+    reason:
+      'Belay writes out the options that a keyfile without TLS implies; the parameters in effect are compared',
+    keys: /^rs-\d+ option (net\.tls\.mode|security\.(authorization|clusterAuthMode)|setParameter\.authenticationMechanisms)$/,
+    after: ['adoption'],
+    when: (expected) => expected === undefined,
   },
 ];

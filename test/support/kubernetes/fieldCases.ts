@@ -58,6 +58,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.compression$/, 'zstd'],
   [/^backup\.pitr$/, { enabled: true }],
   [/^backup\.drill$/, { cron: '0 4 * * 0' }],
+  [/^backup\.replacePbmConfig$/, true],
   [/tls\.mode$/, 'preferTLS'],
   [/certsSecretPrefix$/, 'prod'],
   [/tls\.ca$/, 'issuer'],

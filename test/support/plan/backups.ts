@@ -56,6 +56,9 @@ export class BackupFixture {
   /** What every member reports about its volume. */
   volume: VolumeFacts | null = null;
   waitingTask: string | null = null;
+  features = FEATURES;
+  /** False: no member has had a goal for PBM. */
+  runsPbm = true;
   inventory: PbmInventory = {
     storage: '/main',
     profiles: [],
@@ -116,9 +119,9 @@ export class BackupFixture {
         ...member,
         facts: member.facts && {
           ...member.facts,
-          features: FEATURES,
+          features: this.features,
           ...(this.volume && { volume: this.volume }),
-          ...(!member.name.includes('-mongos-') && { pbm }),
+          ...(this.runsPbm && !member.name.includes('-mongos-') && { pbm }),
         },
       };
     });

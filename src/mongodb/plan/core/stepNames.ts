@@ -4,6 +4,7 @@
 const NAMES: ReadonlyMap<string, string> = new Map(
   Object.entries({
     adoptBackup: 'register backup',
+    claimPbm: 'take over PBM',
     deleteRuntime: 'remove process',
     ensureCredentials: 'generate credentials',
     forget: 'finish deletion',
@@ -19,6 +20,7 @@ const NAMES: ReadonlyMap<string, string> = new Map(
     reconfig: 'reconfigure',
     reload: 'restart',
     resetData: 'resync',
+    returnPbm: 'give back PBM',
     rotateUsers: 'rotate passwords',
     setSuspend: 'suspend or resume',
     stageLogins: 'generate passwords',

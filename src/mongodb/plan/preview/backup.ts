@@ -4,6 +4,7 @@ import { views } from '../core/interpret.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import type { Desired } from '../core/types.ts';
+import { claimSteps, mayUsePbm, withPbmClaim } from '../protection/backup/existingPbm.ts';
 import { goalSteps } from '../protection/backup/goals.ts';
 import { BASE_ATTEMPTS, needsBase } from '../protection/backup/schedules.ts';
 import { plannedStall, prefersSnapshots } from '../protection/backup/snapshots.ts';
@@ -16,8 +17,11 @@ export function withBackupPreview(preview: DetailedPreview, desired: Desired, no
   const { observed, state, steps, converges } = preview;
   if (!converges || observed.backup === undefined || desired.suspend || desired.deleting !== null)
     return preview;
-  const input = { observed, desired, state, now, all: views(state, observed) };
-  const added = [...agentSteps(input), ...policySteps(input)].map(
+  const before = { observed, desired, state, now, all: views(state, observed) };
+  const claim = claimDrafts(before);
+  if (claim.length === 0 && desired.backup !== undefined && !mayUsePbm(before)) return preview;
+  const input = claim.length === 0 ? before : { ...before, state: withPbmClaim(state, 'held') };
+  const added = [...claim, ...agentSteps(input), ...policySteps(input)].map(
     (draft, i): PreviewStep => ({
       ...draft,
       number: steps.length + i + 1,
@@ -30,6 +34,15 @@ export function withBackupPreview(preview: DetailedPreview, desired: Desired, no
   );
   return { ...preview, steps: [...steps, ...added] };
 }
+
+const claimDrafts = (input: PlannerInput): readonly Draft[] =>
+  claimSteps(input).map(({ via, replace }) => ({
+    verb: 'claimPbm',
+    targets: [via],
+    detail: replace
+      ? "once you have stopped your pbm-agents, set aside PBM's configuration and its list of backups"
+      : 'check that the replica set has no PBM installation',
+  }));
 
 function agentSteps(input: PlannerInput): readonly Draft[] {
   const goals = goalSteps(input);

@@ -10,6 +10,7 @@ import type { PlannerInput } from '../core/planner.ts';
 import { groupsOf, isReplacement } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 import { adoptionWarnings } from '../external/adoption/status.ts';
+import { comparisonWarnings } from '../external/discovery/comparison.ts';
 import { foreignVolume, removeByHand } from '../lifecycle/provisioning/ownership.ts';
 import { pbmVersionWarnings } from '../protection/backup/pbmVersions.ts';
 import { keptDataWarnings } from '../protection/restore/keptRecovery.ts';
@@ -31,6 +32,7 @@ export function statusWarnings(input: PlannerInput): readonly StatusWarning[] {
     ...unappliedFields(desired, state, all),
     ...clusterAuthWarnings(input),
     ...adoptionWarnings(input),
+    ...comparisonWarnings(input),
     ...placementWarnings(input),
     ...driftWarnings(state, all),
     ...overcommitWarnings(all, observed),

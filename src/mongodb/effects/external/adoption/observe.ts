@@ -49,10 +49,17 @@ export async function observeAdoption(
   if (!access.ok)
     return { adoption: { via: null, members: [], failure: { cause: 'secret', message: access.error } } };
   const { adoption } = state;
-  if (complete || desired.deleting !== null) return { adoption: await inspect(deps, cluster, access.value) };
+  const compared = async (others: Promise<ObservedAdoption>): Promise<ObservedAdoption> => {
+    const [found, settings] = await Promise.all([others, readSettings(deps, cluster, access.value)]);
+    return { ...found, ...settings };
+  };
+  if (complete || desired.deleting !== null)
+    return { adoption: await compared(inspect(deps, cluster, access.value)) };
   if (isAdoptionAt(state, 'AwaitingFinish'))
     return {
-      adoption: await recent(deps, adoption, CLIENTS_KEPT, () => listClients(deps, cluster, access.value)),
+      adoption: await recent(deps, adoption, CLIENTS_KEPT, () =>
+        compared(listClients(deps, cluster, access.value)),
+      ),
     };
   const kept = awaitsInitialSync(cluster, observations.get(adoption)?.found) ? INSPECTION_KEPT : 0;
   return { adoption: await recent(deps, adoption, kept, () => inspect(deps, cluster, access.value)) };
@@ -173,4 +180,23 @@ async function listClients(deps: Deps, cluster: Cluster, access: ExternalAccess)
   const seeds = via === null ? [] : await ask(deps, via, request).catch(() => []);
   const lists = seeds.flatMap(({ clients }) => (clients === undefined ? [] : [clients]));
   return { via, members: [], ...(lists.length > 0 && { clients: lists.flat() }) };
+}
+
+/** Of the managed members, for the comparison with the record. */
+async function readSettings(
+  deps: Deps,
+  cluster: Cluster,
+  access: ExternalAccess,
+): Promise<Pick<ObservedAdoption, 'settings'>> {
+  const { state } = cluster;
+  if (state.adoption?.record === undefined || !isAdoptionAt(state, 'AwaitingFinish')) return {};
+  const [via] = inspectingHosts(deps, cluster);
+  const hosts = state.members.flatMap((member) => memberHost(member) ?? []);
+  const request = { ...access, hosts, depth: 'connection', settings: true } as const;
+  const found = via === undefined ? [] : await ask(deps, via, request).catch(() => []);
+  const entries = state.members.flatMap((member) => {
+    const settings = found.find(({ host }) => host === memberHost(member))?.settings;
+    return settings === undefined ? [] : [[member.name, settings] as const];
+  });
+  return { settings: Object.fromEntries(entries) };
 }

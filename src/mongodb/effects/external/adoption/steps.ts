@@ -2,8 +2,11 @@
 import { BelayError } from '../../../../base/error.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import { mapAt } from '../../../../model/paths.ts';
 import type { ExternalCommand } from '../../../../protocol/external.ts';
+import { isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
 import { ADOPTED_PREFIX } from '../../../plan/core/activity/adoption.ts';
+import { sharedSetOf } from '../../../plan/external/adoption/sharedSet.ts';
 import { STEP_DOWN_PERIOD } from '../../../plan/external/adoption/takeover.ts';
 import type { AdoptionStep } from '../../../plan/external/adoption/types.ts';
 import type { Login } from '../../../plan/index.ts';
@@ -30,15 +33,19 @@ export const ADOPTION_EFFECTS: EffectTable<AdoptionStep> = {
       as,
       roles: [],
       users: [],
-      drop: SYSTEM_USERNAMES.map((user) => ({ user: ADOPTED_PREFIX + user, db: 'admin' })),
+      drop: [
+        ...SYSTEM_USERNAMES.map((user) => ADOPTED_PREFIX + user),
+        ...work.state.users.filter(isDataAccessUser).map(({ username }) => username),
+      ].map((user) => ({ user, db: 'admin' })),
       dropRoles: SYSTEM_ROLES.map(({ role, db }) => ({ role, db })),
     })),
-  setWriteConcern: (work, step) =>
-    send(work, step, (as) => ({
-      kind: 'setDefaultConcerns',
-      as,
-      concerns: { defaultWriteConcern: { w: step.w } },
-    })),
+  returnPbm: (work, step) => send(work, step, (as) => ({ kind: 'returnPbm', as, owner: work.state.uid })),
+  setWriteConcern: (work, step) => {
+    const { replication } = sharedSetOf({ ...work, observed: work.reading })?.database ?? {};
+    // The command replaces wtimeout and j too.
+    const defaultWriteConcern = { ...mapAt(replication?.defaultConcerns, 'defaultWriteConcern'), w: step.w };
+    return send(work, step, (as) => ({ kind: 'setDefaultConcerns', as, concerns: { defaultWriteConcern } }));
+  },
   changeMembers: (work, step) =>
     send(work, step, (as) => ({ kind: 'reconfig', as, config: step.config, maxTimeMillis: SERVER_WAIT })),
   movePrimary: (work, step) =>

@@ -17,6 +17,8 @@ import { storageHosts } from './storageHosts.ts';
 import { succeeded, usableOn } from './storages.ts';
 
 export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
+  claimPbm: (work, { via, replace }) =>
+    command(work, via, { kind: 'claimPbm', owner: work.state.uid, replace }),
   pbmGoal: async (work, step) =>
     command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
   pbmJob: async (work, { via, requestId, task }) =>

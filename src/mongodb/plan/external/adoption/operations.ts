@@ -8,6 +8,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { finishRefusal, finishWait } from './finish.ts';
+import { abortNotes } from './abort.ts';
 import { sharedSetOf } from './sharedSet.ts';
 import { abortObstacle, START_ORIGINALS } from './takeover.ts';
 import { withStage } from './update.ts';
@@ -67,10 +68,14 @@ export const ABORT_ADOPTION: OperationRule = {
   begin: begin((state) =>
     withStage(state, isAdoptionAt(state, 'Checking', 'Aborted') ? 'Aborted' : 'Aborting'),
   ),
-  progress: ({ state, desired }) => {
+  progress: (input) => {
+    const { state, desired } = input;
     if (isAdoptionAt(state, 'Aborting')) return RUNNING;
     return isAdoptionAt(state, 'Aborted')
-      ? ended('Succeeded', `${replicaSetName(desired)} has its original members`)
+      ? ended(
+          'Succeeded',
+          [`${replicaSetName(desired)} has its original members`, ...abortNotes(input)].join('; '),
+        )
       : ended('Cancelled', 'the adoption was resumed');
   },
   cancel: ({ state }) => (isAdoptionAt(state, 'Aborting') ? withStage(state, 'Moving') : state),

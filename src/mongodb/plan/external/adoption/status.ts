@@ -17,6 +17,7 @@ import { directClientsText, FOLLOW_THE_SET } from '../discovery/clients.ts';
 import { lastingFinishObstacle } from './finish.ts';
 import { WINDOW_FIELD } from './oplogWindow.ts';
 import { hasManagedVoter, type SharedSet, sharedSetOf } from './sharedSet.ts';
+import { settingsDifferences } from '../discovery/comparison.ts';
 
 /** The external members in `config`, or the original ones if it is unknown. */
 export function externalHosts(state: State, config: ReplSetConfig | null): readonly string[] {
@@ -30,6 +31,7 @@ export function adoptionStatus(cluster: Cluster): Pick<MongoDBStatus, 'adoption'
   const { adoption } = state;
   if (adoption === undefined) return {};
   const clients = adoption.stage === 'AwaitingFinish' ? observed.adoption?.clients : undefined;
+  const differences = settingsDifferences(cluster);
   const config = sharedSetOf(cluster)?.config ?? configOf(views(state, observed));
   const externalMembers = adoption.stage === 'Finished' ? [] : externalHosts(state, config);
   const directClients = directClientsOf(beforeFirstVote(cluster));
@@ -39,6 +41,7 @@ export function adoptionStatus(cluster: Cluster): Pick<MongoDBStatus, 'adoption'
       externalMembers,
       ...(clients && { clients }),
       ...(directClients.length > 0 && { directClients }),
+      ...(differences && { differences }),
     },
   };
 }

@@ -1,5 +1,6 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
+import { isDataAccessUser } from '../../changes/users/dataAccess.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { type GuardInput, type Refusal, refuse } from '../../core/guard.ts';
@@ -57,11 +58,29 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
   dropSystemUsers: {
     ...COMMON,
     onIntent: (state) => withAdoption(state, { users: 'unknown' }),
-    onSuccess: (state) => withAdoption(state, { users: 'absent' }),
+    onSuccess: (state) =>
+      withAdoption(
+        { ...state, users: state.users.filter((user) => !isDataAccessUser(user)) },
+        { users: 'absent' },
+      ),
+  },
+  returnPbm: {
+    ...COMMON,
+    onIntent: (state) => withAdoption(state, { pbm: 'sent' }),
+    onSuccess: (state) => withAdoption(state, { pbm: 'returned' }),
   },
   setWriteConcern: {
     ...COMMON,
-    onIntent: (state, step) => withChangeSent(state, step, {}),
+    onIntent: (state, step) => {
+      const known = state.adoption?.writeConcern;
+      // Putting the original back is not a change to undo.
+      const returns = isAdoptionAt(state, 'Aborting') && known?.set !== undefined;
+      return withChangeSent(
+        state,
+        step,
+        known && !returns ? { writeConcern: { ...known, set: step.w } } : {},
+      );
+    },
     predict: (model, { w }) =>
       predictSet(model, {
         replication: { ...sharedSetOf(model)?.database.replication, defaultWriteConcern: w },

@@ -12,6 +12,7 @@ import { pendingOf } from '../../core/state.ts';
 import { configRow, isBeingReplaced, memberHost, wantedMember } from '../../core/topology.ts';
 import { closedWindow } from '../../core/windows.ts';
 import { type Reconfiguration, removal, votersOf } from '../../lifecycle/membership/reconfiguration.ts';
+import { formerWriteConcern } from './abort.ts';
 import {
   ABORT,
   conflict,
@@ -221,10 +222,18 @@ function giveBack(input: PlannerInput, set: SharedSet): Next {
   }
   if (set.state.adoption?.users !== 'absent')
     return run(input, set, { kind: 'dropSystemUsers' }, "drop Belay's system users and roles");
+  // Without their user, Belay's pbm-agents can no longer write to PBM's collections.
+  if (set.state.adoption.pbm === 'sent' || set.state.adoption.pbm === 'held')
+    return run(input, set, { kind: 'returnPbm' }, "put back PBM's configuration and its list of backups");
+  const w = formerWriteConcern(set);
+  if (w !== null)
+    return run(input, set, { kind: 'setWriteConcern', w }, `set the default write concern back to w: ${w}`);
   // MongoDB accepts this only after the last change of votes is committed.
-  return outgoing.length === 0
-    ? 'done'
-    : reconfigure(input, set, removal(set, outgoing, `remove ${names(set, outgoing)}`));
+  if (outgoing.length === 0) return 'done';
+  const { members, text } = removal(set, outgoing, `remove ${names(set, outgoing)}`);
+  // Scripts address members by their index.
+  const index = ({ host }: ConfigMember): number => incoming.findIndex((row) => row.host === host);
+  return reconfigure(input, set, { members: members.toSorted((a, b) => index(a) - index(b)), text });
 }
 
 const canReturn = (set: SharedSet, { host }: ConfigMember): boolean =>

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../../base/units.ts';
 import type { AdoptionStage } from '../../../../model/kinds/adoption.ts';
+import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import type { ExternalClient, ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 
@@ -14,6 +15,16 @@ export interface AdoptionState {
   /** Fingerprints of the configurations sent since. */
   readonly sent: readonly number[];
   readonly dataBytes?: Bytes;
+  /** Of the primary, before the first change. Absent if an earlier release or an older agent inspected it. */
+  readonly record?: EffectiveSettings;
+  /** The `w` of the default write concern before the first change, and the last one that Belay has sent. */
+  readonly writeConcern?: {
+    readonly original: string | number;
+    readonly implicit: boolean;
+    readonly set?: string | number;
+  };
+  /** Belay's claim on PBM's collections. `sent`: it may have taken effect. */
+  readonly pbm?: 'sent' | 'held' | 'returned';
 }
 
 /** The members of a replica set under adoption, external and managed, as one agent sees them. */
@@ -27,13 +38,16 @@ export interface ObservedAdoption {
   readonly unreachable?: Readonly<Record<string, readonly ExternalMemberFacts[]>>;
   /** Of the seed. */
   readonly clients?: readonly ExternalClient[];
+  /** During AwaitingFinish, by the name of each managed member that could be read. */
+  readonly settings?: Readonly<Record<string, EffectiveSettings>>;
 }
 
 /** Commands on the primary, which need not be a managed member. `primary` is its `host:port`. */
 export type AdoptionStep = { readonly replicaSet: string; readonly primary: string } & (
   | { readonly kind: 'addSystemUsers' }
   | { readonly kind: 'dropSystemUsers' }
-  | { readonly kind: 'setWriteConcern'; readonly w: 1 | 'majority' }
+  | { readonly kind: 'setWriteConcern'; readonly w: string | number }
+  | { readonly kind: 'returnPbm' }
   | { readonly kind: 'changeMembers'; readonly config: ReplSetConfig; readonly copies?: Bytes }
   | { readonly kind: 'movePrimary' }
 );

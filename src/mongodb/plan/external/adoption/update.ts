@@ -10,6 +10,7 @@ import { memberHost } from '../../core/topology.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { settingsOf } from '../../lifecycle/membership/reconfiguration.ts';
 import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
+import { implicitWriteConcern } from './moves.ts';
 import {
   externalRows,
   fingerprintOf,
@@ -55,7 +56,13 @@ function tracked(set: SharedSet, adoption: AdoptionState): AdoptionState {
   if (stage === 'Checking') {
     const details = set.observed.adoption?.members.find(({ host }) => host === set.primary)?.details;
     const size = details && { dataBytes: details.dataBytes };
-    return { ...adoption, ...size, original: externalRows(set), known: current };
+    const record = details?.settings && { record: details.settings };
+    const explicit = set.database.replication?.defaultWriteConcern;
+    const writeConcern = {
+      original: explicit ?? implicitWriteConcern(members),
+      implicit: explicit === undefined,
+    };
+    return { ...adoption, ...size, ...record, writeConcern, original: externalRows(set), known: current };
   }
   if (known === undefined)
     return { ...adoption, original: withForeignChanges(set, adoption), known: current };

@@ -1,12 +1,13 @@
 /** What prevents watching or taking over an external deployment, each with its fix. */
 import { splitHostPort } from '../../../../base/address.ts';
-import { formatBytes } from '../../../../base/units.ts';
+import { equalValues } from '../../../../base/equal.ts';
+import { formatBytes, formatDuration, SECOND } from '../../../../base/units.ts';
 import { resolveVersion } from '../../../../model/catalog.ts';
 import { textAt } from '../../../../model/paths.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../../model/series.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import { majority } from '../../core/availability/check.ts';
-import { secretNames, tlsModeOf } from './document.ts';
+import { certifiedHosts, memberCount, secretNames, tlsModeOf } from './document.ts';
 import {
   blocker,
   type ConnectionFailure,
@@ -55,6 +56,7 @@ export function connectionFindings(input: DiscoveryInput, survey: Survey | null)
         'correct its hosts or its replicaSet option',
       ),
     );
+  else if (survey !== null) findings.push(...namesakeFindings(survey));
   if (rejecting.length > 0)
     findings.push(
       blocker(
@@ -68,6 +70,18 @@ export function connectionFindings(input: DiscoveryInput, survey: Survey | null)
   return findings;
 }
 
+/** Two replica sets can have the same name and key. An arbiter shows only its own name. */
+function namesakeFindings({ servers, reference: { config } }: Survey): readonly Finding[] {
+  const isOther = ({ kind, me, details }: SurveyedServer): boolean =>
+    details === null
+      ? kind === 'arbiter' && !config.members.some(({ host }) => host === me)
+      : !equalValues(details.config.settings?.['replicaSetId'], config.settings?.['replicaSetId']);
+  const others = servers.filter(isOther).map(({ host }) => host);
+  const members = config.members.map(({ host }) => host).join(', ');
+  const message = `two replica sets are named ${config._id}: one has ${members}, and another ${others.join(', ')}`;
+  return others.length === 0 ? [] : [blocker('WrongReplicaSet', message, 'list the members of only one')];
+}
+
 function serverFindings(server: SurveyedServer, survey: Survey | null): Finding[] {
   const { host, kind, failure, keyRejected } = server;
   const unusable = KINDS[kind ?? ''];
@@ -79,6 +93,15 @@ function serverFindings(server: SurveyedServer, survey: Survey | null): Finding[
   const peer = survey.reference.peers.find((each) => each.host === host);
   if (peer === undefined)
     return [warning(code, message, 'it is not a member; remove it from connection strings')];
+  const delay = survey.reference.config.members.find((row) => row.host === host)?.secondaryDelaySecs ?? 0;
+  if (peer.healthy && delay > 0 && failure.cause === 'credentials')
+    return [
+      warning(
+        'LoginDelayed',
+        `${host} rejects the login; it is delayed by ${formatDuration(delay * SECOND)}, and gets a new user or password only after that time`,
+        'none is needed; Belay reads the member once the login works',
+      ),
+    ];
   if (peer.healthy) return [blocker(code, `${message}, although the other members reach it`, fix)];
   const down = `${host} is down`;
   const repair = 'start it, or remove it with rs.remove()';
@@ -120,7 +143,25 @@ export const takeoverBlockers = (survey: Survey): readonly Finding[] => [
   ...authenticationBlockers(survey),
   ...stateBlockers(survey),
   ...hostBlockers(survey),
+  ...certificateFindings(survey),
 ];
+
+/** The document keeps the members on the hosts that the certificate names, if each can have its own. */
+function certificateFindings(survey: Survey): readonly Finding[] {
+  const certified = certifiedHosts(survey);
+  if (certified === null) return [];
+  const message = `the certificate lacks the subject alternative name ${survey.uncertified.join(', ')} of Belay's hosts`;
+  const fix = 'issue one for all their addresses, and run this command again with it';
+  return certified.length < memberCount(survey)
+    ? [blocker('CertificateNames', message, fix)]
+    : [
+        warning(
+          'CertificateNames',
+          `${message}, so spec.placement.hosts lists the others`,
+          `to use every host, ${fix}`,
+        ),
+      ];
+}
 
 function authenticationBlockers(survey: Survey): readonly Finding[] {
   const { reference, servers, hasKey, hasCertificate, name } = survey;

@@ -1,8 +1,9 @@
 /** The spec for a surveyed replica set, and how the result will differ from that set. */
-import { GIB } from '../../../../base/units.ts';
+import { formatBytes, GIB, MIB } from '../../../../base/units.ts';
 import { memberSettings } from '../../../../model/kinds/mongodb.ts';
 import { type Loose, listAt, textAt } from '../../../../model/paths.ts';
 import { seriesOf } from '../../../../model/series.ts';
+import { OPLOG_SIZE } from '../../../../model/serverOptions.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { certificateSecret } from '../../core/certificates/supplied.ts';
@@ -33,21 +34,29 @@ export const watchSpec = (survey: Survey): Loose => ({
   watch: { secretRef: { name: secretNames(survey.name).watch } },
 });
 
+/** The data-bearing members, and one more if their votes are even. */
+export function memberCount({ reference: { config } }: Survey): number {
+  const data = config.members.filter(({ arbiterOnly }) => !arbiterOnly);
+  return data.length + (data.filter(({ votes }) => votes === 1).length % 2 === 0 ? 1 : 0);
+}
+
 export function takeoverSpec(survey: Survey): {
   readonly spec: Loose;
   readonly findings: readonly Finding[];
 } {
   const { reference, name } = survey;
   const data = reference.config.members.filter(({ arbiterOnly }) => !arbiterOnly);
-  const added = data.filter(({ votes }) => votes === 1).length % 2 === 0 ? 1 : 0;
+  const added = memberCount(survey) - data.length;
   const memberConfig = data.map(memberConfigOf);
   const listed = memberConfig.findLastIndex((entry) => Object.keys(entry).length > 0) + 1;
-  const volumeGib = Math.ceil((2 * reference.dataBytes) / GIB);
+  const volumeGib = Math.ceil((2 * reference.dataBytes + oplogBytes(reference)) / GIB);
+  const certified = certifiedHosts(survey);
   const base = {
     ...common(survey, data.length + added),
     ...(listed > 0 && { memberConfig: memberConfig.slice(0, listed) }),
     adoption: { seeds: seedsOf(survey), keyFileSecretRef: { name: secretNames(name).keyfile } },
     security: securityOf(reference),
+    ...(certified !== null && certified.length > 0 && { placement: { hosts: certified } }),
     ...(volumeGib > DEFAULT_VOLUME_GIB && { storage: { size: `${volumeGib}Gi` } }),
   };
   const { config, findings } = carriedOptions(survey, base);
@@ -56,6 +65,14 @@ export function takeoverSpec(survey: Survey): {
     findings: [...memberWarnings(survey, data, added), ...setWarnings(survey), ...findings],
   };
 }
+
+const oplogBytes = ({ settings }: MemberDetails): number => Number(settings?.options[OPLOG_SIZE] ?? 0) * MIB;
+
+/** The hosts that the certificate names; null if it excludes none. */
+export const certifiedHosts = ({ reference, hosts, uncertified }: Survey): readonly string[] | null =>
+  uncertified.length === 0 || tlsModeOf(reference) === 'disabled'
+    ? null
+    : hosts.filter(({ address }) => !uncertified.includes(address)).map(({ name }) => name);
 
 /** Only what differs from the defaults. */
 function memberConfigOf({ votes, priority, hidden, secondaryDelaySecs, tags = {} }: ConfigMember): Loose {
@@ -156,6 +173,12 @@ function memberWarnings(
       'FewHosts',
       `only ${roomy} of Belay's hosts can hold the data, so some of the ${members} members would share a host`,
       'connect more hosts with belay agent',
+    ],
+    [
+      roomy > 0 && hosts.every(({ freeBytes }) => freeBytes < reference.dataBytes + oplogBytes(reference)),
+      'OplogTooLarge',
+      `no host has room for the data and a full oplog of ${formatBytes(oplogBytes(reference))}`,
+      `free space, or lower ${OPLOG_SIZE} in spec.additionalMongodConfig, which shortens the oplog window`,
     ],
   ]);
 }

@@ -1,63 +1,93 @@
-/** Which server options a takeover carries over. The values of the others may be secret, and are never shown. */
+/** Which of the options in effect a takeover carries over. The text values of the others may be secret, and are never shown. */
 import { equalValues } from '../../../../base/equal.ts';
-import { MIB } from '../../../../base/units.ts';
+import { cacheGb } from '../../../../model/cacheSize.ts';
 import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
 import { managedKey } from '../../../../model/managedKeys.ts';
 import { OPLOG_SIZE } from '../../../../model/serverOptions.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
-import { type Survey, warning } from './types.ts';
+import {
+  ALLOWLIST,
+  isMuchSmaller,
+  lostOption,
+  OPTIONS_FIELD,
+  pbmFinding,
+  settingsFindings,
+} from './settings.ts';
+import { type MemberDetails, type Survey, warning } from './types.ts';
 
-const FIELD = 'spec.additionalMongodConfig';
-const ALLOWLIST = /^security\.clusterIpSource/;
-const ENCRYPTION = /^security\.(enableEncryption|encryption|kmip|vault)/;
 /** Managed options whose loss changes who can connect, or where data is. The others are paths and ports. */
 const NOTABLE = /^(net\.(tls|ssl)\.(CRLFile|allowInvalid|clusterCAFile)|storage\.inMemory)/;
 
+/** The startup options stand in for those of a member that could not be read. */
+const optionsOf = ({ settings, options }: MemberDetails): ReadonlyMap<string, unknown> =>
+  new Map(settings ? Object.entries(settings.options) : [...options].filter(([key]) => !managedKey(key)));
+
 export function carriedOptions(
-  { reference, servers }: Survey,
+  survey: Survey,
   spec: Readonly<Record<string, unknown>>,
 ): { readonly config: Readonly<Record<string, unknown>>; readonly findings: readonly Finding[] } {
-  const { options, oplogBytes } = reference;
-  const candidates = new Map([...options].filter(([key]) => isHarmlessOption(key) && !ALLOWLIST.test(key)));
-  // replSetResizeOplog does not change the startup option.
-  if (candidates.has(OPLOG_SIZE) && oplogBytes !== null)
-    candidates.set(OPLOG_SIZE, Math.ceil(oplogBytes / MIB));
+  const candidates = [...optionsOf(survey.reference)].filter(
+    ([key]) => isHarmlessOption(key) && !ALLOWLIST.test(key),
+  );
   const { problems } = validate({
     apiVersion: API_VERSION,
     kind: 'MongoDB',
     metadata: { name: 'discovered' },
     spec: { ...spec, additionalMongodConfig: Object.fromEntries(candidates) },
   });
-  const carried = [...candidates].filter(([key]) => !problems.some(({ path }) => path === `${FIELD}.${key}`));
-  const config = Object.fromEntries(carried);
-  const all = servers.flatMap(({ details }) => (details === null ? [] : [details.options]));
-  const keys = [...new Set(all.flatMap((each) => [...each.keys()]))].filter(
-    (key) => managedKey(key) === undefined || NOTABLE.test(key),
+  const carried = new Map(
+    candidates.filter(([key]) => !problems.some(({ path }) => path === `${OPTIONS_FIELD}.${key}`)),
   );
-  const differs = (key: string): boolean => all.some((each) => !equalValues(each.get(key), options.get(key)));
-  const findings = keys.flatMap((key): readonly Finding[] => {
-    if (!Object.hasOwn(config, key)) return [lostOption(key)];
-    const message = `${key} differs between the members; the document has the primary's value`;
-    return differs(key) ? [warning('OptionDiffers', message, `change it in ${FIELD} if needed`)] : [];
-  });
-  return { config, findings };
+  return {
+    config: Object.fromEntries(carried),
+    findings: [...referenceFindings(survey.reference, carried), ...memberFindings(survey, carried)],
+  };
 }
 
-function lostOption(key: string): Finding {
-  if (ALLOWLIST.test(key))
-    return warning(
-      'OptionNotCarried',
-      `${key} is not carried over, and may keep the new members from joining`,
-      `add the addresses of Belay's hosts to it on every member, and copy it to ${FIELD}`,
+function referenceFindings(
+  reference: MemberDetails,
+  options: ReadonlyMap<string, unknown>,
+): readonly Finding[] {
+  const { settings } = reference;
+  if (settings !== null)
+    return [
+      ...settingsFindings(settings, { options, cacheGb: cacheGb({ memoryBytes: null }) }),
+      ...(settings.pbm ? [pbmFinding(settings.pbm)] : []),
+    ];
+  return [
+    warning(
+      'SettingsUnknown',
+      'only the startup options could be read, so changes made at run time and a PBM installation are unknown',
+      'pass the keyfile, and run this command again while the replica set has a primary',
+    ),
+    ...[...optionsOf(reference).keys()].filter((key) => !options.has(key)).map((key) => lostOption(key)),
+  ];
+}
+
+/** All new members get the same options. */
+function memberFindings(
+  { reference, servers }: Survey,
+  carried: ReadonlyMap<string, unknown>,
+): readonly Finding[] {
+  const details = servers.flatMap((server) => server.details ?? []);
+  const comparable = details.filter(({ settings }) => (settings === null) === (reference.settings === null));
+  const [own, all] = [optionsOf(reference), comparable.map(optionsOf)];
+  const differs = (key: string, value: unknown): boolean =>
+    key === OPLOG_SIZE
+      ? isMuchSmaller(Number(own.get(key) ?? 0), Number(value ?? 0))
+      : !equalValues(value, own.get(key));
+  const differing = [...new Set(all.flatMap((each) => [...each.keys()]))]
+    .filter((key) => (carried.has(key) || !own.has(key)) && all.some((each) => differs(key, each.get(key))))
+    .map((key) =>
+      warning(
+        'OptionDiffers',
+        `${key} differs between the members; the new ones get the primary's ${own.has(key) ? 'value' : 'default'}`,
+        `change it in ${OPTIONS_FIELD} if needed`,
+      ),
     );
-  if (ENCRYPTION.test(key))
-    return warning(
-      'OptionNotCarried',
-      `${key} is not carried over, so the new members would store the data unencrypted`,
-      `use encrypted disks, or a Percona Server release with its encryption options in ${FIELD}`,
-    );
-  const fix =
-    managedKey(key)?.instead ?? `if you need it, add it to ${FIELD}; files must exist on every host`;
-  return warning('OptionNotCarried', `${key} is not carried over`, fix);
+  const managed = new Set(
+    details.flatMap(({ options }) => [...options.keys()]).filter((key) => NOTABLE.test(key)),
+  );
+  return [...differing, ...[...managed].map((key) => lostOption(key))];
 }

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { effectiveSettings, OWN_PBM } from '../../../../../test/support/plan/effectiveSettings.ts';
 import { GIB } from '../../../../base/units.ts';
 import type { ConfigMember, PeerFacts } from '../../../../protocol/facts.ts';
 import { discoveryReport } from './report.ts';
@@ -17,9 +18,17 @@ interface Case {
   readonly input?: Partial<DiscoveryInput>;
   /** The index of a member that is down. */
   readonly down?: number;
+  /** The index of a member that rejects the login. */
+  readonly rejects?: number;
 }
 
-function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType<typeof discoveryReport> {
+function report({
+  rows = [{}, {}, {}],
+  details,
+  input,
+  down,
+  rejects,
+}: Case): ReturnType<typeof discoveryReport> {
   const members = rows.map(
     (row, _id): ConfigMember => ({ _id, host: `old${_id}:27017`, votes: 1, priority: 1, ...row }),
   );
@@ -30,7 +39,12 @@ function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType
     me: host,
     primary: i === 0,
     keyRejected: false,
-    failure: i === down ? { cause: 'refused' as const, message: 'connection refused' } : null,
+    failure:
+      i === down
+        ? { cause: 'refused' as const, message: 'connection refused' }
+        : i === rejects
+          ? { cause: 'credentials' as const, message: 'wrong password' }
+          : null,
     details: {
       config: { _id: 'rs0', version: 1, members },
       peers: members.map((row, j) => ({ host: row.host, healthy: j !== down }) as PeerFacts),
@@ -40,7 +54,7 @@ function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType
       enterprise: false,
       hasWriteConcern: false,
       dataBytes: GIB,
-      oplogBytes: null,
+      settings: effectiveSettings(),
       users: [],
       ...details?.(i),
     },
@@ -53,6 +67,7 @@ function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType
     expectedSet: undefined,
     hasKey: true,
     hasCertificate: false,
+    uncertified: [],
     hosts: ['db1', 'db2', 'db3'].map((name) => ({ name, address: name, freeBytes: 50 * GIB })),
     ownerOf: () => undefined,
     ...input,
@@ -61,6 +76,11 @@ function report({ rows = [{}, {}, {}], details, input, down }: Case): ReturnType
 
 const withParameters = (parameters: object): Case => ({
   details: () => ({ parameters: { ...PARAMETERS, ...parameters } }),
+});
+
+const withCertificateLacking = (...uncertified: string[]): Case => ({
+  ...withParameters({ tlsMode: 'requireTLS' }),
+  input: { hasCertificate: true, uncertified },
 });
 
 test.each<[string[], Case]>([
@@ -77,6 +97,14 @@ test.each<[string[], Case]>([
   [['Horizons'], { rows: [{ horizons: { public: 'a:1' } }] }],
   [['LocalhostMembers'], { rows: [{ host: 'localhost:27017' }] }],
   [['DiskTooSmall'], { details: () => ({ dataBytes: 60 * GIB }) }],
+  [['CertificateNames'], withCertificateLacking('db3')],
+  [
+    ['WrongReplicaSet'],
+    {
+      details: (i) =>
+        i === 2 ? { config: { _id: 'rs0', version: 1, members: [], settings: { replicaSetId: 'b' } } } : {},
+    },
+  ],
   [['NoHosts'], { input: { hosts: [] } }],
   [['DocumentInvalid'], { input: { name: '7orders' } }],
 ])('the blockers are %j', (codes, given) => {
@@ -114,14 +142,59 @@ test('options that may be secret are named, and their values never shown', () =>
     ['security.enableEncryption', true],
     ['storage.directoryPerDB', true],
   ]);
-  const result = report({ details: () => ({ options }) });
+  const result = report({ details: () => ({ options, settings: null }) });
   expect(JSON.stringify(result)).not.toContain('canary');
   expect(result.document).toMatchObject({
     spec: { additionalMongodConfig: { 'storage.directoryPerDB': true } },
   });
   expect(result.findings.map(({ message }) => message)).toEqual([
-    'security.ldap.bind.queryPassword is not carried over',
-    'setParameter.ldapQueryPassword is not carried over',
+    expect.stringContaining('only the startup options could be read'),
+    expect.stringContaining('security.ldap.bind.queryPassword is not carried over'),
+    expect.stringContaining('setParameter.ldapQueryPassword is not carried over'),
     expect.stringContaining('unencrypted'),
   ]);
+});
+
+test('the values in effect are carried over or named', () => {
+  const carried = {
+    'replication.oplogSizeMB': 51_200,
+    'storage.oplogMinRetentionHours': 72,
+    'setParameter.transactionLifetimeLimitSeconds': 600,
+  };
+  const settings = effectiveSettings({
+    options: { ...carried, 'setParameter.internalQueryMaxPushBytes': 1024 },
+    cacheBytes: 8 * GIB,
+    profilers: { shop: 'level 1' },
+    localCollections: ['notes'],
+    hasPreImages: true,
+    pbm: OWN_PBM,
+  });
+  const other = { ...settings, options: { ...settings.options, 'setParameter.notablescan': true } };
+  const { document, findings } = report({ details: (i) => ({ settings: i === 2 ? other : settings }) });
+  expect(document).toMatchObject({ spec: { storage: { size: '52Gi' } } });
+  expect(document).toHaveProperty('spec.additionalMongodConfig', carried);
+  expect(Object.fromEntries(findings.map(({ code, message }) => [code, message]))).toMatchObject({
+    OplogTooLarge: expect.stringContaining('50 GiB'),
+    OptionNotCarried: expect.stringMatching(/internalQueryMaxPushBytes: 1024 .* memory limits/),
+    CacheSmaller: expect.stringContaining('from 8 GiB to 256 MiB'),
+    ProfilerNotCarried: expect.stringContaining('shop (level 1)'),
+    LocalNotCopied: expect.stringContaining('local.notes'),
+    PreImagesNotCopied: expect.any(String),
+    ExistingPbm: expect.stringContaining('its oplog saving stop when the primary moves'),
+    OptionDiffers: expect.stringContaining('setParameter.notablescan'),
+  });
+});
+
+test('members stay on the hosts that the certificate names, if those are enough', () => {
+  const { document, findings } = report({ ...withCertificateLacking('db3'), rows: [{}] });
+  expect(document).toMatchObject({ spec: { placement: { hosts: ['db1', 'db2'] } } });
+  expect(findings).toContainEqual(expect.objectContaining({ level: 'warning', code: 'CertificateNames' }));
+});
+
+test.each([
+  [3600, 'warning', 'LoginDelayed'],
+  [0, 'blocker', 'LoginFailed'],
+])('a member with the delay %i that rejects the login is a %s', (secondaryDelaySecs, level, code) => {
+  const rows = [{}, {}, { hidden: true, priority: 0, secondaryDelaySecs }];
+  expect(report({ rows, rejects: 2, input: { watch: true } }).findings).toMatchObject([{ level, code }]);
 });

@@ -2,6 +2,7 @@
 import type { Bytes } from '../../../../base/units.ts';
 import type { Loose } from '../../../../model/paths.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
+import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import type { PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
 
 export interface ConnectionFailure {
@@ -28,7 +29,8 @@ export interface MemberDetails {
   /** False if the default write concern is implicit. */
   readonly hasWriteConcern: boolean;
   readonly dataBytes: Bytes;
-  readonly oplogBytes: Bytes | null;
+  /** Null if they could not be read, and for watching. */
+  readonly settings: EffectiveSettings | null;
   /** Empty if the login may not list them. */
   readonly users: readonly SurveyedUser[];
 }
@@ -57,6 +59,8 @@ export interface DiscoveryInput {
   readonly hasKey: boolean;
   /** The new members' certificate was given, or its Secret exists. */
   readonly hasCertificate: boolean;
+  /** The addresses of `hosts` that this certificate does not name. */
+  readonly uncertified: readonly string[];
   /** The connected hosts that accept new members. */
   readonly hosts: readonly { readonly name: string; readonly address: string; readonly freeBytes: Bytes }[];
   /** The database in Belay that has this member, as `namespace/name`. */

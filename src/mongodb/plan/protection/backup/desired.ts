@@ -12,7 +12,7 @@ export const keepsBackups = (
 
 export function desiredBackup({ backup }: MongoDBSpec): { readonly backup?: DesiredBackup } {
   if (backup?.enabled !== true) return {};
-  const { storage, schedules, compression, pitr, maxWriteStall } = backup;
+  const { storage, schedules, compression, pitr, maxWriteStall, replacePbmConfig } = backup;
   const span = parseDuration(pitr.oplogSpan);
   const oplogSpan = span.ok ? span.value : 10 * MINUTE;
   return {
@@ -23,6 +23,7 @@ export function desiredBackup({ backup }: MongoDBSpec): { readonly backup?: Desi
       pitr: pitr.enabled,
       oplogSpan,
       ...(maxWriteStall && { maxWriteStall }),
+      ...(replacePbmConfig && { replacePbmConfig }),
     },
   };
 }

@@ -12,6 +12,7 @@ import { stable } from '../../core/configInputs.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
+import { mayUsePbm } from './existingPbm.ts';
 import { mountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
 import { backupState } from './state.ts';
@@ -22,6 +23,7 @@ type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 const shouldRun = (input: PlannerInput): boolean =>
   input.desired.deleting === null &&
   !stopsPbmAgents(input.state) &&
+  mayUsePbm(input) &&
   (policyOf(input) !== undefined || restoreOwnsPbm(input.state));
 
 function goalHash(input: PlannerInput, { facts }: MemberView): number {

@@ -11,6 +11,7 @@ import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
+import { claimSteps } from './existingPbm.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
@@ -89,6 +90,7 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
   const goals = job === null ? due(goalSteps(input)) : [];
   return due([
     ...following,
+    ...claimSteps(input),
     ...goals,
     ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),
     ...creationSteps(input),

@@ -11,6 +11,7 @@ import { type PlannerInput, soon } from '../../core/planner.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
 import { storageNameOf } from './catalog.ts';
 import { configObstacle } from './config.ts';
+import { claimObstacle } from './existingPbm.ts';
 import { agentObstacle, inventoryOf } from './goals.ts';
 import { pbmMountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
@@ -94,7 +95,7 @@ export function databaseObstacle(input: PlannerInput): Obstacle | null {
   if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };
   if (desired.suspend) return { reason: 'Suspended', message: 'the database is suspended' };
   if (restoreOwnsPbm(state)) return { reason: 'Restoring', message: 'a restore is in progress' };
-  return agentObstacle(input);
+  return claimObstacle(input) ?? agentObstacle(input);
 }
 
 /** Why a queued backup does not start; null if it can. */

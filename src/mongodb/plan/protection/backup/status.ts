@@ -21,6 +21,7 @@ import {
 } from './catalog.ts';
 import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
+import { foreignAgents } from './existingPbm.ts';
 import { inventoryOf } from './goals.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
@@ -173,6 +174,7 @@ export function backupCondition(input: PlannerInput): ConditionDraft {
   const obstacle =
     unreachableStorage(input) ??
     databaseObstacle(input) ??
+    foreignAgents(inventoryOf(input)?.foreignAgents?.join(', ')) ??
     mountObstacles(input)[0] ??
     policyObstacle(input) ??
     lastBackupObstacle(input) ??

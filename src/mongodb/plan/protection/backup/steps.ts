@@ -21,6 +21,7 @@ import {
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
 import { backupsOf, storageOf, storedBackups } from './catalog.ts';
+import { CLAIM_TARGET, claimSteps, withPbmClaim } from './existingPbm.ts';
 import { inventoryOf } from './goals.ts';
 import { policyOf } from './policy.ts';
 import { withRenewal } from './renewal.ts';
@@ -51,6 +52,14 @@ const withoutUnsentLock = (state: State, { member, resend }: StepOf<'lockSnapsho
   resend ? state : withSentJob(state, member, { locked: false });
 
 export const BACKUP_STEPS: StepTable<BackupStep> = {
+  claimPbm: {
+    ...COMMON,
+    target: () => CLAIM_TARGET,
+    guard: (_, input) =>
+      claimSteps(sceneOf(input)).length > 0 ? null : refuse('Stale', 'the adoption has changed'),
+    onIntent: (state) => withPbmClaim(state, 'sent'),
+    onSuccess: (state) => withPbmClaim(state, 'held'),
+  },
   pbmGoal: {
     ...COMMON,
     target: memberTarget,

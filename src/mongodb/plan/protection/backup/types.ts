@@ -15,7 +15,7 @@ export interface UnreportedBackup {
 }
 
 export interface DesiredBackup
-  extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression' | 'maxWriteStall'> {
+  extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression' | 'maxWriteStall' | 'replacePbmConfig'> {
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
 }
@@ -206,6 +206,8 @@ export interface BackupState {
 }
 
 export type BackupStep =
+  /** Sets aside the PBM configuration of an adopted replica set. */
+  | { readonly kind: 'claimPbm'; readonly via: string; readonly replace: boolean }
   | {
       readonly kind: 'pbmGoal';
       readonly member: string;

@@ -11,6 +11,7 @@ import { type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { storageOf } from '../backup/catalog.ts';
+import { restoreObstacle } from '../backup/existingPbm.ts';
 import { runningPbm } from '../backup/pbmVersions.ts';
 import { type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, setWithoutCopy } from './kept.ts';
@@ -31,7 +32,7 @@ export function acceptRestore(
   input: PlannerInput,
   request: RestoreRequest,
 ): Result<AcceptedRestore, readonly RestoreProblem[]> {
-  const adopting = adoptionObstacle(input.state, input.desired);
+  const adopting = adoptionObstacle(input.state, input.desired) ?? restoreObstacle(input);
   if (adopting !== null) return err([{ field: 'backup', message: adopting }]);
   const cannotPause = expiryProblem(input, request);
   if (cannotPause !== null) return err([cannotPause]);

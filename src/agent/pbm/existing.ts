@@ -1,0 +1,111 @@
+/**
+ * Sets aside the PBM configuration of an adopted replica set, and puts it back. The copy stays in the replica set, so its
+ * storage credentials go nowhere else. Documents are copied, because a point-in-time restore would replay a rename.
+ */
+import type { Collection, Db, Document } from 'mongodb';
+import { foreignPbmAgents, readExistingPbm } from '../../backup/existingPbm.ts';
+import { SECOND } from '../../base/units.ts';
+import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../protocol/effectiveSettings.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
+import {
+  admin,
+  type CommandContext,
+  type Connection,
+  done,
+  notPrimary,
+  unless,
+} from '../commands/context.ts';
+import { refused } from '../commands/refusals.ts';
+import { internalLogin } from '../database/mongo.ts';
+
+type Of<K extends DatabaseCommand['kind']> = Extract<DatabaseCommand, { kind: K }>;
+
+/** The logins of Belay's pbm-agents in an adopted replica set. */
+export const ADOPTED_PBM_USER = /^belay-/;
+
+const SAVED = 'belaySavedPbm';
+/** A change of the storage replaces the documents of these collections. */
+const REPLACED = ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmRestores'];
+/** pbm-agent creates these too. */
+const CREATED = ['pbmAgents', 'pbmCmd', 'pbmLock', 'pbmLockOp', 'pbmLog', 'pbmOpLog', 'pbmPITR'];
+const MAJORITY = { writeConcern: { w: 'majority', wtimeoutMS: 10 * SECOND } } as const;
+const LOCAL = { readConcern: { level: 'local' } } as const;
+const BATCH = 1000;
+const NAMESPACE_NOT_FOUND = 26;
+
+/** Written after the copies, so they are complete while it exists. */
+interface Claim {
+  readonly _id: string;
+  /** PBM's collections that the replica set had. */
+  readonly collections: readonly string[];
+}
+
+const claims = (db: Db): Collection<Claim> => db.collection<Claim>(SAVED, LOCAL);
+
+async function pbmCollections(db: Db): Promise<readonly string[]> {
+  const filter = { name: { $in: [...REPLACED, ...CREATED] } };
+  return (await db.listCollections(filter, { nameOnly: true }).toArray()).map(({ name }) => name);
+}
+
+async function copy(
+  { signal }: Connection,
+  db: Db,
+  [from, filter]: readonly [collection: string, filter: Document],
+  to: string,
+  convert: (document: Document) => Document,
+): Promise<void> {
+  const cursor = db.collection(from, LOCAL).find(filter, { promoteValues: false, batchSize: BATCH });
+  while (await cursor.hasNext()) {
+    signal.throwIfAborted();
+    await db.collection(to).insertMany(cursor.readBufferedDocuments().map(convert), MAJORITY);
+  }
+}
+
+export async function claimPbm(
+  context: CommandContext,
+  { owner, replace }: Of<'claimPbm'>,
+): Promise<CommandOutcome> {
+  const elsewhere = await notPrimary(context);
+  if (elsewhere) return elsewhere;
+  const db = admin(context, internalLogin(context.config));
+  const claimed = (await claims(db).findOne({ _id: owner })) !== null;
+  const existing = await readExistingPbm(db.client);
+  if (existing !== null && !replace && !claimed) return refused(0, PBM_CONFIG_EXISTS, existing.storage);
+  const foreign = await foreignPbmAgents(db.client, ADOPTED_PBM_USER);
+  if (foreign.length > 0)
+    return { ...refused(0, PBM_AGENTS_FOREIGN, foreign.join(', ')), class: 'transient' };
+  if (!claimed) {
+    await db.collection(SAVED).deleteMany({ owner }, MAJORITY);
+    for (const collection of REPLACED)
+      await copy(context, db, [collection, {}], SAVED, (document) => ({ owner, collection, document }));
+    await claims(db).insertOne({ _id: owner, collections: await pbmCollections(db) }, MAJORITY);
+  }
+  for (const collection of REPLACED) await db.collection(collection).deleteMany({}, MAJORITY);
+  return done();
+}
+
+/** Belay's pbm-agents must be unable to log in. */
+export async function returnPbm(
+  context: Connection,
+  { as, owner }: Of<'returnPbm'>,
+): Promise<CommandOutcome> {
+  const elsewhere = await notPrimary(context);
+  if (elsewhere) return elsewhere;
+  const db = admin(context, as);
+  const claim = await claims(db).findOne({ _id: owner });
+  if (claim !== null) {
+    for (const name of await pbmCollections(db))
+      if (!claim.collections.includes(name)) await db.collection(name).drop(MAJORITY);
+    // The configuration comes last, because a running pbm-agent acts on it.
+    await db.collection('pbmConfig').deleteMany({}, MAJORITY);
+    for (const collection of REPLACED.toReversed()) {
+      await db.collection(collection).deleteMany({}, MAJORITY);
+      await copy(context, db, [SAVED, { owner, collection }], collection, (saved) => saved['document']);
+    }
+    await claims(db).deleteOne({ _id: owner }, MAJORITY);
+  }
+  await db.collection(SAVED).deleteMany({ owner }, MAJORITY);
+  if ((await claims(db).findOne()) === null)
+    await unless([NAMESPACE_NOT_FOUND], db.command({ drop: SAVED, writeConcern: { w: 'majority' } }));
+  return done();
+}

@@ -1,0 +1,44 @@
+/** The settings in effect on a member of an adopted replica set, and the commands that take over its PBM. No value is a secret. */
+import type { Bytes } from '../base/units.ts';
+import { login } from './login.ts';
+import { flag, text } from './schema.ts';
+
+export type OptionValue = string | number | boolean | readonly string[];
+
+export interface EffectiveSettings {
+  /** By dotted name, the options of a configuration file that would give these values. Options that Belay manages are left out. */
+  readonly options: Readonly<Record<string, OptionValue>>;
+  /** The run-time parameters whose default is unknown, so that only another member shows whether they were changed. */
+  readonly parameters: Readonly<Record<string, OptionValue>>;
+  readonly cacheBytes: Bytes;
+  /** By database, the profiler settings that `operationProfiling` does not explain. */
+  readonly profilers: Readonly<Record<string, string>>;
+  /** Default concerns, cluster parameters, query settings and replica set settings, as JSON. */
+  readonly replicated: Readonly<Record<string, string>>;
+  /** Collections that users have created in `local`. */
+  readonly localCollections: readonly string[];
+  readonly hasPreImages: boolean;
+  readonly pbm?: ExistingPbm;
+}
+
+/** A configuration of Percona Backup for MongoDB in the replica set. */
+export interface ExistingPbm {
+  /** A path, or a bucket and prefix. */
+  readonly storage: string;
+  readonly pitr: boolean;
+  /** `host:port` of the members that have a pbm-agent. */
+  readonly agents: readonly string[];
+}
+
+/** Both run on the primary, and are idempotent. `owner` is the uid of the database. */
+export const existingPbmCommands = {
+  /** Saves PBM's configuration and catalog in the replica set, and clears them. */
+  claimPbm: { owner: text, replace: flag },
+  /** Puts back what `claimPbm` has saved. */
+  returnPbm: { as: login, owner: text },
+};
+
+/** `claimPbm` found a configuration, and `replace` is false. */
+export const PBM_CONFIG_EXISTS = 'PbmConfigExists';
+/** `claimPbm` found pbm-agents that would take Belay's jobs. */
+export const PBM_AGENTS_FOREIGN = 'PbmAgentsForeign';
