@@ -118,8 +118,16 @@ for (const name of [...new Set(findings.map((one) => one.name))].sort()) {
   const stable = series.length > 1 && all.every((one) => one.value === all[0]?.value) && !COMPUTED.test(name);
   defaults[name] = stable ? all[0]?.value : null;
 }
-for (const { name, series, value, member, settable } of findings.toSorted((a, b) => a.name.localeCompare(b.name)))
-  if (member && settable && (defaults[name] ?? null) === null && !OF_MACHINE.test(name) && !managedKey(`setParameter.${name}`))
+for (const { name, series, value, member, settable } of findings.toSorted((a, b) =>
+  a.name.localeCompare(b.name),
+))
+  if (
+    member &&
+    settable &&
+    (defaults[name] ?? null) === null &&
+    !OF_MACHINE.test(name) &&
+    !managedKey(`setParameter.${name}`)
+  )
     seriesDefaults[name] = { ...seriesDefaults[name], [series]: value };
 writeFileSync(
   TABLE,

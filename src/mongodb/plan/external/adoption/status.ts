@@ -14,10 +14,10 @@ import { everyMember } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { directClientsText, FOLLOW_THE_SET } from '../discovery/clients.ts';
+import { settingsDifferences } from '../discovery/comparison.ts';
 import { lastingFinishObstacle } from './finish.ts';
 import { WINDOW_FIELD } from './oplogWindow.ts';
 import { hasManagedVoter, type SharedSet, sharedSetOf } from './sharedSet.ts';
-import { settingsDifferences } from '../discovery/comparison.ts';
 
 /** The external members in `config`, or the original ones if it is unknown. */
 export function externalHosts(state: State, config: ReplSetConfig | null): readonly string[] {

@@ -230,10 +230,13 @@ function giveBack(input: PlannerInput, set: SharedSet): Next {
     return run(input, set, { kind: 'setWriteConcern', w }, `set the default write concern back to w: ${w}`);
   // MongoDB accepts this only after the last change of votes is committed.
   if (outgoing.length === 0) return 'done';
-  const { members, text } = removal(set, outgoing, `remove ${names(set, outgoing)}`);
+  const change = removal(set, outgoing, `remove ${names(set, outgoing)}`);
   // Scripts address members by their index.
   const index = ({ host }: ConfigMember): number => incoming.findIndex((row) => row.host === host);
-  return reconfigure(input, set, { members: members.toSorted((a, b) => index(a) - index(b)), text });
+  return reconfigure(input, set, {
+    ...change,
+    members: change.members.toSorted((a, b) => index(a) - index(b)),
+  });
 }
 
 const canReturn = (set: SharedSet, { host }: ConfigMember): boolean =>
