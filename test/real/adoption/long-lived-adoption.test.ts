@@ -47,7 +47,8 @@ async function tune(): Promise<void> {
 }
 
 beforeAll(async () => {
-  [stack, set] = await Promise.all([startStack('ReplicaSet', 'logical'), startLongLivedSet()]);
+  set = await startLongLivedSet();
+  stack = await startStack('ReplicaSet', 'logical');
   pbm = new OwnPbm(set, DBA);
   ownBackup = await pbm.install();
   await tune();

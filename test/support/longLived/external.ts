@@ -41,7 +41,12 @@ export async function startLongLivedSet(): Promise<ExternalSet> {
   try {
     const privileges = [{ resource: { anyResource: true }, actions: ['anyAction'] }];
     await set.command({ createRole: 'everything', privileges, roles: ['root', 'backup', 'restore'] });
-    await set.command({ createUser: DBA.user, pwd: DBA.pwd, roles: DBA.roles });
+    await set.command({
+      createUser: DBA.user,
+      pwd: DBA.pwd,
+      roles: DBA.roles,
+      writeConcern: { w: members.length },
+    });
     await withExternalDeployment(set, age);
     return set;
   } catch (error) {
