@@ -144,6 +144,7 @@ export const PLANNER_LAYERS: readonly (readonly [path: string, purpose: string])
   ['protection/backup/', 'PBM backups, snapshots, schedules and retention'],
   ['protection/restore/', 'restores, clones and undo'],
   ['protection/collectionRestore/', 'restoring one collection into a running database'],
+  ['protection/rehearsal/', 'rehearsals of upgrades and index changes on a copy'],
   ['protection/drill/', 'restore drills'],
   ['repair/', 'lost hosts, damaged members, resyncs and replacements'],
   ['external/discovery/', 'inspecting an external replica set'],

@@ -44,6 +44,7 @@ import { restoreTarget } from '../src/server/admission/restores.ts';
 import { scheduledDrill } from '../src/server/drills/schedule.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect } from './support/plan/drills.ts';
+import { rehearsalEffect } from './support/plan/rehearsals.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
 type Path = readonly (string | number)[];
@@ -353,6 +354,18 @@ const SUBJECTS: readonly Subject[] = [
     kind: 'RestoreDrill',
     spec: { mongodbResourceRef: { name: 'orders' }, query: { collection: 'shop.orders' } },
     effect: ({ spec }) => drillEffect(spec),
+  },
+  {
+    title: 'Rehearsal',
+    kind: 'Rehearsal',
+    spec: { mongodbResourceRef: { name: 'orders' }, version: '8.3', raiseFCV: true },
+    variants: [
+      {
+        mongodbResourceRef: { name: 'orders' },
+        indexes: [{ action: 'Create', collection: 'shop.orders', name: 'a', key: '{"a": 1}', options: '{}' }],
+      },
+    ],
+    effect: (object) => [databaseKeyOf(object as StoredObject<'Rehearsal'>), rehearsalEffect(object.spec)],
   },
   { title: 'Host', kind: 'Host', spec: {}, effect: hostEffect },
   {

@@ -329,6 +329,8 @@ class Agent implements LocalAgent {
         find: (product, version) => this.#findOrRestore(product, version),
       },
       installPbm: (mongodVersion, progress) => this.#installPbm(mongodVersion, progress),
+      installMongod: (version) =>
+        this.#install({ product: 'mongod', version }).then(() => this.#executables.find('mongod', version)),
       restic: () => this.#restic(),
       features: this.#features,
       bindIp: this.#options.bindIp ?? null,

@@ -35,6 +35,7 @@ import { inspectCommands } from './definitions/queries.ts';
 import { setupCommands } from './definitions/setup.ts';
 import { withZeropsFlags } from './definitions/zeropsFlags.ts';
 import { type Io, realIo } from './io.ts';
+import { rehearseCommand } from './rehearsal/definitions.ts';
 
 const fileOption = (): Option =>
   new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
@@ -114,6 +115,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   readCommands(program, subcommand);
   program.commandsGroup('Change:');
   changeCommands(program, subcommand);
+  rehearseCommand(program, subcommand);
   addAdoptionCommands(adoptCommand(program, subcommand), subcommand);
   program.commandsGroup('Operate:');
   operationCommands(program, subcommand);

@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import type { Problem } from '../base/error.ts';
+import { type Rehearsal, rehearsalSchema } from './kinds/rehearsal.ts';
 // A module can be augmented only if it is part of the program.
 import '../base/objectTypes.ts';
 import {
@@ -143,6 +144,17 @@ export const KINDS: readonly KindInfo[] = [
     changes: fixedSpec,
   },
   {
+    kind: 'Rehearsal',
+    plural: 'rehearsals',
+    singular: 'rehearsal',
+    shortNames: [],
+    scope: 'namespace',
+    readOnly: false,
+    description: 'A trial of an upgrade or an index change on a copy of a database, with sampled commands.',
+    schema: rehearsalSchema,
+    changes: fixedSpec,
+  },
+  {
     kind: 'MaintenanceTask',
     plural: 'maintenancetasks',
     singular: 'maintenancetask',
@@ -206,6 +218,7 @@ export type BelayObject =
   | Backup
   | Restore
   | RestoreDrill
+  | Rehearsal
   | MaintenanceTask
   | Topology
   | Host

@@ -50,6 +50,8 @@ export const FEATURES = [
   'x509Members',
   /** Sets aside the PBM configuration of an adopted replica set, and puts it back. */
   'claimPbm',
+  /** Runs the job of a rehearsal, and ends its sampling. */
+  'rehearsals',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -1,6 +1,8 @@
 /** The REST API's reports on slow queries, indexes and current operations. None contains a value from a query. */
+
 import { z } from 'zod';
 import { formatDuration } from '../base/units.ts';
+import type { IndexChange } from '../model/kinds/rehearsal.ts';
 
 const text = z.string();
 const number = z.number();
@@ -137,3 +139,14 @@ export const estimateText = ({ before, after }: NonNullable<SlowQuery['estimate'
 /** For a statement of a transaction, which may hold locks from its earlier statements. */
 export const transactionText = ({ transaction }: CurrentOp): string =>
   transaction?.idle === false ? ` (transaction open for ${formatDuration(transaction.openMillis)})` : '';
+
+/** What a rehearsal changes to verify the suggestions. A query with `$or` needs all of them. */
+export const suggestedChanges = ({
+  namespace: collection,
+  indexes = [],
+}: SlowQuery): readonly IndexChange[] =>
+  indexes.map(({ name, key, collation, unhide }) =>
+    unhide
+      ? { action: 'Unhide', collection, name }
+      : { action: 'Create', collection, key, ...(collation && { options: JSON.stringify({ collation }) }) },
+  );

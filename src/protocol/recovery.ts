@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { type Bytes, MIB } from '../base/units.ts';
+import { type IndexChange, type RehearsalResult, rehearsalResult } from '../model/kinds/rehearsal.ts';
 import { login } from './login.ts';
 import {
   flag,
@@ -93,18 +94,41 @@ const recoveryJob = union('kind', {
     /** For a sharded cluster. `source` is then that of the config servers. */
     cluster: object({ shards: list(recoverySource), router: routerAccess }).exactOptional(),
   },
+  /** Samples the members, and runs the samples on a copy. The saved oplog is read until `time` if the members lack it. */
+  rehearsal: {
+    ...jobFields,
+    members: list(object({ name: text, address: text }), 50),
+    sampling: object({ durationMillis: number, perSecond: number, maxSamples: number }),
+    /** The build and then the FCV that the copy is upgraded to. */
+    version: text.exactOptional(),
+    fcv: text.exactOptional(),
+    indexes: list(opaque<IndexChange>()).exactOptional(),
+  },
 });
 export type RecoveryJob = z.output<typeof recoveryJob>;
+export type RehearsalJob = Extract<RecoveryJob, { kind: 'rehearsal' }>;
 
 export const recoveryCommands = {
-  /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, and changes no other. */
+  /** Done once the job is on disk. Repeating it restarts a job that failed with the fault `transient`, unless it is a rehearsal. */
   startRecovery: { requestId: text, job: recoveryJob },
   /** Stops and forgets the job, and deletes its directory unless the member has switched to it. A copied collection stays. */
   cancelRecovery: { requestId: text, router: routerAccess.exactOptional() },
+  /** Restores the member's profiler if a rehearsal has changed it. */
+  endSampling: {},
 };
 export type RecoveryCommand = UnionOf<typeof recoveryCommands>;
 
-export const RECOVERY_STAGES = ['files', 'oplog', 'replay', 'finish', 'copy', 'indexes'] as const;
+export const RECOVERY_STAGES = [
+  'files',
+  'oplog',
+  'replay',
+  'finish',
+  'copy',
+  'indexes',
+  'sample',
+  'change',
+  'run',
+] as const;
 export type RecoveryStage = (typeof RECOVERY_STAGES)[number];
 
 /** `source`: any member would fail. `member`: another member may succeed. `transient`: another attempt may succeed. */
@@ -117,7 +141,7 @@ export type IndexName = z.output<typeof indexName>;
 /** An entry of `MemberFacts.recoveries`. A job is reported until it is cancelled, or the member switches to its directory. */
 export const recoveryReport = object({
   requestId: text,
-  kind: z.enum(['directory', 'check', 'collection']),
+  kind: z.enum(['directory', 'check', 'collection', 'rehearsal']),
   directory: number.exactOptional(),
   /** A job that was running when its agent stopped has failed with the fault `transient`. */
   state: z.enum(['running', 'succeeded', 'failed']),
@@ -136,8 +160,10 @@ export const recoveryReport = object({
   warnings: list(text).exactOptional(),
   /** The indexes that were left out for that reason. Another shard may have finished them. */
   unfinishedIndexes: list(indexName).exactOptional(),
+  /** It holds no value from a query or a document. */
+  rehearsal: (rehearsalResult as z.ZodType<RehearsalResult>).exactOptional(),
 });
 export type RecoveryReport = z.output<typeof recoveryReport>;
 
 export const isRecoveryCommand = (command: { readonly kind: string }): command is RecoveryCommand =>
-  command.kind === 'startRecovery' || command.kind === 'cancelRecovery';
+  Object.hasOwn(recoveryCommands, command.kind);

@@ -50,6 +50,13 @@ export interface Plan {
   readonly warnings: readonly Problem[];
   readonly waits?: readonly { readonly on: string; readonly detail: string }[];
   readonly converges: boolean;
+  /** For a major upgrade: the result of its last rehearsal, if it has a `name`, and the command to run next. */
+  readonly rehearsal?: {
+    readonly name?: string;
+    readonly regressions?: boolean;
+    readonly message: string;
+    readonly command: string;
+  };
 }
 
 export type PlannedSteps = Omit<Plan, 'changes' | 'warnings'>;

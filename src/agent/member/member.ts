@@ -33,6 +33,7 @@ import { signal } from '../process/launch.ts';
 import { localProcess } from '../process/localProcess.ts';
 import { rotateLog } from '../process/logRotation.ts';
 import { type Goal, type RunPlan, Supervisor } from '../process/supervisor.ts';
+import { endSamplingOn } from '../rehearsal/members.ts';
 import { MemberExpiry } from '../settings/memberExpiry.ts';
 import { MemberSettings } from '../settings/memberSettings.ts';
 import { Recoveries } from '../snapshotRestore/jobs.ts';
@@ -50,6 +51,8 @@ export interface MemberOptions {
   readonly inventory: Inventory;
   readonly executables: Executables;
   readonly installPbm: PbmProcessOptions['install'];
+  /** Installs this version if it is missing, and returns the path of its mongod. */
+  readonly installMongod: (version: string) => Promise<string>;
   readonly restic: () => Promise<ResticBuild>;
   readonly features: readonly Feature[];
   /** What "all addresses" means on this host; null: all. */
@@ -149,7 +152,9 @@ export class Member {
       ownsPort: (config) => this.#ownsPort(config),
       changed: () => this.#report(),
     });
+    const endSampling = (): Promise<void> => endSamplingOn(this.#config, { log: paths.log });
     this.#pbm = new MemberPbm({
+      endSampling,
       directory: `${paths.folder}/pbm`,
       install: options.installPbm,
       mongod: () => options.executables.find('mongod', this.#record?.version ?? ''),
@@ -167,6 +172,7 @@ export class Member {
     this.#recoveries = new Recoveries({
       ...options,
       directory: `${paths.folder}/recovery`,
+      endSampling,
       data: this.#data,
       config: () => this.#config,
       mongod: (version) => options.executables.find('mongod', version),

@@ -33,6 +33,8 @@ export interface SnapshotMember {
   readonly clone: DataClone;
   /** Points the secondaries that replicate from this member at the primary. */
   readonly redirectSecondaries: () => Promise<void>;
+  /** Restores the profiler after a rehearsal, and erases its samples. */
+  readonly endSampling: () => Promise<void>;
 }
 
 export interface JobContext {

@@ -3,6 +3,7 @@
 import type { Redactor } from '../../backup/redact.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
+import { endSamplingEverywhere } from '../rehearsal/members.ts';
 import { completeSnapshot } from '../snapshot/complete.ts';
 import { takeSnapshot } from '../snapshot/take.ts';
 import { runCheckedBackup } from './checkedBackup.ts';
@@ -131,6 +132,9 @@ async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
       await waitUntilReady(context, job.kind);
       if (context.entry().cancel) return { state: 'cancelled', message: '' };
     }
+    const config = context.member.config();
+    if (job.kind === 'backup' && job.type === 'physical' && config?.role === 'replicaSet' && !sent())
+      await endSamplingEverywhere(config).catch(() => {});
     if (job.kind === 'backup') return await runCheckedBackup(context, job);
     if (job.kind === 'restore') return await runCheckedRestore(context, job);
     await runRepeatable(context, job);

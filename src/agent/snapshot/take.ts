@@ -108,6 +108,7 @@ class Snapshot {
     this.#context.save({ sentAfter: '', request: { ...request, name } });
     const path = await realpath(this.#member.dataPath());
     if (await this.#server.isLocked()) throw new Error('the member is already under fsyncLock');
+    await this.#endSampling();
     await this.#server.flush();
     // The files that the flush wrote must look older than the first pass.
     await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
@@ -151,6 +152,11 @@ class Snapshot {
     const config = this.#member.config();
     if (config === null) throw new Error('the member has no configuration');
     return config;
+  }
+
+  /** The profiler keeps the samples of a rehearsal in the data files. A failure must not prevent the snapshot. */
+  #endSampling(): Promise<void> {
+    return this.#member.endSampling().catch(() => {});
   }
 
   /** The previous agent stopped during this job. */
@@ -279,6 +285,8 @@ class Snapshot {
   /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
   async #recordSettings(path: string): Promise<DatabaseSettings | undefined> {
     this.#report('reading the settings');
+    // A rehearsal that was sent just before this snapshot may have begun to sample since.
+    await this.#endSampling();
     const record = await readRecord({
       replicaSets: [this.#config.replicaSet],
       withMember: (_, work) => this.#server.withMember(work),

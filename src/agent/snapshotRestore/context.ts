@@ -21,7 +21,7 @@ export interface RecoveryContext {
   /** Memory is short, so the temporary mongod and restic get smaller buffers. */
   readonly small: boolean;
   readonly signal: AbortSignal;
-  readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes) => void;
+  readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes, message?: string) => void;
   readonly warn: (message: string) => void;
 }
 

@@ -58,7 +58,7 @@ async function correctCounts(
     );
 }
 
-async function dropSourceState(client: MongoClient): Promise<void> {
+export async function dropSourceState(client: MongoClient): Promise<void> {
   const admin = client.db('admin');
   // They would have PBM save this database's oplog among the source's.
   for (const { name } of await admin.listCollections({ name: /^pbm/ }, { nameOnly: true }).toArray())
@@ -69,7 +69,10 @@ async function dropSourceState(client: MongoClient): Promise<void> {
 }
 
 /** Another restore blocks user writes while it takes its safety backup. Nothing would lift that block on this data. */
-async function removeWriteBlock(context: RecoveryContext, client: MongoClient): Promise<void> {
+export async function removeWriteBlock(
+  context: Pick<RecoveryContext, 'warn'>,
+  client: MongoClient,
+): Promise<void> {
   const config = client.db('config');
   await config
     .collection('sharding_configsvr_coordinators')

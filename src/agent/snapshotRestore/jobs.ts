@@ -23,10 +23,12 @@ import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
 import { done } from '../commands/context.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
+import { refusal } from '../database/mongo.ts';
 import { discardDirectory, setAsideDirectory } from '../host/dataDirectories.ts';
 import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
 import { readMemory } from '../host/memory.ts';
 import type { MemberData } from '../member/data.ts';
+import { runRehearsal } from '../rehearsal/job.ts';
 import { restoreClusterCollection } from './clusterCollection.ts';
 import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
 import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure, withLayoutOf } from './context.ts';
@@ -43,6 +45,9 @@ const STAGES: Readonly<Record<RecoveryStage, string>> = {
   finish: 'checking the restored data',
   copy: 'copying the documents',
   indexes: 'building the indexes',
+  sample: 'preparing to sample',
+  change: 'changing the copy',
+  run: 'running the samples',
 };
 
 interface RecoveryOptions {
@@ -53,7 +58,10 @@ interface RecoveryOptions {
   readonly data: MemberData;
   readonly config: () => MemberGoalConfig | null;
   readonly mongod: (version: string) => Promise<string>;
+  /** Like `mongod`, for a version that may have to be installed first. */
+  readonly installMongod: (version: string) => Promise<string>;
   readonly restic: () => Promise<ResticBuild>;
+  readonly endSampling: () => Promise<void>;
   readonly changed: () => void;
   readonly log: Log;
 }
@@ -154,6 +162,7 @@ export class Recoveries {
   run(command: RecoveryCommand): Promise<CommandOutcome> {
     const outcome = this.#commands.then(() => {
       if (this.#closed) return refusedHere('ServiceNotFound', 'the member is being removed', 'transient');
+      if (command.kind === 'endSampling') return this.#endSampling();
       return command.kind === 'startRecovery'
         ? this.#start(command.requestId, command.job)
         : this.#cancel(keyOf(command.requestId), command.router);
@@ -162,13 +171,22 @@ export class Recoveries {
     return outcome;
   }
 
+  #endSampling(): Promise<CommandOutcome> {
+    return this.#options.endSampling().then(
+      () => done(),
+      (error: unknown) => ({ ...refusal(error), class: 'transient' }),
+    );
+  }
+
   #start(requestId: string, job: RecoveryJob): CommandOutcome {
     const key = keyOf(requestId);
     const known = this.#entries.get(key);
-    if (known !== undefined && this.#report(known).fault !== 'transient') return done();
+    if (known !== undefined && (job.kind === 'rehearsal' || this.#report(known).fault !== 'transient'))
+      return done();
     if (job.kind === 'directory' && this.#hasDirectory(job.directory))
       return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
     const available = readMemory()?.availableBytes ?? JOB_MEMORY.normal;
+    const stage = job.kind === 'rehearsal' ? 'sample' : 'files';
     const entry: Entry = {
       small: available < JOB_MEMORY.normal || known?.small === true || known?.report.outOfMemory === true,
       report: {
@@ -176,8 +194,8 @@ export class Recoveries {
         kind: job.kind,
         ...(job.kind === 'directory' && { directory: job.directory }),
         state: 'running',
-        stage: 'files',
-        message: STAGES.files,
+        stage,
+        message: STAGES[stage],
         doneBytes: 0,
         totalBytes: 0,
       },
@@ -290,9 +308,9 @@ export class Recoveries {
       environment: service.environment,
       options: withLayoutOf(Object.fromEntries(flattenConfig(config()?.userConfig ?? {})), job.source),
       signal,
-      progress: (stage, doneBytes = 0, totalBytes = 0) => {
+      progress: (stage, doneBytes = 0, totalBytes = 0, message = STAGES[stage]) => {
         if (signal.aborted) return;
-        entry.report = { ...entry.report, stage, message: STAGES[stage], doneBytes, totalBytes };
+        entry.report = { ...entry.report, stage, message, doneBytes, totalBytes };
       },
       warn: (message) => {
         const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
@@ -306,12 +324,17 @@ export class Recoveries {
     key: string,
     entry: Entry,
     job: RecoveryJob,
-  ): Promise<Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes'>> {
+  ): Promise<Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes' | 'rehearsal'>> {
     if (job.kind === 'directory')
       return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
     if (job.kind === 'check') {
       await checkSource(context, job);
       return { message: 'the snapshot is readable' };
+    }
+    if (job.kind === 'rehearsal') {
+      const { config, installMongod: install } = this.#options;
+      const rehearsal = await runRehearsal(context, job, { config, install });
+      return { message: rehearsal.report.message, rehearsal };
     }
     const message = await (job.cluster ? restoreClusterCollection : restoreCollection)(context, job, {
       config: this.#options.config,
@@ -329,7 +352,7 @@ export class Recoveries {
   switching(directory: number | undefined): void {
     for (const [key, { report, run }] of this.#entries) {
       const prepared = report.kind === 'directory' && report.directory === directory;
-      if (prepared || report.kind === 'collection')
+      if (prepared || report.kind === 'collection' || report.kind === 'rehearsal')
         run?.abort.abort(new Error('the member switched its data directory'));
       if (prepared) this.#forget(key);
     }

@@ -51,6 +51,8 @@ interface Target {
   readonly source: RecoverySource;
   readonly time?: Millis;
   readonly skipChecks?: boolean;
+  /** Replaces the saved oplog. It yields the entries after `last`, and advances `last`. */
+  readonly entries?: (last: Cursor) => AsyncGenerator<RawDocument>;
 }
 
 interface Recovered {
@@ -61,7 +63,7 @@ interface Recovered {
   readonly unfinishedIndexes: readonly IndexName[];
 }
 
-async function* saved(
+export async function* saved(
   context: RecoveryContext,
   { storage, replicaSet }: RecoverySource,
   range: { readonly last: Cursor; readonly time: Millis; readonly needsMore?: () => boolean },
@@ -151,7 +153,7 @@ async function appendOplog(
     for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
   };
   async function* appended(): AsyncGenerator<Buffer> {
-    for await (const entry of entries(context, target, last)) {
+    for await (const entry of target.entries?.(last) ?? entries(context, target, last)) {
       noteWrites(entry);
       const { prepared = 0n } = outcomeOf(entry) ?? {};
       if (prepared > 0n && prepared <= inFiles)

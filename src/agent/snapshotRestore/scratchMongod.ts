@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { MIB, type Millis } from '../../base/units.ts';
 import { nestConfig } from '../../model/managedKeys.ts';
+import { mapAt } from '../../model/paths.ts';
 import { compareVersions } from '../../model/series.ts';
 import { ENGINE_CONFIG, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
@@ -22,6 +23,8 @@ import { KILL_LIMIT, SHUTDOWN_LIMIT } from './limits.ts';
 
 const SETPRIV = '/usr/bin/setpriv';
 const SOCKET = 'mongod.sock';
+/** Relative to the process's working directory. */
+export const OWN_ADDRESS = `./${SOCKET}`;
 const MAX_SOCKET_PATH = 100;
 const POLL: Millis = 25;
 
@@ -77,20 +80,26 @@ interface Mode {
   /** Absent for a standalone. */
   readonly replicaSet?: string;
   readonly parameters?: Readonly<Record<string, boolean>>;
+  /** Matches further options of the member that apply. */
+  readonly inherits?: RegExp;
 }
 
 export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
   join(directory, 'data');
 const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
 
-function configOf(context: RecoveryContext, { replicaSet, parameters }: Mode): unknown {
+function configOf(context: RecoveryContext, { replicaSet, parameters, inherits }: Mode): unknown {
   const { options, small } = context;
-  const kept = Object.entries(options).filter(([key]) => FILE_OPTIONS.some((name) => key.startsWith(name)));
+  const kept = Object.entries(options).filter(
+    ([key]) => inherits?.test(key) || FILE_OPTIONS.some((name) => key.startsWith(name)),
+  );
+  const inherited = nestConfig({ ...Object.fromEntries(kept), ...cacheOf(small) });
   return {
-    ...nestConfig({ ...Object.fromEntries(kept), ...cacheOf(small) }),
-    net: { bindIp: `./${SOCKET}`, unixDomainSocket: { enabled: false } },
+    ...inherited,
+    net: { bindIp: OWN_ADDRESS, unixDomainSocket: { enabled: false } },
     ...(replicaSet && { replication: { replSetName: replicaSet } }),
     setParameter: {
+      ...mapAt(inherited, 'setParameter'),
       ...PARAMETERS,
       ...(small && SMALL_PARAMETERS),
       ...(!truncatesOplog(context) && { skipOplogSampling: true }),

@@ -34,7 +34,13 @@ const usage = (message: string, fix: string): BelayError =>
   new BelayError('Usage', message, { retry: 'never', fix });
 const timeoutOf = (options: Options): Millis => options['timeout'] as Millis;
 
-function jobDocument(context: Context, kind: string, database: string, options: Options, spec: Loose): Loose {
+export function jobDocument(
+  context: Context,
+  kind: string,
+  database: string,
+  options: Options,
+  spec: Loose,
+): Loose {
   const stamp = formatMoment(context.now()).replace(/[-:Z]/g, '').replace('T', '-');
   const name = text(options, 'name') ?? `${database.slice(0, 42)}-${stamp}-${randomBytes(2).toString('hex')}`;
   return {
@@ -45,7 +51,7 @@ function jobDocument(context: Context, kind: string, database: string, options: 
   };
 }
 
-async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
+export async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
   const { plural } = await kindOf(String(body['kind']));
   return client.request('POST', objectPath(plural, namespace), { body });
 }

@@ -1,4 +1,4 @@
-/** The columns of `belay get` and the fields of `belay describe` for backups, restores and drills. */
+/** The columns of `belay get` and the fields of `belay describe` for backups, restores, drills and rehearsals. */
 
 import {
   formatBytes,
@@ -9,13 +9,14 @@ import {
   SECOND,
 } from '../../base/units.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
+import { changeText } from '../../model/rehearsalText.ts';
 import { rangeNote } from '../../mongodb/plan/protection/backup/selection.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { hasKind } from '../connection/client.ts';
 import type { Column, ColumnsByKind } from '../display/columns.ts';
 import { age } from '../display/output.ts';
 
-type Job = 'Backup' | 'Restore' | 'RestoreDrill';
+type Job = 'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal';
 
 type Pair = readonly [label: string, value: string];
 type Field = readonly [label: string, value: string | undefined];
@@ -108,6 +109,15 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
     wide('DOCUMENTS', ({ status }) => shown(status?.documents)),
     ...JOB_END,
   ],
+  Rehearsal: [
+    ...JOB_START,
+    column('REGRESSIONS', ({ status }) =>
+      status?.state === 'Succeeded' ? shown(status.report?.coverage.regressedShapes) : undefined,
+    ),
+    column('CHANGE', ({ spec, status }) => changeText(spec, status)),
+    wide('MEMBER', ({ status }) => status?.member),
+    ...JOB_END,
+  ],
 };
 
 export const backupFields = (object: ApiObject, now: Millis): readonly Pair[] =>
@@ -118,6 +128,7 @@ function fieldsOf(object: ApiObject, now: Millis): readonly Field[] {
   if (hasKind(object, 'BackupStorage')) return storageFields(object, now);
   if (hasKind(object, 'Backup')) return [...progressFields(object, now), ...contentFields(object, now)];
   if (hasKind(object, 'Restore')) return [...progressFields(object, now), ...restoreFields(object)];
+  if (hasKind(object, 'Rehearsal')) return progressFields(object, now);
   return hasKind(object, 'RestoreDrill') ? [...progressFields(object, now), ...drillFields(object)] : [];
 }
 

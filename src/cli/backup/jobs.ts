@@ -1,4 +1,4 @@
-/** Waiting for a Backup, Restore or RestoreDrill. Unlike a database, each runs once and ends. */
+/** Waiting for a Backup, Restore, RestoreDrill or Rehearsal. Unlike a database, each runs once and ends. */
 
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
@@ -16,6 +16,7 @@ const STATES: Readonly<Record<string, readonly string[]>> = {
   Backup: ['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled', 'Missing'],
   Restore: ['Waiting', 'Running', 'Succeeded', 'Failed', 'Unknown'],
   RestoreDrill: ['Waiting', 'Running', 'Succeeded', 'Failed'],
+  Rehearsal: ['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled'],
 };
 
 export const isJob = (kind: string): boolean => kind in STATES;

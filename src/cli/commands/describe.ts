@@ -24,6 +24,7 @@ import { namespaceFor, structured, targetOf } from '../context.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../display/output.ts';
 import type { MemberRow, StatusRow } from '../display/rows.ts';
 import { lag, rowsOf, statusOf } from '../display/rows.ts';
+import { rehearsalLines } from '../rehearsal/display.ts';
 import type { HostRow, NodeRow } from './taskText.ts';
 import { inMaintenance } from './taskText.ts';
 
@@ -110,6 +111,7 @@ export async function describeText(
     ...(urgent ? advice : []),
     ...detailLines(status, summary),
     ...backupFields(object, now).map(([label, value]) => pair(label, value)),
+    ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
     ...(await specLines(kind, object)),
     ...conditionLines(status, summary),
     ...(summary === null ? [] : [...setLines(status), ...memberLines(object, summary, now, memberLocks)]),

@@ -134,6 +134,8 @@ export function planText(answer: PlanAnswer, quiet = false): string {
       `${String(s.number).padStart(2)}  ${s.verb.padEnd(verb)}  ${s.at.padEnd(targets)}   ${[s.detail, ...votesText(s), ...impactText(s), ...expectedText(s)].join('   ')}`,
     );
   lines.push(...ending(answer));
+  const { rehearsal } = answer;
+  if (rehearsal !== undefined) lines.push('', rehearsal.message, `  ${rehearsal.command}`);
   return lines.map(inLine).join('\n');
 }
 

@@ -11,10 +11,11 @@ import {
   type SlowQuery,
   type SlowQueryReport,
   stateOf,
+  suggestedChanges,
   transactionText,
   type UnusedIndexReport,
 } from '../../protocol/queries.ts';
-import { objectPath } from '../connection/client.ts';
+import { getObject, objectPath } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { age, asText, inLine, table } from '../display/output.ts';
 
@@ -66,8 +67,28 @@ export async function queries(
   const format = structured(context);
   if (format !== null) return terminal.out(await asText({ ...slow, unusedIndexes: unused }, format));
   const shell = belay(context.namespace, 'connect', bare(name), '--user', 'databaseAdmin');
-  const sections = [slowText(context, slow), adviceText(slow, shell), unusedText(context, unused)];
+  const mayRehearse =
+    slow.queries.some(({ indexes }) => indexes?.length) &&
+    (await getObject(client, 'mongodb', context.namespace, bare(name))).spec.type !== 'ShardedCluster';
+  const verify = (query: SlowQuery): string | undefined =>
+    mayRehearse ? verifyCommand(context.namespace, bare(name), query) : undefined;
+  const sections = [slowText(context, slow), adviceText(slow, shell, verify), unusedText(context, unused)];
   terminal.out(sections.filter((section) => section !== '').join('\n\n'));
+}
+
+/** Undefined without a suggestion. */
+function verifyCommand(namespace: string, database: string, query: SlowQuery): string | undefined {
+  const changes = suggestedChanges(query);
+  const options = changes.find((change) => change.options !== undefined)?.options;
+  const words = [
+    ...changes.flatMap(({ key, name = '' }) =>
+      key === undefined ? ['--unhide-index', name] : ['--create-index', key],
+    ),
+    ...(options === undefined ? [] : ['--index-options', options]),
+  ];
+  return changes.length === 0
+    ? undefined
+    : belay(namespace, 'rehearse', database, '--collection', query.namespace, ...words);
 }
 
 /** The total time, oldest first. Each bar has the same number of hours; a dot stands for no slow execution. */
@@ -122,7 +143,11 @@ function slowText(context: Context, report: SlowQueryReport): string {
 }
 
 /** Everything below the heading is valid in mongosh. */
-function adviceText({ queries }: SlowQueryReport, shell: string): string {
+function adviceText(
+  { queries }: SlowQueryReport,
+  shell: string,
+  verify: (query: SlowQuery) => string | undefined,
+): string {
   const numbered = queries.map((query, at) => ({ ...query, number: `#${at + 1}` }));
   const commands = Map.groupBy(
     numbered.flatMap(({ suggestions, number, estimate }) =>
@@ -139,10 +164,14 @@ function adviceText({ queries }: SlowQueryReport, shell: string): string {
   const notes = [...Map.groupBy(numbered, ({ note }) => note)].flatMap(([note, users]) =>
     note === undefined ? [] : `${numbers(users)}: ${note}`,
   );
+  const rehearsals = [...Map.groupBy(numbered, verify)].flatMap(([command, users]) =>
+    command === undefined ? [] : `${command}  ${numbers(users)}`,
+  );
   const section = (heading: string, lines: readonly string[]): string[] =>
     lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
   return [
     ...section(`Suggested indexes, to run in mongosh (${shell}):`, suggested),
+    ...section('To verify them on a copy first:', rehearsals),
     ...section('No suggestion:', notes),
   ].join('\n\n');
 }

@@ -233,7 +233,7 @@ function listAndCancelCommands(program: Command, subcommand: AddSubcommand): voi
   subcommand(
     program,
     'cancel <operation>',
-    'cancel an operation at the next safe point',
+    'cancel an operation at the next safe point, or rehearsals/NAME',
     async (c, o, [name = '']) =>
       (await import('../commands/operations.ts')).cancel(c, name, {
         wait: o['wait'] !== false,

@@ -42,10 +42,10 @@ function collectionProblem(text: string): string | undefined {
   return /^(admin|config|local)\./i.test(text) ? 'must be in an application database' : undefined;
 }
 
+export const applicationCollection = (): z.ZodString => checkedText('shop.orders', collectionProblem);
+
 const querySchema = z.strictObject({
-  collection: checkedText('shop.orders', collectionProblem).describe(
-    'Collection to query, as "db.collection".',
-  ),
+  collection: applicationCollection().describe('Collection to query, as "db.collection".'),
   filter: checkedText('{}', filterProblem)
     .default('{}')
     .describe('Query filter as a string of Extended JSON. Operators that run JavaScript are refused.'),

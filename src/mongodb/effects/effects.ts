@@ -21,6 +21,7 @@ import { SHARDING_EFFECTS } from './lifecycle/sharding/steps.ts';
 import type { Observation } from './observe.ts';
 import { BACKUP_EFFECTS } from './protection/backup/steps.ts';
 import { COLLECTION_RESTORE_EFFECTS } from './protection/collectionRestore/steps.ts';
+import { REHEARSAL_EFFECTS } from './protection/rehearsal/steps.ts';
 import { RESTORE_EFFECTS } from './protection/restore/effects.ts';
 import { REPAIR_EFFECTS } from './repair/steps.ts';
 
@@ -38,6 +39,7 @@ const EFFECTS: EffectTable<Step> = {
   ...BALANCER_EFFECTS,
   ...RESTORE_EFFECTS,
   ...COLLECTION_RESTORE_EFFECTS,
+  ...REHEARSAL_EFFECTS,
   ...REMOVAL_EFFECTS,
   ...REPAIR_EFFECTS,
 };

@@ -47,6 +47,7 @@ import { askedBy, requestOf } from './core/operationObjects.ts';
 import type { EffectDeps } from './core/work.ts';
 import { perform } from './effects.ts';
 import { cachedInputs, type Observation, type ObserveDeps, observe, reconnectDeadline } from './observe.ts';
+import { rehearsalStatuses } from './protection/rehearsal/objects.ts';
 import { restoreStatuses } from './protection/restore/objects.ts';
 
 export interface MongoDBProvider extends Provider<Desired, State, Observation, Step, StepResult, 'MongoDB'> {
@@ -167,6 +168,7 @@ function report(
     events,
     others: [
       ...restoreStatuses(object, observation.restoreObjects, input),
+      ...rehearsalStatuses(plannerInput),
       ...backupStatuses(plannerInput, planned).map(({ uid, name, status: value }) => ({
         key: { kind: 'Backup', namespace: desired.namespace, name },
         uid,

@@ -38,6 +38,7 @@ import type { ReconnectGrace } from './core/reconnectGrace.ts';
 import { externalLocks } from './external/adoption/locks.ts';
 import { observeAdoption } from './external/adoption/observe.ts';
 import { type BackupDeps, observeBackups, usesBackups } from './protection/backup/observe.ts';
+import { observeRehearsals, openRehearsals } from './protection/rehearsal/objects.ts';
 import { observeRestores } from './protection/restore/objects.ts';
 import { isDeclaredLost } from './repair/lostHosts.ts';
 
@@ -100,6 +101,7 @@ export async function observe(
     operationObjects: wanted,
     requests: wanted.map(requestOf),
     ...observeRestores(deps.informer, object, deps.backupIndex.restoresOf(object)),
+    ...observeRehearsals(deps, cluster),
     handOvers: stepDownsOf(deps, cluster),
     maintenance: maintenanceOf(deps, cluster),
     authority:
@@ -125,6 +127,7 @@ export function cachedInputs(deps: ObserveDeps, cluster: Cluster): readonly unkn
   const { object, state } = cluster;
   if (state.pending.length > 0 || needsServices(cluster) || usesBackups(deps, cluster)) return null;
   if (preflightsNeeded(state, cluster.desired).length > 0 || isAdopting(state)) return null;
+  if (state.rehearsal !== undefined || openRehearsals(deps.backupIndex, object).length > 0) return null;
   const certificates = deps.certificates.cached(cluster);
   if (certificates === undefined) return null;
   const parts: unknown[] = [certificates];

@@ -71,6 +71,7 @@ export const PROVIDER_KINDS = [
   'BackupStorage',
   'Backup',
   'Restore',
+  'Rehearsal',
 ] as const;
 
 /** Call before the engine opens. */

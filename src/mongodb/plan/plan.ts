@@ -44,6 +44,7 @@ import { planShards } from './lifecycle/sharding/sharding.ts';
 import { planBackupCleanup } from './protection/backup/cleanup.ts';
 import { planBackups } from './protection/backup/plan.ts';
 import { planCollectionRestores } from './protection/collectionRestore/steps.ts';
+import { planRehearsals } from './protection/rehearsal/steps.ts';
 import { planDataDirectories, planExpiry } from './protection/restore/dataSteps.ts';
 import { planActiveRestore, planClone, planQueuedRestore } from './protection/restore/planner.ts';
 import { planTtlExpiry } from './protection/restore/ttlExpiry.ts';
@@ -164,6 +165,7 @@ const CONCURRENT: readonly ((input: PlannerInput, others: Plan) => Plan)[] = [
   (input, others) => planBackups({ ...input, definitionOf }, others),
   planExpiry,
   planCollectionRestores,
+  planRehearsals,
 ];
 
 /** `state` must already be updated from this observation (`advance`). A paused cluster gets no steps. */

@@ -20,6 +20,7 @@ import { REMOVAL_STEPS } from './lifecycle/removal/steps.ts';
 import { SHARDING_STEPS } from './lifecycle/sharding/steps.ts';
 import { BACKUP_STEPS } from './protection/backup/steps.ts';
 import { COLLECTION_RESTORE_STEPS } from './protection/collectionRestore/steps.ts';
+import { REHEARSAL_STEPS } from './protection/rehearsal/steps.ts';
 import { RESTORE_STEPS } from './protection/restore/steps.ts';
 import { REPAIR_STEPS } from './repair/steps.ts';
 
@@ -37,6 +38,7 @@ export const STEPS: StepTable<Step> = {
   ...BALANCER_STEPS,
   ...RESTORE_STEPS,
   ...COLLECTION_RESTORE_STEPS,
+  ...REHEARSAL_STEPS,
   ...REMOVAL_STEPS,
   ...REPAIR_STEPS,
 };

@@ -27,6 +27,7 @@ import { fillVolumeSizes } from './lifecycle/provisioning/volumes.ts';
 import { updateOperations } from './operations.ts';
 import { updateBackups } from './protection/backup/update.ts';
 import { trackCollectionRestores } from './protection/collectionRestore/progress.ts';
+import { trackRehearsals } from './protection/rehearsal/progress.ts';
 import { trackRestores } from './protection/restore/progress.ts';
 import { trackStops } from './protection/restore/separation.ts';
 import { adoptRunningConfigs } from './repair/restoredState.ts';
@@ -77,6 +78,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = pruneSettingsRetries(next);
   next = updateRefusals(next, desired, observed);
   next = updateBackups(next, desired, observed, now);
+  next = trackRehearsals(next, desired, observed, now);
   return pruneRemoved(updateScale(next, desired, observed), observed);
 }
 

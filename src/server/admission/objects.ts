@@ -26,6 +26,7 @@ import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
+import { newRehearsalProblems } from './rehearsals.ts';
 import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { applySecret } from './secretDocuments.ts';
@@ -259,6 +260,9 @@ async function checkRestore(
 ): Promise<void> {
   const problems = [
     ...(current === null ? await newRestoreProblems(deps, key, object) : []),
+    ...(current === null && object.kind === 'Rehearsal'
+      ? await newRehearsalProblems(deps, key, object.spec)
+      : []),
     ...(await pbmProblems(deps, key, object, current)),
   ];
   if (problems.length > 0) throw invalid(document, problems);

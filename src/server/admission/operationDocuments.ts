@@ -136,7 +136,7 @@ const asStored = ({ kind, metadata, spec }: Operation): StoredObject<'Operation'
   },
 });
 
-async function noTarget(deps: ApiDeps, { namespace, name }: ObjectKey): Promise<Problem> {
+export async function noTarget(deps: ApiDeps, { namespace, name }: ObjectKey): Promise<Problem> {
   const others = await existingNames(deps, { kind: 'MongoDB', namespace });
   return {
     path: 'spec.mongodbResourceRef.name',

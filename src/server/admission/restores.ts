@@ -112,9 +112,9 @@ async function needsPods({ store }: ApiDeps, key: ObjectKey<'Backup'>): Promise<
   return (await listAll(store, 'Host')).every(({ metadata }) => isDedicatedHost(metadata.name));
 }
 
-async function passwordProblems(
+export async function passwordProblems(
   { store, secrets, agents }: ApiDeps,
-  { source }: RestoreRequest,
+  { source }: Pick<RestoreRequest, 'source'>,
 ): Promise<readonly RestoreProblem[]> {
   if (source === null || 'unavailable' in source || source.snapshot === undefined) return [];
   const storages = new Storages(store, new UserSecrets(secrets), agents);

@@ -11,7 +11,14 @@ import {
 import type { MongoDB } from '../../model/index.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 
-export const RELATED_KINDS = ['MongoDBUser', 'Operation', 'Backup', 'Restore', 'RestoreDrill'] as const;
+export const RELATED_KINDS = [
+  'MongoDBUser',
+  'Operation',
+  'Backup',
+  'Restore',
+  'RestoreDrill',
+  'Rehearsal',
+] as const;
 
 type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
 

@@ -73,7 +73,8 @@ export function fleetRoutes(deps: ApiDeps): readonly Route[] {
       path: '/api/v1/namespaces/{ns}/mongodb/{name}/related',
       id: 'listRelated',
       tag: 'MongoDB',
-      summary: 'List the users, operations, backups, restores and drills that refer to a database',
+      summary:
+        'List the users, operations, backups, restores, drills and rehearsals that refer to a database',
       role: 'viewer',
       parameters: parametersOf(RELATED),
       answers: { 200: { description: 'items by kind, newest first, and their total' } },

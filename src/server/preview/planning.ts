@@ -22,6 +22,7 @@ import type { ApiDeps } from '../deps.ts';
 import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
 import { expectationsOf, withExpected } from './durations.ts';
 import { waitsForLocks } from './planLocks.ts';
+import { lastRehearsal, planRehearsal } from './rehearsal.ts';
 import { planRestore } from './restore.ts';
 
 /** Previews applying a document. */
@@ -57,6 +58,8 @@ export async function planDocument(
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
   if (isKind(object, 'Restore') && current === null)
     return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
+  if (isKind(object, 'Rehearsal') && current === null)
+    return { ...base, generation: { from, to }, ...(await planRehearsal(deps, object)) };
   if (!isKind(object, 'MongoDB') || isWatched(object)) {
     const step = {
       number: 1,
@@ -76,7 +79,15 @@ export async function planDocument(
     };
   }
   const { warnings, ...steps } = await previewOf(deps, object, current, to);
-  return { ...base, warnings: [...base.warnings, ...warnings], generation: { from, to }, ...steps };
+  const rehearsal =
+    isKind(current, 'MongoDB') && !isWatched(current) && lastRehearsal(deps, current, object.spec.version);
+  return {
+    ...base,
+    warnings: [...base.warnings, ...warnings],
+    generation: { from, to },
+    ...steps,
+    ...rehearsal,
+  };
 }
 
 /** Previews an operation. */

@@ -4,8 +4,8 @@ import { MIB } from '../../base/units.ts';
 import { KINDS, type KindInfo } from '../../model/index.ts';
 import { getObject } from '../admission/objects.ts';
 import type { ApiDeps } from '../deps.ts';
-import { cancelBackupRoute } from './backupCancel.ts';
 import { backupImportRoutes } from './backupImport.ts';
+import { cancelRoutes } from './cancelRoutes.ts';
 import {
   apply,
   etag,
@@ -54,7 +54,7 @@ const TOPOLOGY_LIMIT = 5 * MIB;
 
 export const objectRoutes = (deps: ApiDeps): readonly Route[] => [
   applyRoute(deps),
-  cancelBackupRoute(deps),
+  ...cancelRoutes(deps),
   ...backupImportRoutes(deps),
   ...KINDS.flatMap((info) =>
     (info.kind === 'Event' ? eventRoutes(deps, info) : kindRoutes(deps, info)).map((route) =>
@@ -222,6 +222,7 @@ function changeRoutes(deps: ApiDeps, info: KindInfo, path: string, suffix: strin
 
 const DELETES: Readonly<Record<string, string>> = {
   MongoDB: ' and its data, unless keepVolumes is set',
+  Rehearsal: '; an unfinished one is cancelled',
   Operation: '; an unfinished one is cancelled first',
 };
 

@@ -113,7 +113,7 @@ export const documentOf = (kind: string, metadata: ObjectName, spec: object): ob
 export const uniqueName = (prefix: string): string =>
   `${prefix.slice(0, 40).replace(/[.-]+$/, '')}-${Date.now().toString(36)}`;
 
-/** A Backup, Restore, RestoreDrill or Operation of a database. */
+/** A Backup, Restore, RestoreDrill, Rehearsal or Operation of a database. */
 export const jobOf = (kind: string, { namespace, name }: ObjectName, spec: object = {}): object =>
   documentOf(kind, { namespace, name: uniqueName(name) }, { mongodbResourceRef: { name }, ...spec });
 

@@ -42,6 +42,11 @@ export const PlanView = ({ plan }: { plan: Plan }): ReactNode => (
         ))}
       </Notice>
     )}
+    {plan.rehearsal && (
+      <Notice tone={plan.rehearsal.regressions ? 'warn' : 'info'} title="Rehearsal">
+        {plan.rehearsal.message} See the Rehearsals tab, or run <code>{plan.rehearsal.command}</code>.
+      </Notice>
+    )}
     <Steps steps={plan.steps} />
     {!plan.converges && (
       <div className="muted">This plan is incomplete. Further steps are planned when Belay can continue.</div>

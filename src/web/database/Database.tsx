@@ -12,6 +12,7 @@ import type { ObjectName } from '../api/types.ts';
 import { Backups } from '../backups/Backups.tsx';
 import { Change } from '../change/Change.tsx';
 import { YamlEditor } from '../change/YamlEditor.tsx';
+import { Rehearsals } from '../rehearsals/Rehearsals.tsx';
 import { capitalize, databaseUrl, TYPE_NAMES } from '../ui/format.ts';
 import { Card, Empty, Loaded, Notice, PageHeader, Pill } from '../ui/parts.tsx';
 import { Actions } from './Actions.tsx';
@@ -30,6 +31,7 @@ const TABS = new Map([
   ['backups', Backups],
   ['connect', Connect],
   ['queries', Queries],
+  ['rehearsals', Rehearsals],
   ['logs', Logs],
 ]);
 

@@ -15,13 +15,16 @@ import {
   estimateText,
   planText,
   stateOf,
+  suggestedChanges,
   transactionText,
 } from '../../protocol/queries.ts';
 import { objectPath, request, useGet } from '../api/client.ts';
+import { Verify } from '../rehearsals/RehearsalForm.tsx';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { capitalize, utc } from '../ui/format.ts';
 import { Ago, Card, Copyable, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
 import { type DatabaseProps, useRights } from './rights.ts';
+import { Shape } from './Shape.tsx';
 import './queries.css';
 
 const PERIODS = [
@@ -57,13 +60,6 @@ const Missing = ({ members }: { members: readonly MissingMember[] }): ReactNode 
     </Notice>
   );
 
-const Shape = ({ of }: { of: Pick<SlowQuery, 'namespace' | 'operation' | 'shape'> }): ReactNode => (
-  <div className="shape">
-    <strong>{of.operation}</strong> {of.namespace}
-    {of.shape && <code>{of.shape}</code>}
-  </div>
-);
-
 /** One bar for each hour's total time. */
 function Trend({ of: { trend }, since }: { of: SlowQuery; since: string }): ReactNode {
   if (trend === undefined) return '–';
@@ -89,7 +85,8 @@ function Trend({ of: { trend }, since }: { of: SlowQuery; since: string }): Reac
   );
 }
 
-function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode {
+function SlowQueries({ database }: DatabaseProps): ReactNode {
+  const { metadata, spec } = database;
   const [hours, setHours] = useState('24');
   const [all, setAll] = useState(false);
   const query = useGet<SlowQueryReport>(
@@ -141,6 +138,7 @@ function SlowQueries({ database: { metadata, spec } }: DatabaseProps): ReactNode
                       <Copyable key={command} text={command} />
                     ))}
                     {row.estimate && <div className="muted small">{estimateText(row.estimate)}.</div>}
+                    <Verify database={database} indexes={suggestedChanges(row)} />
                     {row.note && <div className="muted small">No suggestion: {row.note}.</div>}
                   </div>
                 ),
@@ -210,6 +208,12 @@ function UnusedIndexes({ database }: DatabaseProps): ReactNode {
                     <Shape of={{ operation: name, namespace, shape: key }} />
                     {warning && <strong className="small">Warning: {warning}.</strong>}
                     {command && <Copyable text={command} />}
+                    {command && (
+                      <Verify
+                        database={database}
+                        indexes={[{ action: 'Hide', collection: namespace, name }]}
+                      />
+                    )}
                   </div>
                 ),
                 Usage: ({ usage, hidden }) => (

@@ -15,6 +15,7 @@ import type { RemovalStep } from '../lifecycle/removal/types.ts';
 import type { ShardingStep } from '../lifecycle/sharding/types.ts';
 import type { BackupStep } from '../protection/backup/types.ts';
 import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
+import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
 import type { RepairStep } from '../repair/types.ts';
 import type { AssignedConfig } from './types.ts';
@@ -34,6 +35,7 @@ export type Step =
   | BalancerStep
   | RestoreStep
   | CollectionRestoreStep
+  | RehearsalStep
   | RepairStep
   | RemovalStep;
 
@@ -46,6 +48,7 @@ export type Reason =
   | 'TakingOver'
   | 'AbortingAdoption'
   | 'Backup'
+  | 'Rehearsing'
   | 'Bootstrapping'
   | 'UsersMissing'
   | 'UsersChanged'
@@ -259,7 +262,7 @@ export interface StepResult {
 
 /** The part of a plan that concerns only backups. It does not affect the database's phase. */
 export interface BackupPlan {
-  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep)[];
+  readonly steps: readonly (BackupStep | DataStep | CollectionRestoreStep | RehearsalStep)[];
   /** The other work that queued backups wait for. */
   readonly busy: string | null;
 }

@@ -19,6 +19,7 @@ import type { AdoptionState, ObservedAdoption } from '../external/adoption/types
 import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
 import type { BackupState, DesiredBackup, ObservedBackups } from '../protection/backup/types.ts';
 import type { CollectionRequest, CollectionRestoreState } from '../protection/collectionRestore/types.ts';
+import type { RehearsalRequest, RehearsalState } from '../protection/rehearsal/types.ts';
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
 import type { MemberDamage } from '../repair/types.ts';
 import type { CertificateOffer, CertificateSource, ObservedCertificates } from './certificates/types.ts';
@@ -367,6 +368,7 @@ export interface State extends ExposureState {
   readonly ended: readonly EndedOperation[];
   readonly restore?: RestoreState;
   readonly collectionRestore?: CollectionRestoreState;
+  readonly rehearsal?: RehearsalState;
   /** Present if the replica set existed before the database. */
   readonly adoption?: AdoptionState;
   /** Unknown keys are preserved on every save. */
@@ -515,6 +517,7 @@ export interface Observed {
   /** Oldest first. */
   readonly restores?: readonly RestoreRequest[];
   readonly collectionRestores?: readonly CollectionRequest[];
+  readonly rehearsals?: readonly RehearsalRequest[];
   /** All Restore objects of the database, including those that have ended. */
   readonly restoreUids?: readonly string[];
   /** Primaries that must step down for a maintenance task. */

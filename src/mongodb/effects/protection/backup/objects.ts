@@ -15,9 +15,9 @@ export const backupsAmong = (users: readonly StorageUser[]): readonly StoredObje
 export const hasSnapshots = (backups: readonly StoredObject<'Backup'>[]): boolean =>
   backups.some((backup) => backup.spec.type === 'snapshot');
 
-/** The MongoDB that a Backup, Restore or RestoreDrill names. */
+/** The MongoDB that a Backup, Restore, RestoreDrill or Rehearsal names. */
 export function databaseKeyOf(
-  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill'>,
+  object: StoredObject<'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal'>,
 ): ObjectKey<'MongoDB'> {
   const { name, namespace } = { namespace: undefined, ...object.spec.mongodbResourceRef };
   return { kind: 'MongoDB', namespace: namespace ?? object.metadata.namespace, name };
@@ -44,6 +44,11 @@ const pathOf = ({ namespace, name }: Named): string => `${namespace}/${name}`;
 export const isBackupOf = (backup: StoredObject<'Backup'>, { metadata }: StoredObject): boolean =>
   pathOf(databaseKeyOf(backup)) === pathOf(metadata) &&
   (backup.status?.source?.uid ?? metadata.uid) === metadata.uid;
+
+/** An older one was meant for an earlier database with this name. */
+export const isRehearsalOf = (rehearsal: StoredObject<'Rehearsal'>, { metadata }: StoredObject): boolean =>
+  pathOf(databaseKeyOf(rehearsal)) === pathOf(metadata) &&
+  rehearsal.metadata.creationTimestamp >= metadata.creationTimestamp;
 
 export function storageNamesOf(database: StoredObject<'MongoDB'>): readonly string[] {
   const { backup } = database.spec;
@@ -93,6 +98,7 @@ export const describeDependent = (dependent: StoredObject, { namespace }: Named)
 interface Relations {
   Backup: StoredObject<'Backup'>;
   Restore: StoredObject<'Restore'>;
+  Rehearsal: StoredObject<'Rehearsal'>;
   storage: StorageUser;
   source: Reader;
 }
@@ -105,7 +111,7 @@ export class BackupIndex {
   constructor(informer: Informer) {
     this.#informer = informer;
     informer.onChange((change) => this.#update(change));
-    for (const kind of ['MongoDB', 'Backup', 'Restore'])
+    for (const kind of ['MongoDB', 'Backup', 'Restore', 'Rehearsal'])
       for (const after of informer.all(kind)) this.#update({ before: null, after });
   }
 
@@ -116,6 +122,10 @@ export class BackupIndex {
 
   restoresOf(database: StoredObject): readonly StoredObject<'Restore'>[] {
     return this.#group('Restore', database.metadata);
+  }
+
+  rehearsalsOf(database: StoredObject): readonly StoredObject<'Rehearsal'>[] {
+    return this.#group('Rehearsal', database.metadata).filter((each) => isRehearsalOf(each, database));
   }
 
   usersOf(storage: Named): readonly StorageUser[] {
@@ -154,6 +164,7 @@ function groupsOf(object: StoredObject): readonly string[] {
     const name = object.status?.storage ?? object.spec.storage;
     return [`Backup/${pathOf(databaseKeyOf(object))}`, ...(name === undefined ? [] : [storage(name)])];
   }
+  if (isKind(object, 'Rehearsal')) return [`Rehearsal/${pathOf(databaseKeyOf(object))}`];
   if (!isKind(object, 'MongoDB') && !isKind(object, 'Restore')) return [];
   const source = sourceKeyOf(object);
   return [

@@ -76,7 +76,8 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     if (object === null) return;
     if (isChangeOf(change, 'BackupStorage')) storageChanged(change, object);
     if (isChangeOf(change, 'Backup') && isKind(object, 'Backup')) backupChanged(change, object);
-    if (isKind(object, 'Restore') && needsReconcile(change)) wake(informer.get(databaseKeyOf(object)));
+    if ((isKind(object, 'Restore') || isKind(object, 'Rehearsal')) && needsReconcile(change))
+      wake(informer.get(databaseKeyOf(object)));
     if (isChangeOf(change, 'MongoDB') && isKind(object, 'MongoDB')) databaseChanged(change, object);
   });
   return {

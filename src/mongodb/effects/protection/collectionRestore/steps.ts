@@ -9,7 +9,7 @@ import { requestIdOf, sourceOf } from '../../../plan/protection/collectionRestor
 import type { CollectionRestoreStep } from '../../../plan/protection/collectionRestore/types.ts';
 import { command } from '../../core/commands.ts';
 import type { EffectTable, Work } from '../../core/work.ts';
-import { recoverySource } from '../restore/preparationEffects.ts';
+import { recoverySource, startRecovery } from '../restore/preparationEffects.ts';
 
 /** Undefined for a replica set. */
 async function routerAccess({
@@ -26,9 +26,9 @@ async function routerAccess({
 }
 
 export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
-  restoreCollection: async (work, { member, request }) => {
-    const { uid, time, namespaces, restoreAs } = request;
-    try {
+  restoreCollection: (work, { member, request }) =>
+    startRecovery(work, member, requestIdOf(request.uid), async () => {
+      const { time, namespaces, restoreAs } = request;
       const source = sourceOf(request);
       if (source === null) throw new BelayError('StorageNotFound', 'the backup is no longer available');
       const [own, ...shards] = source.replicaSets.toSorted(
@@ -39,21 +39,15 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
         router,
         shards: await Promise.all(shards.map((set) => recoverySource(work, source, set))),
       };
-      const job = {
+      return {
         kind: 'collection',
         source: await recoverySource(work, source, own),
         ...(time !== null && { time }),
         from: namespaces[0] ?? '',
         to: restoreAs,
         ...(cluster && { cluster }),
-      } as const;
-      return await command(work, member, { kind: 'startRecovery', requestId: requestIdOf(uid), job });
-    } catch (failure) {
-      if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))
-        throw failure;
-      return { outcome: { kind: 'failed', code: failure.code, message: failure.message, retry: 'never' } };
-    }
-  },
+      };
+    }),
   removeCollectionJob: async (work, { member, requestId }) => {
     const router = await routerAccess(work);
     return command(work, member, { kind: 'cancelRecovery', requestId, ...(router && { router }) });

@@ -89,7 +89,7 @@ export const storageKeyOf = (backup: StoredObject<'Backup'>): ObjectKey<'BackupS
   name: backup.status?.storage ?? '',
 });
 
-function millisOf(duration: string): Millis {
+export function millisOf(duration: string): Millis {
   const parsed = parseDuration(duration);
   return parsed.ok ? parsed.value : 0;
 }

@@ -8,6 +8,7 @@ import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/resto
 import { type SourceSet, sourceSetOf } from '../../../plan/protection/restore/source.ts';
 import type { PreparationStep, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command } from '../../core/commands.ts';
+import type { Effect } from '../../core/effect.ts';
 import { type EffectTable, member as memberNamed, type Work } from '../../core/work.ts';
 
 /** Recovery reads the snapshot's journal. Once it has ended, a member may use another compressor. */
@@ -53,20 +54,25 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   return { kind: 'directory', ...recovery, directory: preparedDirectory(preparation), seed };
 }
 
+/** A missing storage or secret fails the step permanently. */
+export async function startRecovery(
+  work: Work,
+  member: string,
+  requestId: string,
+  job: () => Promise<RecoveryJob>,
+): Promise<Effect> {
+  try {
+    return await command(work, member, { kind: 'startRecovery', requestId, job: await job() });
+  } catch (failure) {
+    if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))
+      throw failure;
+    return { outcome: { kind: 'failed', code: failure.code, message: failure.message, retry: 'never' } };
+  }
+}
+
 export const PREPARATION_EFFECTS: EffectTable<PreparationStep> = {
-  prepareData: async (work, { member, requestId }) => {
-    try {
-      return await command(work, member, {
-        kind: 'startRecovery',
-        requestId,
-        job: await jobOf(work, memberNamed(work, member)),
-      });
-    } catch (failure) {
-      if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))
-        throw failure;
-      return { outcome: { kind: 'failed', code: failure.code, message: failure.message, retry: 'never' } };
-    }
-  },
+  prepareData: (work, { member, requestId }) =>
+    startRecovery(work, member, requestId, () => jobOf(work, memberNamed(work, member))),
   cancelPreparation: (work, { member, requestId }) =>
     command(work, member, { kind: 'cancelRecovery', requestId }),
 };

@@ -1,6 +1,6 @@
 /** Starts the job of the active collection restore, and removes all others. Both run beside other work. */
 import { withAttempt } from '../../core/agentJob.ts';
-import type { Plan } from '../../core/decisions.ts';
+import type { BackupPlan, Plan, Reason } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
 import { backingOff, type PlannerInput } from '../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
@@ -30,15 +30,24 @@ function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
   });
 }
 
-export function planCollectionRestores(input: PlannerInput, plan: Plan): Plan {
+/** Adds steps for the jobs of agents beside the plan's own. */
+export function withJobSteps(
+  input: PlannerInput,
+  plan: Plan,
+  why: { readonly because: Reason; readonly detail: string },
+  wanted: readonly Extract<BackupPlan['steps'][number], { readonly member: string }>[],
+): Plan {
   if (input.desired.paused || input.desired.deleting !== null) return plan;
-  const steps = stepsOf(input).filter(({ kind, member }) => backingOff(input, kind, member) === null);
+  const steps = wanted.filter(({ kind, member }) => backingOff(input, kind, member) === null);
   if (steps.length === 0) return plan;
-  const action = plan.act ?? { kind: 'act', because: 'Restoring', detail: 'restore a collection', steps: [] };
+  const action = plan.act ?? { kind: 'act', ...why, steps: [] };
   // Like the steps of backups, they leave the database Ready.
   const backup = { busy: null, ...plan.backup, steps: [...(plan.backup?.steps ?? []), ...steps] };
   return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
 }
+
+export const planCollectionRestores = (input: PlannerInput, plan: Plan): Plan =>
+  withJobSteps(input, plan, { because: 'Restoring', detail: 'restore a collection' }, stepsOf(input));
 
 export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
   restoreCollection: {

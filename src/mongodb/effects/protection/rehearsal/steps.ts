@@ -1,0 +1,43 @@
+/** Effects that start and remove the agent's job for a rehearsal. */
+
+import { check } from '../../../../base/error.ts';
+import { SECOND } from '../../../../base/units.ts';
+import type { RecoveryJob } from '../../../../protocol/recovery.ts';
+import { memberHost } from '../../../plan/core/topology.ts';
+import type { StepOf } from '../../../plan/index.ts';
+import { requestIdOf } from '../../../plan/protection/rehearsal/progress.ts';
+import type { RehearsalStep } from '../../../plan/protection/rehearsal/types.ts';
+import { command } from '../../core/commands.ts';
+import type { EffectTable, Work } from '../../core/work.ts';
+import { millisOf } from '../restore/objects.ts';
+import { recoverySource, startRecovery } from '../restore/preparationEffects.ts';
+
+async function jobOf(work: Work, { uid, source }: StepOf<'startRehearsal'>): Promise<RecoveryJob> {
+  const { state, reading } = work;
+  const setup = state.rehearsal?.active?.setup;
+  const spec = reading.rehearsals?.find((request) => request.uid === uid)?.spec;
+  check(setup !== undefined && spec !== undefined, 'rehearsal', 'this step needs an active rehearsal');
+  const { duration, perSecond, limit } = spec.sampling;
+  const savedUntil = source.restorableUntil ?? 0;
+  return {
+    kind: 'rehearsal',
+    source: await recoverySource(work, source, source.replicaSets[0]),
+    ...(savedUntil > source.restoreTo + SECOND && { time: savedUntil }),
+    members: state.members.flatMap((member) => {
+      const address = memberHost(member);
+      return address === null ? [] : { name: member.name, address };
+    }),
+    sampling: { durationMillis: millisOf(duration), perSecond, maxSamples: limit },
+    ...(setup.toVersion !== undefined && { version: setup.toVersion }),
+    ...(setup.toFCV !== undefined && { fcv: setup.toFCV }),
+    ...(spec.indexes && { indexes: spec.indexes }),
+  };
+}
+
+export const REHEARSAL_EFFECTS: EffectTable<RehearsalStep> = {
+  startRehearsal: (work, step) =>
+    startRecovery(work, step.member, requestIdOf(step.uid), () => jobOf(work, step)),
+  removeRehearsalJob: (work, { member, requestId }) =>
+    command(work, member, { kind: 'cancelRecovery', requestId }),
+  endSampling: (work, { member }) => command(work, member, { kind: 'endSampling' }),
+};

@@ -1,0 +1,128 @@
+/** Updates `state.rehearsal` from an observation: begins the next request, follows its job, and records the result. */
+
+import { equalValues } from '../../../../base/equal.ts';
+import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/units.ts';
+import type { RecoveryReport } from '../../../../protocol/recovery.ts';
+import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
+import { type MemberView, views } from '../../core/interpret.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { retryOf } from '../../core/state.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
+import { memoryRemedy } from '../restore/jobMemory.ts';
+import { interruption, runningVersions, setUp, snapshotNamed } from './checks.ts';
+import type { ActiveRehearsal, RehearsalOutcome, RehearsalRequest, RehearsalState } from './types.ts';
+
+const SILENCE_LIMIT: Millis = MINUTE;
+const WAIT_LIMIT: Millis = HOUR;
+
+export const requestIdOf = (uid: string): string => `rehearsal-${uid}`;
+
+export const viewOf = ({ all }: PlannerInput, { setup }: ActiveRehearsal): MemberView | undefined =>
+  all.find(({ member }) => member.name === setup.member);
+
+export function jobOf(
+  { state, now }: PlannerInput,
+  active: ActiveRehearsal,
+  view: MemberView,
+): JobState<RecoveryReport> {
+  const report = recoveryOf(view, requestIdOf(active.uid));
+  // Another attempt would sample for longer than the user has allowed.
+  if (report?.state === 'failed') return { kind: 'failed', fault: 'member', reason: report.message };
+  const retry = retryOf(state, 'startRehearsal', view.member.name);
+  return jobState(active, { connected: view.facts !== null, report, retry }, now, SILENCE_LIMIT);
+}
+
+const failed = (message: string): RehearsalOutcome => ({ state: 'Failed', message });
+const CANCELLED: RehearsalOutcome = { state: 'Cancelled', message: 'cancelled on request' };
+
+function outcomeOf({ rehearsal: result, warnings = [] }: RecoveryReport): RehearsalOutcome {
+  if (result === undefined) return failed('the agent reported no result');
+  const { verdict, message, sampling } = result.report;
+  return {
+    state: verdict === 'Failed' ? 'Failed' : 'Succeeded',
+    message,
+    result,
+    warnings: [...sampling.warnings, ...warnings],
+  };
+}
+
+function follow(
+  input: PlannerInput,
+  request: RehearsalRequest,
+  active: ActiveRehearsal,
+): ActiveRehearsal | RehearsalOutcome {
+  const { member, backup, fromVersion, fromFCV } = active.setup;
+  const view = viewOf(input, active);
+  const job = view && jobOf(input, active, view);
+  if (job?.kind === 'succeeded') return outcomeOf(job.report);
+  if (request.cancelRequested) return CANCELLED;
+  const reason = interruption(input);
+  if (reason !== null) return failed(`stopped because ${reason}`);
+  if (!equalValues(runningVersions(input), { fromVersion, fromFCV }))
+    return failed("stopped because the database's version or FCV is being changed");
+  if (view === undefined || job === undefined) return failed(`${member} was removed`);
+  if (job.kind === 'silent')
+    return job.overdue
+      ? failed(`the agent of ${member} has not been connected for ${formatDuration(SILENCE_LIMIT)}`)
+      : { ...active, silentSince: job.since };
+  if (job.kind === 'failed') {
+    const remedy = recoveryOf(view, requestIdOf(active.uid))?.outOfMemory
+      ? `; ${memoryRemedy(input, view)}`
+      : '';
+    return failed(`${member}: ${job.reason}${remedy}`);
+  }
+  if (job.kind === 'due' && snapshotNamed(input, backup) === null)
+    return failed(`snapshot ${backup} is no longer available`);
+  const { silentSince: _, ...running } = active;
+  return running;
+}
+
+function begin(input: PlannerInput, request: RehearsalRequest): ActiveRehearsal | RehearsalOutcome | null {
+  if (request.cancelRequested) return CANCELLED;
+  const setup = setUp(input, request);
+  const expired = input.now - request.createdAt > WAIT_LIMIT;
+  if (!setup.ok && setup.error.field !== undefined) return failed(setup.error.message);
+  if (expired)
+    return failed(
+      `it could not start within ${formatDuration(WAIT_LIMIT)}${setup.ok ? '' : `: ${setup.error.message}`}`,
+    );
+  return setup.ok ? { uid: request.uid, startedAt: input.now, setup: setup.value, attempts: 0 } : null;
+}
+
+export function trackRehearsals(before: State, desired: Desired, observed: Observed, now: Millis): State {
+  const requests = observed.rehearsals ?? [];
+  if (requests.length === 0 && before.rehearsal === undefined) return before;
+  const isOpen = ({ uid }: { readonly uid: string }): boolean => requests.some((each) => each.uid === uid);
+  const { active, ended = [], sampled = [] } = before.rehearsal ?? {};
+  let current: RehearsalState = {
+    ended: ended.filter(isOpen),
+    sampled: sampled.filter((name) => before.members.some((member) => member.name === name)),
+    ...(active && isOpen(active) && { active }),
+  };
+  const all = views(before, observed);
+  for (const request of requests.filter(({ uid }) => !ended.some((result) => result.uid === uid))) {
+    const input = { state: { ...before, rehearsal: current }, desired, observed, now, all };
+    const own = current.active?.uid === request.uid ? current.active : undefined;
+    const next = own ? follow(input, request, own) : begin(input, request);
+    if (next === null) continue;
+    if ('uid' in next) current = { ...current, active: next };
+    else {
+      const result = {
+        uid: request.uid,
+        at: now,
+        ...(own && { startedAt: own.startedAt, setup: own.setup }),
+        ...next,
+      };
+      current = { ...(own ? { sampled: current.sampled } : current), ended: [...current.ended, result] };
+    }
+  }
+  const isNeeded = requests.length + current.sampled.length > 0;
+  if (isNeeded && equalValues(current, before.rehearsal)) return before;
+  const { rehearsal: _, ...state } = before;
+  const retries = state.retries.filter(({ action, member }) =>
+    action === 'startRehearsal'
+      ? current.active?.uid === active?.uid
+      : action !== 'endSampling' || current.sampled.includes(member),
+  );
+  return { ...state, retries, ...(isNeeded && { rehearsal: current }) };
+}

@@ -1,0 +1,102 @@
+/** The status and the preview of a rehearsal. */
+import { formatBytes } from '../../../../base/units.ts';
+import type { RehearsalStatus } from '../../../../model/kinds/rehearsal.ts';
+import { changeText } from '../../../../model/rehearsalText.ts';
+import type { RecoveryStage } from '../../../../protocol/recovery.ts';
+import type { PlannedSteps } from '../../../../protocol/responses.ts';
+import { recoveryOf } from '../../core/agentJob.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { NO_IMPACT } from '../../core/stepDefinition.ts';
+import { formatTime } from '../restore/checks.ts';
+import { setUp } from './checks.ts';
+import { requestIdOf, viewOf } from './progress.ts';
+import type { EndedRehearsal, RehearsalRequest } from './types.ts';
+
+const PHASES = {
+  Waiting: 'Pending',
+  Running: 'Reconciling',
+  Succeeded: 'Ready',
+  Failed: 'Failed',
+  Cancelled: 'Failed',
+} as const;
+
+const STAGES: Readonly<Partial<Record<RecoveryStage, RehearsalStatus['stage']>>> = {
+  sample: 'Sampling',
+  change: 'Changing',
+  run: 'Replaying',
+};
+
+function statusOf(
+  state: keyof typeof PHASES,
+  message: string,
+  { setup, startedAt, at, result, warnings = [] }: Partial<EndedRehearsal> = {},
+): RehearsalStatus {
+  const { fromFCV: _, ...shown } = setup ?? {};
+  return {
+    state,
+    phase: PHASES[state],
+    message,
+    conditions: [],
+    warnings,
+    ...shown,
+    ...result,
+    ...(startedAt !== undefined && { startedAt: formatTime(startedAt) }),
+    ...(at !== undefined && { finishedAt: formatTime(at) }),
+  };
+}
+
+export function rehearsalStatus(input: PlannerInput, request: RehearsalRequest): RehearsalStatus {
+  const { active, ended } = input.state.rehearsal ?? {};
+  const result = ended?.find(({ uid }) => uid === request.uid);
+  if (result !== undefined) return statusOf(result.state, result.message, result);
+  if (active?.uid !== request.uid) {
+    const setup = setUp(input, request);
+    return statusOf('Waiting', setup.ok ? 'about to begin' : setup.error.message);
+  }
+  const report = recoveryOf(viewOf(input, active), requestIdOf(active.uid));
+  const { message = 'starting', doneBytes = 0, totalBytes = 0 } = report ?? {};
+  const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
+  const doing = active.silentSince === undefined ? message + bytes : 'waiting for its agent';
+  return {
+    ...statusOf('Running', `${active.setup.member}: ${doing}`, active),
+    ...(report && { stage: STAGES[report.stage] ?? 'Restoring' }),
+  };
+}
+
+export function previewRehearsal(input: PlannerInput, request: RehearsalRequest): PlannedSteps {
+  const { spec } = request;
+  const setup = setUp(input, request);
+  const chosen = setup.ok ? setup.value : undefined;
+  const { duration, perSecond, limit } = spec.sampling;
+  const targets = [chosen?.member ?? input.desired.name];
+  const steps = [
+    {
+      verb: 'sample',
+      targets: [input.desired.name],
+      detail: `profile about ${perSecond} commands per second on each member for ${duration}, and keep at most ${limit}`,
+    },
+    {
+      verb: 'prepareCopy',
+      targets,
+      detail: `restore ${chosen ? `snapshot ${chosen.backup}` : 'the newest snapshot'} and the oplog after it into a temporary server`,
+    },
+    {
+      verb: 'compare',
+      targets,
+      detail: `run the samples there before and after: ${changeText(spec, chosen)}`,
+    },
+    { verb: 'cleanUp', targets, detail: 'delete the samples and the copy' },
+  ];
+  return {
+    steps: steps.map((step, index) => ({
+      ...step,
+      number: index + 1,
+      impact: NO_IMPACT,
+      effect: 'None',
+      reason: 'Rehearsing',
+    })),
+    refusals: [],
+    waits: setup.ok ? [] : [{ on: 'RehearsalQueued', detail: setup.error.message }],
+    converges: true,
+  };
+}
