@@ -18,7 +18,7 @@ const line = (at: number, id: number, msg: string, attr: object): string =>
 const query = (at: number, counters: object, command: object = {}): string =>
   line(at, 51803, 'Slow query', { command, ...counters });
 const filter = (since: number, until: number): object =>
-  samplingFilter({ since, until, slowms: 100, owner: 'a', previous: { level: 0 }, level: 1 }, {}, 1);
+  samplingFilter({ since, until, slowms: 100, owner: 'a', previous: { level: 0 }, level: 1 }, {}, 1, true);
 
 test('only the fast queries of a sampling window are withheld, also after a rotation', () => {
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-log-'));
@@ -31,6 +31,7 @@ test('only the fast queries of a sampling window are withheld, also after a rota
     query(90_000, { durationMillis: 1 }, filter(0, 100_000)),
   ];
   const withheld = [
+    line(10_000, 1794200, 'Slow in-progress query', { durationMillis: 14 }),
     query(10_000, { durationMillis: 99 }),
     query(12_000, { workingMillis: 2, durationMillis: 500 }),
     query(13_000, { durationMillis: 0 }, { a: { durationMillis: 500 } }),

@@ -13,6 +13,8 @@ const CHUNK: Bytes = MIB;
 const OVERLAP: Bytes = 32 * KIB;
 /** An entry is written a moment after the filter has admitted it. */
 const DELAY: Millis = 5 * SECOND;
+/** In 8.3, the filter also admits queries that are still running. */
+const SLOW_ENTRY = /"msg":"Slow (in-progress )?query"/;
 const SETTINGS_CHANGED = /^[^[]{0,120}"id":48742,/;
 
 interface Scan {
@@ -73,7 +75,7 @@ function duration(line: string): Millis {
 export function withoutSamples(log: string, lines: readonly string[]): string[] {
   let windows: readonly SamplingWindow[] | undefined;
   return lines.filter((line) => {
-    const at = line.includes('"msg":"Slow query"') ? logTime(line) : null;
+    const at = SLOW_ENTRY.test(line) ? logTime(line) : null;
     if (at === null) return true;
     windows ??= samplingWindows(log);
     return !windows.some(

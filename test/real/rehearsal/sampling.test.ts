@@ -1,4 +1,5 @@
 /** What sampling changes on the members, and that nothing of it remains. */
+import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -135,13 +136,20 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     await expect(start({ members: [dead], durationMillis: 1 })).rejects.toThrow('no member could be sampled');
   });
 
-  test('restores the settings when it is cancelled', async () => {
+  test('restores the settings when it is cancelled, and leaves no file for a snapshot to copy', async () => {
     const cancel = new AbortController();
     const sampling = start({ signal: cancel.signal, perSecond: 1_000 });
     await untilSampled();
+    const data = path.join(set.member(0).directory, 'data');
+    const filesWithCanary = (): string =>
+      spawnSync('grep', ['-rl', CANARY, data], { encoding: 'utf8' }).stdout;
+    await agents[0].db('admin').command({ fsync: 1 });
+    expect(filesWithCanary()).not.toBe('');
     cancel.abort(new Error('cancelled'));
     await expect(sampling).rejects.toThrow('cancelled');
     await expectNothingLeft();
+    await endSampling(agents[0], { log: logOf(0) });
+    await expect.poll(filesWithCanary).toBe('');
   });
 
   test('ends by itself after a kill, and another agent restores the settings', async () => {

@@ -71,13 +71,20 @@ export function loggedAnyway(status: Document, hasWorkingMillis: boolean): Docum
 }
 
 /** The lease poses as an application name, because the server drops a filter's `$comment`. */
-export const samplingFilter = (lease: Lease, logged: Document, rate: number): Document => ({
+export const samplingFilter = (
+  lease: Lease,
+  logged: Document,
+  rate: number,
+  isPrimary: boolean,
+): Document => ({
   $or: [
     logged,
     {
       ts: { $lt: new Date(lease.until) },
       op: { $in: ['query', 'update', 'remove', 'command'] },
       appName: { $nin: [AGENT, leaseText(lease)] },
+      // The primary repeats some reads on the secondaries, which need not record their values.
+      ...(!isPrimary && { 'command.mirrored': { $ne: true } }),
       $sampleRate: rate,
     },
   ],

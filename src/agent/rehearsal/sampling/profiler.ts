@@ -1,6 +1,7 @@
 /** Turns sampling on and off in the databases of one member. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
-import { KIB, MIB, type Millis, SECOND } from '../../../base/units.ts';
+import { KIB, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { type Ask, codeOf } from '../../../driver/command.ts';
 import { samplingWindows } from '../../monitor/sampledEntries.ts';
 import {
@@ -22,6 +23,9 @@ const DEFAULT_SIZE = MIB;
 /** The profiler truncates a command at 50 KiB. */
 const PADDING = ' '.repeat(45 * KIB);
 const MAX_PADDINGS = (3 * DEFAULT_SIZE) / PADDING.length;
+/** mongod takes a checkpoint each minute, and looks for files to remove each second. */
+const CHECKPOINTED: Millis = 3 * MINUTE;
+const FILE_REMOVAL: Millis = 2 * SECOND;
 const WIRE_VERSION_8_0 = 25;
 const SYSTEM_DATABASES = new Set(['admin', 'config', 'local']);
 
@@ -141,9 +145,15 @@ async function lastBeforeRestart(ask: Ask, log: string): Promise<SamplingWindow 
   return last === undefined ? null : { ...last, until: Math.min(last.until, started) };
 }
 
+/** The file of a dropped collection stays until shortly after the next checkpoint, and a snapshot would copy it. */
+async function removeDroppedFiles(ask: Ask): Promise<void> {
+  await ask('admin', { fsync: 1 }).catch(() => {});
+  await sleep(FILE_REMOVAL);
+}
+
 /**
  * Ends sampling on one member, whichever agent started it. True if there was any. With the path of the member's `log`,
- * it also erases the samples that a restart of mongod left behind.
+ * it also erases the samples that a restart of mongod left behind, and prepares the data files for a snapshot.
  */
 export async function endSampling(
   client: MongoClient,
@@ -170,5 +180,7 @@ export async function endSampling(
     await releaseLease(ask, database, status, window.since).catch((failure) => failures.push(failure));
   }
   if (failures.length > 0) throw failures[0];
+  const isRecent = log !== undefined && samplingWindows(log).some(({ until }) => now - until < CHECKPOINTED);
+  if (!expiredOnly && (found || isRecent)) await removeDroppedFiles(ask);
   return found;
 }

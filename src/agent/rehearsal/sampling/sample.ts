@@ -203,7 +203,12 @@ class MemberSampler {
     // Recorded first, because the command can take effect without a reply.
     followed.lease = leaseFor(status, server, this.#owner);
     this.#databases.set(name, followed);
-    const filter = samplingFilter(followed.lease, loggedAnyway(status, server.hasWorkingMillis), rate);
+    const filter = samplingFilter(
+      followed.lease,
+      loggedAnyway(status, server.hasWorkingMillis),
+      rate,
+      server.isPrimary,
+    );
     await this.#ask(name, { profile: followed.lease.level, filter });
   }
 
