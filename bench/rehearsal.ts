@@ -14,7 +14,7 @@ import type { Collection } from 'mongodb';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { type BareServer, withBareServer } from '../test/support/rehearsal/bareServer.ts';
 import { SamplerProcess } from '../test/support/rehearsal/sampler.ts';
-import { type BenchResult, compared, load, round, sleep, standardError } from './lib.ts';
+import { type BenchResult, compared, cpuMillis, load, round, sleep, standardError } from './lib.ts';
 
 export const name = 'rehearsal';
 
@@ -41,7 +41,12 @@ export async function run(): Promise<readonly BenchResult[]> {
   }
 }
 
-async function throughput({ uri }: BareServer, orders: Orders, directory: string): Promise<BenchResult> {
+async function throughput(
+  { uri, agent }: BareServer,
+  orders: Orders,
+  directory: string,
+): Promise<BenchResult> {
+  const { pid } = await agent.db('admin').command({ serverStatus: 1 });
   const sampler = new SamplerProcess();
   const sample = (): Promise<{ samples: number }> =>
     sampler.request({ uri, directory, durationMillis: ROUND_MILLIS });
@@ -58,6 +63,7 @@ async function throughput({ uri }: BareServer, orders: Orders, directory: string
     await sample();
     await sample();
     const [sampled, alone, samples]: [number[], number[], number[]] = [[], [], []];
+    const [sampledCpu, aloneCpu]: [number[], number[]] = [[], []];
     for (let at = 0; at < 4 * Math.ceil((SECONDS * 1000) / (4 * (ROUND_MILLIS + START_MILLIS))); at++) {
       // The order A B B A cancels a drift.
       const isSampled = at % 4 === 0 || at % 4 === 3;
@@ -65,8 +71,9 @@ async function throughput({ uri }: BareServer, orders: Orders, directory: string
         ? sample().then((each) => samples.push(each.samples))
         : sleep(START_MILLIS + ROUND_MILLIS);
       await sleep(START_MILLIS);
-      const [before, started] = [done, performance.now()];
+      const [before, started, cpu] = [done, performance.now(), cpuMillis(pid)];
       await end;
+      (isSampled ? sampledCpu : aloneCpu).push((1000 * (cpuMillis(pid) - cpu)) / (done - before));
       (isSampled ? sampled : alone).push((1000 * (done - before)) / (performance.now() - started));
     }
     if (samples.includes(0)) throw new Error('a round sampled nothing');
@@ -77,6 +84,7 @@ async function throughput({ uri }: BareServer, orders: Orders, directory: string
         rounds: 2 * sampled.length,
         standardError: standardError(sampled, alone),
         samplesPerSecond: round((1000 * mean(samples)) / ROUND_MILLIS),
+        mongodMicrosPerOperation: [round(mean(sampledCpu)), round(mean(aloneCpu))],
         load: load(),
       },
     });

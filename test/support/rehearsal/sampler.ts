@@ -23,10 +23,11 @@ interface Response {
 
 export class SamplerProcess {
   readonly child: ChildProcess = fork(import.meta.filename, { execArgv: ['--expose-gc'] });
+  readonly #exited = once(this.child, 'exit');
 
   async request(request: Request): Promise<Response> {
     this.child.send(request);
-    const [response] = await Promise.race([once(this.child, 'message'), once(this.child, 'exit')]);
+    const [response] = await Promise.race([once(this.child, 'message'), this.#exited]);
     if (typeof response !== 'object' || response === null) throw new Error('the sampler process has ended');
     return response;
   }
