@@ -180,6 +180,25 @@ test('USR-10 a renamed user: the new name first, then the old one goes; the docu
   await control.close();
 });
 
+test("a user that is known to be another's is not changed or dropped through an older agent", async () => {
+  const { clock, store, fleet, control, status, reason } = await ready();
+  const own = { password: 'own', roles: [] };
+  fleet.meddle('orders-0', (users) => users.set('admin.app', own));
+  const exists = { kind: 'refused', code: 51003, codeName: 'UserExists', message: '', class: 'permanent' } as const;
+  fleet.hooks = { refuse: (command) => (command.kind === 'reconcileUsers' ? exists : null) };
+  await create(store, 'MongoDBUser', 'app', appUser());
+  await clock.advance(1 * SECOND);
+  expect(await status('app')).toMatchObject({ phase: 'Failed', message: expect.stringContaining('passwordSecretKeyRef') });
+  fleet.hooks = {};
+  await clock.advance(11 * MINUTE);
+  expect(await reason('app')).toBe('AgentTooOld');
+  await store.update(userKey('app'), { delete: true });
+  await clock.advance(1 * SECOND);
+  expect(await store.get(userKey('app'))).toBeNull();
+  fleet.meddle('orders-0', (users) => expect(users.get('admin.app')).toEqual(own));
+  await control.close();
+});
+
 test('B3.5 USR-08 deletion drops the user, its connection strings and then the document; others stay', async () => {
   const { clock, store, fleet, control } = await ready();
   fleet.meddle('orders-0', (users) => users.set('admin.byHand', { password: 'x', roles: [] }));
