@@ -2,7 +2,10 @@
 import type { Document, MongoClient } from 'mongodb';
 import { readEffectiveSettings } from '../../backup/settings/effective.ts';
 import type { Secret } from '../../base/secret.ts';
+import { SECOND } from '../../base/units.ts';
+import { readConnected } from '../../driver/clients.ts';
 import { plainConfig, readHello, readStatus } from '../../driver/replies.ts';
+import { readOplog } from '../../driver/statistics.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import { referenceOf } from '../../mongodb/plan/external/discovery/report.ts';
@@ -113,6 +116,14 @@ async function readDetails(client: MongoClient, watch: boolean): Promise<MemberD
       (await optional(ask({ getDefaultRWConcern: 1 })))['defaultWriteConcernSource'] === 'global',
     dataBytes: dataBytes(await optional(ask({ listDatabases: 1 }))),
     settings: watch ? null : await readEffectiveSettings(client).catch(() => null),
+    ...(await readOplog(client).then(
+      ({ oplogSeconds }) => oplogSeconds !== null && { oplogMillis: oplogSeconds * SECOND },
+      () => null,
+    )),
+    ...(await readConnected(client.db('admin')).then(
+      (clients) => ({ clients }),
+      () => null,
+    )),
     users: await readUsers(client).catch(() => []),
   };
 }

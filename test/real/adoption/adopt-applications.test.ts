@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { type Collection, MongoClient, type ResumeToken } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { adopt } from '../../support/external/adopt.ts';
 import { Adoption } from '../../support/external/adoption.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
@@ -74,6 +75,15 @@ beforeAll(async () => {
 afterAll(async () => {
   writing = false;
   await writer?.finally(() => Promise.all([shop.close(), reports.close(), stack.stop(), set.stop()]));
+});
+
+test('discovery names the direct client and the loss of history', async () => {
+  const { code, err } = await adopt(stack, set.uri(null), 'orders', '--keyfile', set.keyFile, '--dry-run');
+  expect(code, err).toBe(0);
+  expect
+    .soft(err)
+    .toMatch(new RegExp(`DirectClients: .*: reports at [\\d.]+ \\(${set.member(0).host}\\)$`, 'm'));
+  expect.soft(err).toContain('warning OplogHistory');
 });
 
 test('the plan shows the wait, the direct client, and that a finish would be refused', async () => {

@@ -53,7 +53,8 @@ isolated('a running replica set with an arbiter is adopted', import.meta.filenam
     const before = await set.config();
     const { out: document } = await adopt(stack, set.uri(null), 'orders', '--keyfile', set.keyFile);
     file = path.join(stack.dir, 'orders.yaml');
-    writeFileSync(file, document);
+    expect(document).toMatch(/minOplogWindow: \d+[sm]/);
+    writeFileSync(file, document.replace(/minOplogWindow: .*/, 'minOplogWindow: 5s'));
     const { code, out: text } = await stack.belay(['plan', '-f', file]);
     expect(code).toBe(10);
     expect(text).toContain('set the default write concern to w: 1');

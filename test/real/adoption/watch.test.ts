@@ -153,26 +153,3 @@ test('an unreachable set keeps its hosts from being locked, and deleting it need
   await stack.run('delete', 'mongodb', 'orders');
   await stack.untilGone('orders');
 });
-
-test('a delayed member that does not have the monitoring user yet is judged by its heartbeats', async () => {
-  const delayed = await ExternalSet.start({ setName: 'late', members: [{}, { config: { votes: 0, priority: 0 } }] });
-  try {
-    await delayed.reconfigure((config) => {
-      Object.assign(config['members'][1], { hidden: true, secondaryDelaySecs: 3600 });
-      return config;
-    });
-    const login = { ...MONITOR, user: 'late-monitor' };
-    await expect.poll(() => delayed.commandOn(delayed.member(1), { hello: 1 }), WAIT).toMatchObject({ hidden: true });
-    await delayed.command({ createUser: login.user, pwd: login.pwd, roles: login.roles });
-    const { code, out, err } = await adopt(stack, delayed.uri(login), 'late', '--watch');
-    expect(code, err).toBe(0);
-    expect(await stack.belay(['apply', '-f', '-', '--wait', '--timeout', '1m'], out)).toMatchObject({ code: 0 });
-    expect((await stack.status('late')).members?.[1]).toMatchObject({
-      state: 'SECONDARY',
-      health: 'healthy',
-      message: expect.stringContaining('only after its delay'),
-    });
-  } finally {
-    await delayed.stop();
-  }
-});

@@ -2,6 +2,7 @@
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
+import { Database } from '../../support/database.ts';
 import { ExternalSet, MONITOR } from '../../support/external/replicaSet.ts';
 import { Stack } from '../../support/stack.ts';
 
@@ -43,6 +44,9 @@ async function takeOver(): Promise<void> {
   await page.keyboard.insertText('  maintenance: { interruption: Allowed }\n');
   await button('Apply plan').click();
   await page.waitForURL(/\/activity$/);
+  // The document would wait for as long as the replica set has existed.
+  const spec = (await stack.object('mongodb', 'orders'))?.spec as { readonly adoption: object };
+  await new Database(stack, 'orders', spec).apply({ adoption: { ...spec.adoption, minOplogWindow: '0s' } });
   await link('Overview').click();
   await sees('Belay runs the replica set', TAKEOVER);
 }

@@ -21,7 +21,11 @@ test('a clone inherits the users that Belay managed when its backup was taken', 
     user('elsewhere', 'billing', 2024),
   ];
   const backup = object('Backup', 'nightly', 2025, { mongodbResourceRef: { name: 'orders' } });
-  const index = new UserIndex({ onChange: () => {}, all: () => users, get: () => backup } as unknown as Informer);
+  const index = new UserIndex({
+    onChange: () => {},
+    all: () => users,
+    get: () => backup,
+  } as unknown as Informer);
   const inherited = (spec: object): readonly string[] =>
     index.inherited(object('MongoDB', 'staging', 2026, spec)).map(({ username }) => username);
   expect(inherited({ dataSource: { backup: 'nightly' } })).toEqual(['app']);

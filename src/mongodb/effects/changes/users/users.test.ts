@@ -184,11 +184,20 @@ test("a user that is known to be another's is not changed or dropped through an 
   const { clock, store, fleet, control, status, reason } = await ready();
   const own = { password: 'own', roles: [] };
   fleet.meddle('orders-0', (users) => users.set('admin.app', own));
-  const exists = { kind: 'refused', code: 51003, codeName: 'UserExists', message: '', class: 'permanent' } as const;
+  const exists = {
+    kind: 'refused',
+    code: 51003,
+    codeName: 'UserExists',
+    message: '',
+    class: 'permanent',
+  } as const;
   fleet.hooks = { refuse: (command) => (command.kind === 'reconcileUsers' ? exists : null) };
   await create(store, 'MongoDBUser', 'app', appUser());
   await clock.advance(1 * SECOND);
-  expect(await status('app')).toMatchObject({ phase: 'Failed', message: expect.stringContaining('passwordSecretKeyRef') });
+  expect(await status('app')).toMatchObject({
+    phase: 'Failed',
+    message: expect.stringContaining('passwordSecretKeyRef'),
+  });
   fleet.hooks = {};
   await clock.advance(11 * MINUTE);
   expect(await reason('app')).toBe('AgentTooOld');

@@ -7,6 +7,7 @@ import { OPLOG_SIZE } from '../../../../model/serverOptions.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { certificateSecret } from '../../core/certificates/supplied.ts';
+import { applicationWarnings, minOplogWindowOf } from './applications.ts';
 import { carriedOptions } from './options.ts';
 import { type MemberDetails, type Survey, warning } from './types.ts';
 
@@ -54,7 +55,11 @@ export function takeoverSpec(survey: Survey): {
   const base = {
     ...common(survey, data.length + added),
     ...(listed > 0 && { memberConfig: memberConfig.slice(0, listed) }),
-    adoption: { seeds: seedsOf(survey), keyFileSecretRef: { name: secretNames(name).keyfile } },
+    adoption: {
+      seeds: seedsOf(survey),
+      keyFileSecretRef: { name: secretNames(name).keyfile },
+      minOplogWindow: minOplogWindowOf(survey),
+    },
     security: securityOf(reference),
     ...(certified !== null && certified.length > 0 && { placement: { hosts: certified } }),
     ...(volumeGib > DEFAULT_VOLUME_GIB && { storage: { size: `${volumeGib}Gi` } }),
@@ -62,7 +67,12 @@ export function takeoverSpec(survey: Survey): {
   const { config, findings } = carriedOptions(survey, base);
   return {
     spec: { ...base, ...(Object.keys(config).length > 0 && { additionalMongodConfig: config }) },
-    findings: [...memberWarnings(survey, data, added), ...setWarnings(survey), ...findings],
+    findings: [
+      ...memberWarnings(survey, data, added),
+      ...setWarnings(survey),
+      ...applicationWarnings(survey),
+      ...findings,
+    ],
   };
 }
 

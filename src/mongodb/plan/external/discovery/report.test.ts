@@ -148,6 +148,8 @@ test('options that may be secret are named, and their values never shown', () =>
     spec: { additionalMongodConfig: { 'storage.directoryPerDB': true } },
   });
   expect(result.findings.map(({ message }) => message)).toEqual([
+    expect.stringContaining('the new members copy no oplog'),
+    expect.stringContaining('comparing the clients'),
     expect.stringContaining('only the startup options could be read'),
     expect.stringContaining('security.ldap.bind.queryPassword is not carried over'),
     expect.stringContaining('setParameter.ldapQueryPassword is not carried over'),
@@ -197,4 +199,16 @@ test.each([
 ])('a member with the delay %i that rejects the login is a %s', (secondaryDelaySecs, level, code) => {
   const rows = [{}, {}, { hidden: true, priority: 0, secondaryDelaySecs }];
   expect(report({ rows, rejects: 2, input: { watch: true } }).findings).toMatchObject([{ level, code }]);
+});
+
+test.each([
+  [72 * 3_600_000, '1h'],
+  [150_000, '2m'],
+  [20_000, '0s'],
+])('an oplog of %i ms gives the document the window %s', (oplogMillis, minOplogWindow) => {
+  const { document, findings } = report({
+    details: () => ({ oplogMillis, clients: [{ address: '192.0.2.1' }] }),
+  });
+  expect(document).toMatchObject({ spec: { adoption: { minOplogWindow } } });
+  expect(findings.map(({ code }) => code)).not.toContain('DirectClients');
 });

@@ -1,6 +1,7 @@
 /** What discovery has read from an external deployment. It contains server options, which can be secret. */
-import type { Bytes } from '../../../../base/units.ts';
+import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Loose } from '../../../../model/paths.ts';
+import type { Client } from '../../../../protocol/clients.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import type { PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
@@ -31,6 +32,9 @@ export interface MemberDetails {
   readonly dataBytes: Bytes;
   /** Null if they could not be read, and for watching. */
   readonly settings: EffectiveSettings | null;
+  /** The time that the oplog covers. This and the connected clients are absent if the login may not read them. */
+  readonly oplogMillis?: Millis;
+  readonly clients?: readonly Client[];
   /** Empty if the login may not list them. */
   readonly users: readonly SurveyedUser[];
 }
