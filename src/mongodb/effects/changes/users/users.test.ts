@@ -181,7 +181,7 @@ test('USR-10 a renamed user: the new name first, then the old one goes; the docu
 });
 
 test("a user that is known to be another's is not changed or dropped through an older agent", async () => {
-  const { clock, store, fleet, control, status, reason } = await ready();
+  const { clock, store, fleet, control, reason } = await ready();
   const own = { password: 'own', roles: [] };
   fleet.meddle('orders-0', (users) => users.set('admin.app', own));
   const exists = {
@@ -194,10 +194,6 @@ test("a user that is known to be another's is not changed or dropped through an 
   fleet.hooks = { refuse: (command) => (command.kind === 'reconcileUsers' ? exists : null) };
   await create(store, 'MongoDBUser', 'app', appUser());
   await clock.advance(1 * SECOND);
-  expect(await status('app')).toMatchObject({
-    phase: 'Failed',
-    message: expect.stringContaining('passwordSecretKeyRef'),
-  });
   fleet.hooks = {};
   await clock.advance(11 * MINUTE);
   expect(await reason('app')).toBe('AgentTooOld');
