@@ -110,9 +110,10 @@ test('every page below docs is in its index', () => {
 test('documents shown in pages are valid', () => {
   for (const page of PAGES)
     for (const { language, lines, line } of blocksOf(read(page)).filter((b) => b.language === 'yaml')) {
+      if (lines[0]?.endsWith('.patch.yaml')) continue;
       const { documents, problems } = parseDocuments(lines.join('\n'), `${page}:${line}`);
       expect(problems, `${page}:${line} ${language}`).toEqual([]);
-      const checked = page.endsWith('kubernetes-recovery.md')
+      const checked = /kubernetes-recovery|tasks\/from-/.test(page)
         ? (value: unknown) => check(value as Manifest)
         : validate;
       for (const { value } of documents) expect(checked(value).problems, `${page}:${line}`).toEqual([]);

@@ -186,17 +186,17 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'ForceReconfigManually':
     case 'AddHost':
     case 'MoveMember':
-    case 'FinishAdoption':
-    case 'AbortAdoption':
-    case 'ResumeAdoption':
     case 'RotateCA':
     case 'DeleteHost':
     case 'DeleteRestore':
       return null;
     case 'CreateBackup':
       return kubectlCreate(namespace, name, 'Backup', { type: typeOption(remedy.backupType) });
+    case 'FinishAdoption':
+    case 'AbortAdoption':
+    case 'ResumeAdoption':
     case 'ResumeExpiry':
-      return operation('ResumeExpiry');
+      return operation(remedy.action);
     case 'OverrideWindows':
       return operation('OverrideWindows', { reason: OVERRIDE_REASON });
     case 'EditSpec':

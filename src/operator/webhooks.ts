@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { belay, commandLine } from '../base/commandLine.ts';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
+import { kubectl } from '../model/kubectl.ts';
 import { isMap, type Loose, listAt, numberAt, textAt } from '../model/paths.ts';
 import { checkAdmission } from './controllers/admission.ts';
 import { projectRefOf, reconnect } from './controllers/connect.ts';
@@ -12,6 +13,7 @@ import { belongsToAnother } from './controllers/ownership.ts';
 import { type Context, Reader } from './controllers/reader.ts';
 import { cachedTerminating, currentTerminating } from './controllers/risks.ts';
 import { messageOf } from './http.ts';
+import { sharesReplicaSet } from './plan/adoption.ts';
 import { holdOf } from './plan/claims.ts';
 import { type Database, describeDatabase } from './plan/database.ts';
 import { controlPlaneRefusal } from './plan/drainOrder.ts';
@@ -48,7 +50,18 @@ export async function reviewResource(context: Context, request: Loose): Promise<
   const [resource, previous] = [request['object'], request['oldObject']].map((value) =>
     isMap(value) && isMap(value['metadata']) ? (value as KubeObject) : undefined,
   );
-  return resource === undefined ? { allowed: true } : reviewSpec(context, resource, previous);
+  if (resource !== undefined) return reviewSpec(context, resource, previous);
+  return previous?.kind === 'MongoDB' ? reviewDeletion(previous, request) : { allowed: true };
+}
+
+/** In a foreground deletion, Kubernetes deletes the pods without waiting for the finalizer. */
+function reviewDeletion(database: KubeObject, request: Loose): Verdict {
+  if (textAt(request, 'options', 'propagationPolicy') !== 'Foreground' || !sharesReplicaSet(database))
+    return { allowed: true };
+  const { namespace, name } = database.metadata;
+  return denied(
+    `a foreground deletion would stop the pods before the adopted replica set has its original members again; delete it in the background: ${kubectl(namespace, 'delete', 'mongodb', name)}`,
+  );
 }
 
 async function reviewSpec(
@@ -176,8 +189,8 @@ async function evictionRefusal(context: Context, request: Loose): Promise<string
     context.cache.get('StatefulSet', `${namespace}/${name.replace(/-\d+$/, '')}`);
   const database =
     known && context.cache.get('MongoDB', `${namespace}/${known.metadata.labels?.[OWNER_LABEL]}`);
-  if (database === undefined || isDeleting(database) || projectRefOf(database).id === undefined)
-    return undefined;
+  if (database === undefined || projectRefOf(database).id === undefined) return undefined;
+  if (isDeleting(database) && !sharesReplicaSet(database)) return undefined;
   if (belongsToAnother(new Reader(context), database)) return undefined;
   const pod = await context.client.get('Pod', namespace, name);
   if (pod === undefined || isDeleting(pod)) return undefined;

@@ -9,8 +9,12 @@ const file = (description: string): z.ZodOptional<z.ZodString> =>
 export const discoveryRequest = z.strictObject({
   name: nameText('orders').describe('Name of the MongoDB document.'),
   watch: z.boolean().default(false).describe('Only watch the replica set, instead of taking it over.'),
+  kubernetes: z
+    .boolean()
+    .default(false)
+    .describe('Return a custom resource for the operator. No Secrets are stored.'),
   connectionString: z.string().min(1).max(16_384).describe('Lists one or more members.'),
-  keyfile: file('Content of the keyfile. Needed to take the set over.'),
+  keyfile: file('Content of the keyfile. Needed to take the set over, unless its members use X.509.'),
   caPem: file("The CA of the members' certificates."),
   clientPem: file('A client key and certificate, if the members require one.'),
   certificatePem: file('Key and certificate for the new members, if the set uses TLS.'),

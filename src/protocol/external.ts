@@ -10,7 +10,7 @@ import { login } from './login.ts';
 import { flag, list, type ObjectOf, object, opaque, secretText, text } from './schema.ts';
 
 const accessFields = {
-  /** `__system`, with the key of the keyfile. */
+  /** `__system`, with the key of the keyfile or, in `$external`, with a member's key and certificate. */
   login,
   tls: object({ caPem: text, clientPem: secretText }).exactOptional(),
 };

@@ -5,9 +5,11 @@ import { Installation } from '../support/kubernetes/installation.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { PAGES } from '../support/pages.ts';
 
-/** These need a damaged installation, Vault or a webhook, so other test files run them. */
+/** These need a damaged installation, Vault, a webhook or an old replica set, so other test files run them. */
 const RUN_ELSEWHERE = [
   'docs/tasks/vault.md',
+  'docs/tasks/from-bitnami.md',
+  'docs/tasks/from-community-operator.md',
   'docs/tasks/kubernetes-gitops.md',
   'docs/tasks/kubernetes-recovery.md',
   'docs/tasks/kubernetes-control-plane.md',

@@ -20,8 +20,12 @@ const CONTAINER = 'mongodb-enterprise-database';
 let belay: Installation;
 let ca: TestCertificate;
 
-/** backup.test.ts checks the two that need a storage, and x509.test.ts the third. */
-const checked = new Set(['backup', 'dataSource', 'security.authentication.internalCluster']);
+/** backup.test.ts, x509.test.ts and adopt.test.ts check these. */
+const checked = new Set([
+  ...['backup', 'dataSource'],
+  'security.authentication.internalCluster',
+  ...['adoption', 'replicaSetName'],
+]);
 /** A test of the rows whose paths it names. */
 function field(paths: string, check: () => Promise<unknown>): void {
   for (const path of paths.split(' ')) checked.add(path);

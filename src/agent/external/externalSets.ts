@@ -29,6 +29,8 @@ import { returnPbm } from '../pbm/existing.ts';
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */
 const CLIENTS_KEPT: Millis = 10 * SECOND;
+/** For a certificate that does not pass as a member's. */
+const USER_NOT_FOUND = 11;
 const UNAUTHORIZED = 13;
 const AUTHENTICATION_FAILED = 18;
 
@@ -162,7 +164,7 @@ export class ExternalSets {
     const attempt = (): Promise<Report> =>
       readMember(this.#clients.get(endpoint, login).db('admin'), request);
     const read = attempt().catch((failure: unknown) => {
-      if (codeOf(failure) === AUTHENTICATION_FAILED)
+      if (codeOf(failure) === AUTHENTICATION_FAILED || codeOf(failure) === USER_NOT_FOUND)
         return explainRejection(this.#clients.get(endpoint, null).db('admin'));
       // The connection may be from before a restart, or from when the member was an arbiter.
       if (codeOf(failure) !== UNAUTHORIZED && !mayHaveHappened(failure)) throw failure;

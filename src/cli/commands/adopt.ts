@@ -5,6 +5,8 @@ import { Writable } from 'node:stream';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatCount, KIB } from '../../base/units.ts';
+import { kubectl } from '../../model/kubectl.ts';
+import { textAt } from '../../model/paths.ts';
 import type { DiscoveryReport } from '../../protocol/discovery.ts';
 import type { Context } from '../context.ts';
 import { asText, inLine, table } from '../display/output.ts';
@@ -14,6 +16,7 @@ const MAX_FILE = 256 * KIB;
 
 export interface AdoptOptions {
   readonly watch: boolean;
+  readonly kubernetes: boolean;
   readonly keyfile: string | undefined;
   readonly certificate: string | undefined;
   readonly dryRun: boolean;
@@ -27,6 +30,8 @@ export async function discover(context: Context, name: string, options: AdoptOpt
   const body = {
     name,
     watch: options.watch,
+    // An older control plane refuses the field.
+    ...(options.kubernetes && { kubernetes: true }),
     connectionString,
     keyfile,
     certificatePem,
@@ -51,7 +56,7 @@ function describe(
   report: DiscoveryReport,
   blockers: number,
   namespace: string,
-  { watch, dryRun }: AdoptOptions,
+  { watch, kubernetes, dryRun }: AdoptOptions,
 ): readonly string[] {
   const { replicaSet: set, findings, secrets } = report;
   const summary =
@@ -75,14 +80,34 @@ function describe(
   const next =
     blockers > 0
       ? `Fix ${formatCount(blockers, 'blocker')} and run this command again. Nothing was changed.`
-      : dryRun
-        ? 'No blockers. Run this command without --dry-run to store the Secrets that the document needs.'
-        : `The replica set is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.\n${
-            watch
-              ? `Save the document, and start watching with ${apply}.`
-              : `Save the document, review ${belay(namespace, 'plan', '-f', 'FILE')}, and start with ${apply}.`
-          }`;
+      : kubernetes
+        ? kubernetesSteps(report.document, namespace)
+        : dryRun
+          ? 'No blockers. Run this command without --dry-run to store the Secrets that the document needs.'
+          : `The replica set is unchanged. Stored in Belay: Secret ${secrets.join(', ')}.\n${
+              watch
+                ? `Save the document, and start watching with ${apply}.`
+                : `Save the document, review ${belay(namespace, 'plan', '-f', 'FILE')}, and start with ${apply}.`
+            }`;
   return [...summary, ...listed, ...(listed.length > 0 ? [''] : []), next];
+}
+
+/** The control plane has no access to Kubernetes, so the user creates the Secrets. */
+function kubernetesSteps(resource: unknown, namespace: string): string {
+  const key = textAt(resource, 'spec', 'adoption', 'keyFileSecretRef', 'name');
+  const prefix = textAt(resource, 'spec', 'security', 'certsSecretPrefix');
+  const create = (name: string, ...keys: readonly string[]): string =>
+    kubectl(namespace, 'create', 'secret', 'generic', name, ...keys.map((one) => `--from-file=${one}=FILE`));
+  const commands = [
+    key && create(key, 'keyfile'),
+    prefix &&
+      create(`${prefix}-${textAt(resource, 'metadata', 'name')}-cert`, 'tls.crt', 'tls.key', 'ca.crt'),
+    kubectl(namespace, 'apply', '-f', 'FILE'),
+  ].flatMap((command) => (command ? `  ${command}` : []));
+  return [
+    'The replica set is unchanged. Save the resource, create its Secrets, and start:',
+    ...commands,
+  ].join('\n');
 }
 
 function optionOf(uri: string, name: string): string | undefined {

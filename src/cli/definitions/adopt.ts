@@ -10,13 +10,15 @@ export function adoptCommand(program: Command, subcommand: AddSubcommand): Comma
       async (c, o, [name = '']) =>
         (await import('../commands/adopt.ts')).discover(c, name, {
           watch: flag(o, 'watch'),
+          kubernetes: flag(o, 'kubernetes'),
           keyfile: text(o, 'keyfile'),
           certificate: text(o, 'certificate'),
           dryRun: flag(o, 'dryRun'),
         }),
     )
-      .option('--keyfile <file>', "a copy of the members' keyfile")
+      .option('--keyfile <file>', "a copy of the members' keyfile, unless they use X.509")
       .option('--certificate <file>', 'key and certificate for the new members, if the set uses TLS')
+      .option('--kubernetes', 'print a custom resource, which adopts the set into pods')
       .option('--watch', 'only watch the set, with a clusterMonitor login')
       .option('--dry-run', 'do not store the Secrets that the document refers to'),
     'export BELAY_ADOPT_URI=mongodb://db1:27017,db2:27017/   # or enter it at the prompt',

@@ -41,6 +41,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   'spec.customData': [{ a: 1 }, { a: 2 }],
   'spec.backup.storage': ['a', 'b'],
   'spec.dataSource': [{ backup: 'a' }, { backup: 'b' }],
+  'spec.adoption': ['a:1', 'b:1'].map((seed) => ({ seeds: [seed], keyFileSecretRef: { name: 'key' } })),
   'spec.dataAccess': [{}, { readWrite: true }],
   'spec.paused': [true, false],
   'spec.suspend': [true, false],

@@ -40,6 +40,8 @@ const everywhere = (text: string) => row(applied(text));
 const inPods = (text: string) => row(ignored(KUBERNETES_ONLY), applied(text));
 const NOT_OPS_MANAGER = ignored('has no effect with Ops Manager');
 const withBelay = (text: string) => row(applied(text), applied(text), NOT_OPS_MANAGER);
+const onlyBelay = (text: string) =>
+  row(applied(text), applied(text), refused('is not supported with Ops Manager; remove this field'));
 const NOT_SENT = noEffect('the operator does not pass it to Ops Manager; set it there');
 
 const SHARDED = { types: ['ShardedCluster'] } as const;
@@ -283,6 +285,8 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
     NOT_SENT,
   ),
   dataSource: withBelay('backup to create the database from'),
+  replicaSetName: onlyBelay('name of the replica set, if it differs from that of the resource; immutable'),
+  adoption: onlyBelay('[takes over a running replica set](../tasks/kubernetes-adopt.md)'),
   dataAccess: withBelay('[data access for assistants](../tasks/mcp.md)'),
   maintenance: {
     ...withBelay('windows, limits and permission for downtime'),

@@ -1,5 +1,6 @@
 /** Rules for the fields that only pods use, and for fields that have no effect because of another one. */
 import { MIB } from '../../base/units.ts';
+import { POD_SET_NAME, POD_SET_NAME_RULE } from '../kinds/kubernetes.ts';
 import { isDnsLabel, isDnsName } from '../network.ts';
 import { formatPath, isMap, listAt, textAt, valueAt } from '../paths.ts';
 import { parseBytes } from '../quantity.ts';
@@ -48,6 +49,8 @@ function checkNames(spec: Spec, conversion: Conversion): void {
         path,
         'must be the name of an object in the same namespace, without a namespace prefix',
       );
+  if (typeof spec.replicaSetName === 'string' && !POD_SET_NAME.test(spec.replicaSetName))
+    conversion.problem('replicaSetName', POD_SET_NAME_RULE);
   const domains = [
     ['clusterDomain', spec.clusterDomain],
     ['externalAccess.externalDomain', spec.externalAccess?.externalDomain],

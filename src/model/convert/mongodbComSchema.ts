@@ -26,6 +26,8 @@ export const SPEC_EXTENSIONS = {
   suspend: extension,
   dataSource: extension,
   dataAccess: extension,
+  replicaSetName: extension,
+  adoption: extension,
 } as const;
 
 /** The same for a MongoDBUser. */

@@ -27,9 +27,11 @@ export const adoptionSchema = z.strictObject({
     .describe(
       'Existing members as host:port. The first healthy one stays until belay adopt finish, so start with those in your connection strings.',
     ),
-  keyFileSecretRef: secretKeyReference('keyfile').describe(
-    'Secret with the content of the existing keyfile.',
-  ),
+  keyFileSecretRef: secretKeyReference('keyfile')
+    .optional()
+    .describe(
+      'Secret with the content of the existing keyfile. Omit it if the members authenticate with X.509.',
+    ),
   defaultWriteConcern: z
     .literal([1, 'majority'], { error: 'must be 1 or majority' })
     .optional()
@@ -88,11 +90,21 @@ export const adoptionStatusSchema = z.strictObject({
     ),
 });
 
+const hasKey = (spec: Loose): boolean => valueAt(spec, ['adoption', 'keyFileSecretRef']) !== undefined;
+
 export function adoptionProblems(spec: Loose): readonly Problem[] {
-  const elsewhere = (textAt(spec, 'platform') ?? 'hosts') !== 'hosts';
-  const problems = ['replicaSetName', 'adoption']
-    .filter((field) => elsewhere && spec[field] !== undefined)
-    .map((field) => ({ path: `spec.${field}`, message: 'is supported only on platform hosts' }));
+  const platform = textAt(spec, 'platform') ?? 'hosts';
+  // In pods, the automation config names the replica set.
+  const problems = (platform === 'kubernetes' ? ['replicaSetName'] : ['replicaSetName', 'adoption'])
+    .filter((field) => platform !== 'hosts' && spec[field] !== undefined)
+    .map((field) => ({ path: `spec.${field}`, message: `is not supported on platform ${platform}` }));
+  const usesX509 = textAt(spec, 'security', 'authentication', 'internalCluster') === 'X509';
+  if (isMap(spec['adoption']) && !hasKey(spec) && !usesX509)
+    problems.push({
+      path: 'spec.adoption.keyFileSecretRef',
+      message:
+        'is required, unless the members use X.509 and spec.security.authentication.internalCluster says so',
+    });
   if (isMap(spec['adoption']) && spec['dataSource'] !== undefined)
     problems.push({
       path: 'spec.adoption',
@@ -118,8 +130,11 @@ export function adoptionChangeProblems(before: Loose, next: Loose): readonly Pro
   }
   const stage = textAt(before, 'status', 'adoption', 'stage') ?? 'Checking';
   if (stage === 'Finished') return problems;
-  const until = 'until the adoption ends with belay adopt finish or belay adopt abort';
+  const until =
+    'until the adoption ends with belay adopt finish or belay adopt abort, or on Kubernetes with an Operation';
   if (next['adoption'] === undefined) refuse('adoption', `cannot be removed ${until}`);
+  else if (hasKey(old) !== hasKey(next))
+    refuse('adoption.keyFileSecretRef', `cannot be added or removed ${until}`);
   if (booleanAt(next, 'suspend') === true) refuse('suspend', `cannot be set ${until}`);
   if (stage === 'Checking') return problems;
   const mode = ['security', 'tls', 'mode'];

@@ -25,12 +25,11 @@ const processSchema = z.strictObject({
     .describe('PEM file in the pod with a separate key and certificate for X.509 between members.'),
 });
 
+export const POD_SET_NAME: RegExp = /^[\w.-]{1,63}$/;
+export const POD_SET_NAME_RULE = 'must be up to 63 letters, digits, dots, dashes and underscores';
+
 const groupSchema = z.strictObject({
-  replicaSet: checkedText('orders', (text) =>
-    /^[\w.-]{1,63}$/.test(text)
-      ? undefined
-      : 'must be up to 63 letters, digits, dots, dashes and underscores',
-  )
+  replicaSet: checkedText('orders', (text) => (POD_SET_NAME.test(text) ? undefined : POD_SET_NAME_RULE))
     .optional()
     .describe('Name of the replica set; absent for the routers. Immutable.'),
   processes: z.array(processSchema).describe('One process per member, in the order of memberConfig.'),

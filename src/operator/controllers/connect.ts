@@ -2,6 +2,7 @@
 import { textAt } from '../../model/paths.ts';
 import { type Connection, OpsManagerClient } from '../opsmanager/client.ts';
 import { findProject, type Project } from '../opsmanager/project.ts';
+import { sharesReplicaSet } from '../plan/adoption.ts';
 import { hashOf } from '../plan/certificates.ts';
 import { isDeleting, type KubeObject } from '../plan/objects.ts';
 import { DRILL_ANNOTATION } from '../plan/scratch.ts';
@@ -27,7 +28,8 @@ export const projectRefOf = ({ metadata, spec, status }: KubeObject): ProjectRef
 /** A MongoDB that has a project. Halts otherwise. */
 export function publishedDatabase(reader: Reader, id: string): KubeObject {
   const database = reader.get('MongoDB', id);
-  if (database === undefined || isDeleting(database))
+  // Its deletion waits until an Operation has ended the adoption.
+  if (database === undefined || (isDeleting(database) && !sharesReplicaSet(database)))
     throw new Halt(pending('MongoDBMissing', `MongoDB ${id} does not exist`));
   if (projectRefOf(database).id !== undefined) return database;
   throw new Halt(pending('MongoDBNotReady', `MongoDB ${id} has not been deployed yet; see its status`));

@@ -5,6 +5,7 @@ import type { MongoDB } from '../../model/index.ts';
 import { listAt, mapAt, textAt, withoutNulls } from '../../model/paths.ts';
 import { ApiError, hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
+import { adoptionStatus } from '../plan/adoption.ts';
 import { architectureOf } from '../plan/architecture.ts';
 import {
   type Goal,
@@ -29,6 +30,7 @@ import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
 import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
+import { giveBack, prepareAdoption } from './adoption.ts';
 import { ensureAgentKey } from './agentKey.ts';
 import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
@@ -83,6 +85,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
       `Cannot have more than 1 MongoDB Cluster per project: project ${project.name} contains ${other}; change or remove projectName in the project ConfigMap. If that MongoDB was deleted while the project was unreachable, apply and delete it again`,
     );
   const certificates = await readCertificates(scope, database);
+  const keyFile = await prepareAdoption(scope, project, database, stored.config, certificates);
   const roles = readRoles(scope, database);
   const backup = await resolveBackup(scope, project, database, stored.config);
   const sourced = await resolveDataSource(scope, project, database, stored.config);
@@ -122,7 +125,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   const { database: published, exactVersion } = withPublishedVersion(sourced, build, templates, observed);
   const config = nextConfig(
     published,
-    { exactVersion, isBelay, certificates, roles, backup, generated },
+    { exactVersion, isBelay, certificates, roles, backup, keyFile, generated },
     observed,
   );
   if (config !== undefined) {
@@ -149,7 +152,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
       plan.resizing.map((statefulsetName) => ({ phase: 'PVC Resize - PVC Is Resizing', statefulsetName })),
     ),
     backup: withoutNulls(observed.goal.belay?.backup ?? undefined),
-    ...diagnosis(observed.goal),
+    ...diagnosis(scope, observed.goal),
   });
   for (const action of plan.actions) await perform(scope, action, observed);
   // The maintenance service can only choose the order if it is told about all outdated pods.
@@ -179,7 +182,8 @@ function reportVersions(scope: Scope, database: Database, observed: Observed): v
   scope.warnings.push(...warnings);
 }
 
-const diagnosis = ({ belay }: Goal): Record<string, unknown> => ({
+const diagnosis = ({ resource }: Scope, { belay }: Goal): Record<string, unknown> => ({
+  adoption: adoptionStatus(resource, belay?.adoption),
   health: withoutNulls(belay?.health ?? undefined),
   blocks: withoutNulls(belay?.blocks ?? undefined),
   remedies: belay?.remedies ?? undefined,
@@ -196,7 +200,7 @@ export const withHealth =
       const answered = error === undefined || error instanceof Halt || hasStatus(error, 400, 409, 412, 422);
       const project = answered ? scope.context.sessions.get(scope.resource.metadata.uid)?.project : undefined;
       const goal = await project?.goal().catch(() => undefined);
-      Object.assign(scope.status, goal === undefined ? { health: UNREAD_HEALTH } : diagnosis(goal));
+      Object.assign(scope.status, goal === undefined ? { health: UNREAD_HEALTH } : diagnosis(scope, goal));
     };
     const outcome = await reconcile(scope).catch(async (error) => {
       await refresh(error);
@@ -295,7 +299,10 @@ function achieved({ model, spec }: Database, { goal, config }: Observed): Record
 export async function finalizeMongoDB(scope: Scope): Promise<void> {
   const { resource } = scope;
   const claims = scope.related('PersistentVolumeClaim', idOf(resource));
-  const deleteVolumes = resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION] === 'true';
+  // The copy of an aborted adoption is outdated, and would keep the next one from starting.
+  const deleteVolumes =
+    (await giveBack(scope, (goal) => diagnosis(scope, goal))) ||
+    resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION] === 'true';
   const deleteData = deleteVolumes || (resource.spec?.['persistent'] === false && claims.length === 0);
   await scope.cleanUp(async () => {
     const project = await reconnect(scope, resource);

@@ -33,6 +33,7 @@ function parentsOf(object: KubeObject): readonly (string | undefined)[] {
   if (object.kind === 'MongoDB' || object.kind === 'Backup')
     return storageNames(object).map((name) => `${namespace}/${name}`);
   if (object.kind === 'MongoDBUser') return [databaseOf(object), textAt(object.status, 'mongodb')];
+  if (object.kind === 'Operation') return [databaseOf(object)];
   const isOwnClaim = object.kind === 'PersistentVolumeClaim' && labels?.[MANAGED_BY_LABEL] === OPERATOR;
   return isOwnClaim || LABELLED.includes(object.kind) ? [`${namespace}/${labels?.[OWNER_LABEL]}`] : [];
 }

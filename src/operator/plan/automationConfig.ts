@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { memberSettings, seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
-import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
+import { type Database, type Group, horizonsOf, hostnameOf, setNameOf } from './database.ts';
 import { reportedHealthSchema } from './health.ts';
 import { usesX509Members } from './internalCluster.ts';
 import { merge } from './merge.ts';
@@ -35,6 +35,7 @@ export const goalSchema = z.object({
         .object({ running: z.array(z.string()), target: z.string().optional(), unreported: z.boolean() })
         .optional(),
       backup: z.unknown().optional(),
+      adoption: z.looseObject({ stage: z.string() }).optional(),
       phase: z.string().nullish(),
       health: reportedHealthSchema.nullish(),
       blocks: z.unknown().optional(),
@@ -69,7 +70,11 @@ export const isReached = (config: Loose, goal: Goal): boolean =>
 /** The deployment that occupies the project, unless it is the given resource. */
 export function otherDeployment(config: Loose, resource: KubeObject): string | undefined {
   const first = (section: string, key: string): string | undefined => textAt(listAt(config, section)[0], key);
-  const name = first('sharding', 'name') ?? first('replicaSets', '_id') ?? first('processes', 'name');
+  const set = first('replicaSets', '_id');
+  const name =
+    first('sharding', 'name') ??
+    (set && (textAt(config, 'belay', 'name') ?? set)) ??
+    first('processes', 'name');
   if (name === undefined) return undefined;
   const hostname = first('processes', 'hostname') ?? '';
   const namespace = /^[^.]+\.[^.]+\.([^.]+)\.svc\./.exec(hostname)?.[1];
@@ -89,6 +94,8 @@ export interface ConfigInputs {
   readonly certificates: Certificates | undefined;
   readonly roles: readonly Loose[];
   readonly backup: unknown;
+  /** The key of the replica set that `spec.adoption` takes over. */
+  readonly keyFile?: string | undefined;
   /** The control plane must not substitute another build for the version. */
   readonly exactVersion?: boolean;
   /** Random values for the agent password and keyfile of an Ops Manager project that has none. */
@@ -97,7 +104,7 @@ export interface ConfigInputs {
 
 const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-CR', X509: 'MONGODB-X509' };
 /** Fields that have no place in an Ops Manager automation config. */
-const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess'] as const;
+const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess', 'adoption'] as const;
 
 const find = (list: readonly unknown[], key: string, value: string): Loose =>
   mapAt(list.find((item) => textAt(item, key) === value));
@@ -123,7 +130,12 @@ export function automationConfigOf(database: Database, inputs: ConfigInputs, cur
     replicaSets: groups
       .filter(({ role }) => role !== 'mongos' && role !== 'standalone')
       .map((group) =>
-        replicaSetOf(database, group, inputs, find(listAt(current, 'replicaSets'), '_id', group.name)),
+        replicaSetOf(
+          database,
+          group,
+          inputs,
+          find(listAt(current, 'replicaSets'), '_id', setNameOf(database, group)),
+        ),
       ),
     sharding:
       model.type === 'ShardedCluster' ? [shardingOf(database, mapAt(listAt(current, 'sharding')[0]))] : [],
@@ -140,7 +152,14 @@ export function automationConfigOf(database: Database, inputs: ConfigInputs, cur
       ...listAt(current, 'roles').filter((role) => !managedRoles.includes(roleId(role))),
       ...inputs.roles.map((role) => ({ privileges: [], roles: [], authenticationRestrictions: [], ...role })),
     ],
-    belay: inputs.isBelay ? { spec: belay, ...(inputs.exactVersion && { exactVersion: true }) } : undefined,
+    belay: inputs.isBelay
+      ? {
+          spec: belay,
+          keyFile: inputs.keyFile,
+          ...(inputs.exactVersion && { exactVersion: true }),
+          ...(spec.replicaSetName !== undefined && { name: database.name }),
+        }
+      : undefined,
   };
 }
 
@@ -186,7 +205,8 @@ function processOf(
         systemLog: { destination: 'file', path: '/var/log/mongodb-mms-automation/mongodb.log' },
       },
       !inputs.isBelay && role !== 'mongos' && { storage: { dbPath: '/data' } },
-      role !== 'mongos' && role !== 'standalone' && { replication: { replSetName: group.name } },
+      role !== 'mongos' &&
+        role !== 'standalone' && { replication: { replSetName: setNameOf(database, group) } },
       role === 'config' && { sharding: { clusterRole: 'configsvr' } },
     ),
   };
@@ -209,7 +229,7 @@ function replicaSetOf(database: Database, group: Group, { isBelay }: ConfigInput
       horizons: horizonsOf(database, ordinal),
     };
   });
-  return { protocolVersion: '1', ...current, _id: group.name, members };
+  return { protocolVersion: '1', ...current, _id: setNameOf(database, group), members };
 }
 
 const shardingOf = ({ name, groups }: Database, current: Loose): Loose => ({

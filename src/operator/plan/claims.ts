@@ -83,9 +83,7 @@ export function holdOf(pod: KubeObject, { config, goal, pods, terminating }: Dep
   });
   // Ops Manager does not say which members have the data, and only the data volume is replicated.
   if (goal.belay === undefined || claims.some((claim) => claim !== `data-${name}`)) return hold(true, '');
-  const set = listAt(config, 'replicaSets').find(
-    (one) => textAt(one, '_id') === pod.metadata.labels?.[STATEFULSET_LABEL],
-  );
+  const set = replicaSetIn(config, pod.metadata.labels?.[STATEFULSET_LABEL]);
   const voters = listAt(set, 'members').filter((member) => numberAt(member, 'votes') !== 0);
   const staying = voters
     .filter((member) => !numberAt(member, 'secondaryDelaySecs'))
@@ -104,13 +102,19 @@ export function holdOf(pod: KubeObject, { config, goal, pods, terminating }: Dep
     : hold(false, ', while too few other members are known to be healthy');
 }
 
+/** Found by its first member, because an adopted replica set has another name than its StatefulSet. */
+const replicaSetIn = (config: Loose, statefulSet: string | undefined): unknown =>
+  listAt(config, 'replicaSets').find(
+    (set) => textAt(listAt(set, 'members')[0], 'host') === `${statefulSet}-0`,
+  );
+
 /** Scaling down deletes the data of the removed members, so most of the others must keep theirs. */
 export function scaleDownHold(
   { groups }: Database,
   { config, terminating }: Pick<Deployment, 'config' | 'terminating'>,
 ): string | undefined {
   for (const { name, size, memberConfig } of groups) {
-    const set = listAt(config, 'replicaSets').find((one) => textAt(one, '_id') === name);
+    const set = replicaSetIn(config, name);
     if (listAt(set, 'members').length <= size) continue;
     const voters = range(size).flatMap((i) => (memberConfig[i]?.votes === 0 ? [] : `${name}-${i}`));
     const doomed = voters.filter((pod) => losesData(terminating, pod));

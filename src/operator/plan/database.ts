@@ -6,7 +6,7 @@ import { merge } from './merge.ts';
 import { type KubeObject, range, type StringMap } from './objects.ts';
 
 export interface Group {
-  /** Name of the StatefulSet and of the replica set. */
+  /** Name of the StatefulSet. */
   readonly name: string;
   readonly role: 'standalone' | 'replicaSet' | 'config' | 'shard' | 'mongos';
   readonly size: number;
@@ -33,6 +33,9 @@ export interface Database {
 
 export const hostnameOf = (group: Group, ordinal: number): string =>
   `${group.name}-${ordinal}.${group.domain}`;
+
+export const setNameOf = ({ model }: Database, group: Group): string =>
+  (model.type === 'ReplicaSet' ? model.replicaSetName : undefined) ?? group.name;
 
 export const horizonsOf = ({ model }: Database, ordinal: number): StringMap | undefined =>
   model.type === 'ReplicaSet' ? model.connectivity?.replicaSetHorizons?.[ordinal] : undefined;

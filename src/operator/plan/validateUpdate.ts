@@ -153,6 +153,6 @@ function sharedProblems(before: Database, after: Database): readonly Problem[] {
     spec: model,
   });
   if (before.model.type !== after.model.type) return [];
-  return validateChange({ ...document(spec), status: { phase: 'Ready', members } }, document(after.model))
-    .problems;
+  const status = { phase: 'Ready', members, adoption: before.resource.status?.['adoption'] };
+  return validateChange({ ...document(spec), status }, document(after.model)).problems;
 }

@@ -1,13 +1,29 @@
 import { expect, test } from 'vitest';
 import { Secret } from '../../base/secret.ts';
 import { parseAccess } from './access.ts';
+import type { Dns } from './seedList.ts';
+
+const answer = async <T>(records: readonly T[] | undefined): Promise<T[]> => {
+  if (records === undefined) throw Object.assign(new Error('no record'), { code: 'ENOTFOUND' });
+  return [...records];
+};
+const SRV: Readonly<Record<string, readonly string[]>> = {
+  '_mongodb._tcp.shop.example.com': ['db2.example.com', 'DB1.example.com.'],
+  '_mongodb._tcp.forged.example.com': ['db1.example.com', 'db1.notexample.com'],
+};
+const dns: Dns = {
+  resolveSrv: (name) => answer(SRV[name]?.map((name) => ({ name, port: 27_018, priority: 0, weight: 0 }))),
+  resolveTxt: () => answer([['replicaSet=rs0&', 'authSource=shop']]),
+};
 
 const parse = (uri: string): ReturnType<typeof parseAccess> =>
-  parseAccess({ uri: new Secret(uri), caPem: null, clientPem: null });
+  parseAccess({ uri: new Secret(uri), caPem: null, clientPem: null }, dns);
 
-test('only hosts, credentials and TLS switches are taken from a connection string', () => {
+test('only hosts, credentials and TLS switches are taken from a connection string', async () => {
   expect(
-    parse('mongodb://mon:p%40ss@db1,[::1]:2/?tls=true&tlsCAFile=/ca.pem&proxyHost=proxy&replicaSet=rs0'),
+    await parse(
+      'mongodb://mon:p%40ss@db1,[::1]:2/?tls=true&tlsCAFile=/ca.pem&proxyHost=proxy&replicaSet=rs0',
+    ),
   ).toEqual({
     ok: true,
     value: {
@@ -23,14 +39,29 @@ test('only hosts, credentials and TLS switches are taken from a connection strin
   });
 });
 
+test('mongodb+srv takes the seeds and defaults from DNS, and implies TLS', async () => {
+  expect(await parse('mongodb+srv://mon:pw@shop.example.com')).toMatchObject({
+    value: {
+      seeds: ['db1.example.com:27018', 'db2.example.com:27018'],
+      replicaSet: 'rs0',
+      credentials: { authSource: 'shop' },
+      tls: { tls: true },
+    },
+  });
+  const own = await parse('mongodb+srv://mon:pw@shop.example.com/?tls=false&authSource=admin&replicaSet=rs1');
+  expect(own).toMatchObject({ value: { replicaSet: 'rs1', credentials: { authSource: 'admin' } } });
+  expect(own.ok && own.value.tls).toEqual({});
+});
+
 test.each([
   'db1:canary',
   'mongodb://user:can@ary@db1',
-  'mongodb+srv://user:canary@cluster.example.com',
+  'mongodb+srv://user:canary@missing.example.com',
+  'mongodb+srv://user:canary@forged.example.com',
   'mongodb://%2Ftmp%2Fcanary.sock',
   'mongodb://user:canary@db1/?authMechanism=PLAIN',
-])('%s is refused without being quoted', (uri) => {
-  const result = parse(uri);
+])('%s is refused without being quoted', async (uri) => {
+  const result = await parse(uri);
   expect(result.ok).toBe(false);
   expect(JSON.stringify(result)).not.toMatch(/can@?ary/);
 });

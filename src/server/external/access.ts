@@ -10,13 +10,17 @@ import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
 import type { ConnectionFailure } from '../../mongodb/plan/external/discovery/types.ts';
 
+import { type Dns, resolveSeedList } from './seedList.ts';
+
 const TIMEOUT: Millis = 5 * SECOND;
 const MECHANISMS: readonly string[] = ['DEFAULT', 'SCRAM-SHA-1', 'SCRAM-SHA-256', 'MONGODB-X509'];
 
-export type Credentials = Pick<MongoClientOptions, 'auth' | 'authSource' | 'authMechanism'>;
+export type Credentials = Pick<MongoClientOptions, 'auth' | 'authSource' | 'authMechanism' | 'cert' | 'key'>;
 
 export interface Access {
   readonly seeds: readonly string[];
+  /** The name in a `mongodb+srv` string, whose records gave the seeds. */
+  readonly srvHost?: string;
   readonly replicaSet: string | undefined;
   readonly credentials: Credentials | null;
   readonly tls: Pick<
@@ -32,17 +36,23 @@ export interface AccessSecrets {
 }
 
 /** The error completes "the connection string …", and never quotes it. */
-export function parseAccess({ uri, caPem, clientPem }: AccessSecrets): Result<Access, string> {
-  if (uri.reveal().trim().startsWith('mongodb+srv:'))
-    return err('uses mongodb+srv; list the members instead, as in mongodb://db1:27017,db2:27017/?tls=true');
+export async function parseAccess(
+  { uri, caPem, clientPem }: AccessSecrets,
+  dns?: Dns,
+): Promise<Result<Access, string>> {
   let options: MongoClient['options'];
   try {
     ({ options } = new MongoClient(uri.reveal().trim()));
   } catch {
     return err('is not valid; use mongodb://USER:PASSWORD@HOST:PORT/, and percent-encode the password');
   }
-  const { hosts, credentials, replicaSet, tls, rejectUnauthorized, checkServerIdentity } = options;
-  const seeds = hosts.flatMap(({ host, port }) => (host && port ? hostPort(host, port) : []));
+  const { hosts, credentials, srvHost, srvServiceName, tls, rejectUnauthorized, checkServerIdentity } =
+    options;
+  const records = srvHost === undefined ? undefined : await resolveSeedList(srvHost, srvServiceName, dns);
+  if (records?.ok === false) return records;
+  const listed = hosts.flatMap(({ host, port }) => (host && port ? hostPort(host, port) : []));
+  const { seeds = listed, replicaSet, authSource } = records?.value ?? {};
+  const keepsSource = /[?&]authSource=/i.test(uri.reveal()) || credentials?.source === '$external';
   if (seeds.length === 0 || seeds.length > MAX_MEMBERS)
     return err(`must list 1 to ${MAX_MEMBERS} members by host and port`);
   if (credentials !== undefined && !MECHANISMS.includes(credentials.mechanism))
@@ -50,13 +60,14 @@ export function parseAccess({ uri, caPem, clientPem }: AccessSecrets): Result<Ac
   const usesTls = tls || caPem !== null || clientPem !== null;
   return ok({
     seeds,
-    replicaSet,
+    ...(srvHost && { srvHost }),
+    replicaSet: options.replicaSet ?? replicaSet,
     credentials:
       credentials === undefined
         ? null
         : {
             auth: { username: credentials.username, password: credentials.password },
-            authSource: credentials.source,
+            authSource: (keepsSource ? undefined : authSource) ?? credentials.source,
             authMechanism: credentials.mechanism,
           },
     tls: usesTls
@@ -104,6 +115,8 @@ export function describeFailure(error: unknown): ConnectionFailure {
   const text = error instanceof Error ? error.message : String(error);
   if (error instanceof MongoServerError) {
     if (error.code === 18) return { cause: 'credentials', message: 'the user or password is wrong' };
+    if (error.code === 11)
+      return { cause: 'credentials', message: 'no user has the name of the certificate' };
     if (error.code === 13)
       return { cause: 'credentials', message: 'a login with the role clusterMonitor is required' };
     return { cause: 'other', message: text };

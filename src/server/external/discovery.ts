@@ -8,10 +8,12 @@ import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { parseKeyfile } from '../../model/keyfile.ts';
 import { isWatched, WATCH_KEYS } from '../../model/kinds/watch.ts';
+import { valueAt } from '../../model/paths.ts';
 import { certificateBlocks, covers, verifyChain } from '../../mongodb/effects/changes/tls/chain.ts';
 import { namedSecret } from '../../mongodb/effects/core/names.ts';
 import { secretNames } from '../../mongodb/plan/external/discovery/document.ts';
 import { discoveryReport } from '../../mongodb/plan/external/discovery/report.ts';
+import { forKubernetes } from '../../mongodb/plan/external/discovery/resource.ts';
 import type { DiscoveryInput } from '../../mongodb/plan/external/discovery/types.ts';
 import { blocker } from '../../mongodb/plan/external/discovery/types.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
@@ -19,7 +21,7 @@ import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../protocol/
 import { applySecret } from '../admission/secretDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
 import { parseAccess } from './access.ts';
-import { surveyServers } from './survey.ts';
+import { type MemberLogins, surveyServers } from './survey.ts';
 
 type Values = Readonly<Record<string, Secret<string>>>;
 
@@ -34,10 +36,11 @@ export async function discover(
   namespace: string,
   request: DiscoveryRequest,
 ): Promise<DiscoveryReport> {
-  const { name, watch } = request;
+  const { name, watch, kubernetes } = request;
+  if (watch && kubernetes) throw invalidField('kubernetes', 'cannot be combined with watch');
   const [caPem, clientPem] = [hidden(request.caPem), hidden(request.clientPem)];
   const uri = new Secret(request.connectionString);
-  const access = parseAccess({ uri, caPem, clientPem });
+  const access = await parseAccess({ uri, caPem, clientPem });
   if (!access.ok) throw invalidField('connectionString', access.error);
   for (const field of ['keyfile', 'certificatePem'] as const)
     if (watch && request[field] !== undefined)
@@ -46,22 +49,25 @@ export async function discover(
   const certificate = await certificateOf(deps, request);
   const names = secretNames(name);
   const stored = await deps.secrets.get(namedSecret(namespace, names.certificate, 'tls.crt'));
-  const hosts = hostsOf(deps);
+  const hosts = kubernetes ? null : hostsOf(deps);
   const report = discoveryReport({
     name,
     namespace,
     watch,
-    servers: await surveyServers(access.value, key, watch),
+    servers: await surveyServers(access.value, memberLogins(key, certificate), watch),
     expectedSet: access.value.replicaSet,
+    srvHost: access.value.srvHost,
     hasKey: key !== null,
-    hasCertificate: certificate !== null || stored !== null,
+    hasCertificate: certificate !== null || (stored !== null && !kubernetes),
     uncertified: uncertified(certificate?.['tls.crt'] ?? stored, hosts),
     hosts,
     ownerOf: ownersOf(deps, namespace, name),
   });
   const findings = [...(await nameBlockers(deps, namespace, request, report)), ...report.findings];
+  if (kubernetes) return forKubernetes({ ...report, findings, secrets: [] });
   if (!request.saveSecrets || findings.some(({ level }) => level === 'blocker'))
     return { ...report, findings, secrets: [] };
+  const refersToKey = valueAt(report.document, ['spec', 'adoption', 'keyFileSecretRef']) !== undefined;
   const secrets: Readonly<Record<string, Values>> = {
     ...(watch && {
       [names.watch]: {
@@ -70,12 +76,20 @@ export async function discover(
         ...(clientPem && { [WATCH_KEYS.clientPem]: clientPem }),
       },
     }),
-    ...(key && { [names.keyfile]: { keyfile: key } }),
+    ...(key && refersToKey && { [names.keyfile]: { keyfile: key } }),
     ...(certificate && { [names.certificate]: certificate }),
   };
   for (const [secret, values] of Object.entries(secrets))
     await applySecret(deps, { namespace, name: secret, values }, { dryRun: false, by: null });
   return { ...report, findings, secrets: Object.keys(secrets) };
+}
+
+function memberLogins(key: Secret<string> | null, files: Values | null): MemberLogins {
+  const [cert, privateKey] = [files?.['tls.crt']?.reveal(), files?.['tls.key']?.reveal()];
+  return {
+    key: key && { auth: { username: '__system', password: key.reveal() }, authSource: 'local' },
+    certificate: cert && privateKey ? { authMechanism: 'MONGODB-X509', cert, key: privateKey } : null,
+  };
 }
 
 /** Of two keys the last, which a rotation would keep. */
@@ -106,7 +120,7 @@ async function certificateOf(
 function uncertified(pem: Secret<string> | null, hosts: DiscoveryInput['hosts']): readonly string[] {
   try {
     const leaf = new X509Certificate(certificateBlocks(pem?.reveal() ?? '')[0] ?? '');
-    return [...new Set(hosts.map(({ address }) => address))].filter((address) => !covers(leaf, address));
+    return [...new Set(hosts?.map(({ address }) => address))].filter((address) => !covers(leaf, address));
   } catch {
     return [];
   }

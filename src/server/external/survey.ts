@@ -1,13 +1,13 @@
 /** Reads what discovery needs from an external deployment. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
 import { readEffectiveSettings } from '../../backup/settings/effective.ts';
-import type { Secret } from '../../base/secret.ts';
 import { SECOND } from '../../base/units.ts';
 import { readConnected } from '../../driver/clients.ts';
 import { plainConfig, readHello, readStatus } from '../../driver/replies.ts';
 import { readOplog } from '../../driver/statistics.ts';
 import { MAX_MEMBERS } from '../../model/kinds/mongodb.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
+import { usesX509 } from '../../mongodb/plan/external/discovery/document.ts';
 import { referenceOf } from '../../mongodb/plan/external/discovery/report.ts';
 import type {
   MemberDetails,
@@ -32,15 +32,18 @@ const PARAMETERS = {
 };
 const MAX_USERS = 1000;
 
+/** What the new members would log in with. */
+export type MemberLogins = Readonly<Record<'key' | 'certificate', Credentials | null>>;
+
 /** The seeds, then the other members of their configuration. */
 export async function surveyServers(
   access: Access,
-  key: Secret<string> | null,
+  internal: MemberLogins,
   watch: boolean,
 ): Promise<readonly SurveyedServer[]> {
   const surveyAll = (hosts: readonly string[]): Promise<SurveyedServer[]> =>
     Promise.all(
-      [...new Set(hosts)].slice(0, MAX_MEMBERS).map((host) => surveyServer(access, host, key, watch)),
+      [...new Set(hosts)].slice(0, MAX_MEMBERS).map((host) => surveyServer(access, host, internal, watch)),
     );
   const seeds = await surveyAll(access.seeds);
   const members = referenceOf(seeds)?.config.members.map(({ host }) => host) ?? [];
@@ -50,7 +53,7 @@ export async function surveyServers(
 async function surveyServer(
   access: Access,
   host: string,
-  key: Secret<string> | null,
+  internal: MemberLogins,
   watch: boolean,
 ): Promise<SurveyedServer> {
   const using = async <T>(
@@ -69,21 +72,19 @@ async function surveyServer(
     const { setName, writablePrimary: primary } = readHello(hello);
     server = { ...server, kind: kindOf(hello), setName, primary, me: hello['me'] ?? null };
     if (server.kind !== 'member') return server;
-    const internal = key && { auth: { username: '__system', password: key.reveal() }, authSource: 'local' };
     // Each login is tried in turn, so that a wrong key does not hide the other findings.
-    const logins = [internal, access.credentials].filter((login) => login !== null);
+    const logins = [internal.key, internal.certificate, access.credentials].filter((login) => login !== null);
     let rejected: unknown;
     for (const login of [...logins, null]) {
       try {
         const details = await using(login, (client) => readDetails(client, watch));
-        return {
-          ...server,
-          details,
-          keyRejected: server.keyRejected && details.options.has('security.keyFile'),
-        };
+        const usesKey = details.options.has('security.keyFile') && !usesX509(details);
+        return { ...server, details, keyRejected: server.keyRejected && usesKey };
       } catch (error) {
         if (describeFailure(error).cause !== 'credentials') throw error;
-        if (login !== null && login === internal) server = { ...server, keyRejected: true };
+        if (login !== null && login === internal.key) server = { ...server, keyRejected: true };
+        if (login !== null && login === internal.certificate)
+          server = { ...server, certificateRejected: true };
         rejected ??= error;
       }
     }

@@ -187,8 +187,12 @@ export class Watcher {
     if (known !== undefined && equalValues(known.inputs, inputs)) return ok(known);
     this.#forget(uid);
     if (uri === null) return err(`Secret ${secret} does not exist or has no ${WATCH_KEYS.uri}`);
-    const access = parseAccess({ uri, caPem, clientPem });
+    const access = await parseAccess({ uri, caPem, clientPem });
     if (!access.ok) return err(`the connection string in Secret ${secret} ${access.error}`);
+    // Another call may have opened it during the DNS lookup.
+    const opened = this.#entries.get(uid);
+    if (opened !== undefined && equalValues(opened.inputs, inputs)) return ok(opened);
+    this.#forget(uid);
     const entry = { inputs, probe: new SetProbe(access.value, replicaSetName, this.#deps.clock) };
     this.#entries.set(uid, entry);
     return ok(entry);

@@ -562,3 +562,21 @@ test('B1.3 shards may differ in size, member settings and options', async () => 
     ],
   });
 });
+
+test('an adoption uses only the key in its config, and a limited key makes the control plane connect nowhere', async () => {
+  const adoption = { seeds: ['localhost:1'], keyFileSecretRef: { name: 'of-another-project' } };
+  const belay = { name: 'orders', keyFile: 'theOldKey', spec: { adoption } };
+  const { id, at } = await project('adopting/orders', { ...replicaSetConfig('rs0', endpoints(3)), belay });
+  const name = `adopted-keyfile-${id}`;
+  expect(await specOf('adopting')).toMatchObject({
+    adoption: { keyFileSecretRef: { name } },
+    kubernetes: { groups: [{ replicaSet: 'rs0' }] },
+  });
+  expect((await rest('GET', `/namespaces/adopting/secrets/${name}`)).spec).toEqual({ keys: ['keyfile'] });
+
+  const limited = await clientFor({ namespaces: ['adopting'] });
+  const request = { name: 'orders', connectionString: `mongodb://${new URL(server.url).host}/` };
+  expect((await limited.call('POST', `${at}/belay/discoveries`, request)).findings).toMatchObject([
+    { level: 'warning', code: 'NotDiscovered' },
+  ]);
+});

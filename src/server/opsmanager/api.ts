@@ -11,6 +11,7 @@ import { AUTOMATION_ROUTES } from './automationRoutes.ts';
 import { BACKUP_ADMIN_ROUTES, BACKUP_CONFIG_ROUTES } from './backupConfigRoutes.ts';
 import { BACKUP_ROUTES } from './backupRoutes.ts';
 import { challenge, isFreshNonce, parseDigest, verifyDigest } from './digest.ts';
+import { DISCOVERY_ROUTE } from './discoveryRoute.ts';
 import { DISRUPTION_ROUTE } from './disruptionRoute.ts';
 import { ApiError, errorBody, fromProblem, invalidRequest, notFound } from './errors.ts';
 import { GROUP_ROUTES, ORGANIZATION_ROUTES } from './groupRoutes.ts';
@@ -35,6 +36,7 @@ const PROJECT_ROUTES: readonly ProjectRoute[] = [
   ...SNAPSHOT_ROUTES,
   ...BACKUP_CONFIG_ROUTES,
   ...BACKUP_ROUTES,
+  DISCOVERY_ROUTE,
   DISRUPTION_ROUTE,
   RISKS_ROUTE,
   EXPORT_RECORD_ROUTE,

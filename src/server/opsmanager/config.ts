@@ -74,6 +74,10 @@ const extensionSchema = z.strictObject({
   deleteData: flag,
   restored: flag,
   exactVersion: flag,
+  /** The name of a database whose replica set has another one. */
+  name: someText().optional(),
+  /** The key of the replica set that `spec.adoption` takes over. */
+  keyFile: someText().optional(),
   spec: z
     .strictObject({
       maintenance: map.optional(),
@@ -85,6 +89,7 @@ const extensionSchema = z.strictObject({
       storage: value,
       backup: value,
       dataSource: value,
+      adoption: map.optional(),
       shard: componentSchema,
       configSrv: componentSchema,
       mongos: componentSchema,

@@ -44,10 +44,12 @@ export function readDeployment(config: Config, problems: Problem[]): Deployment 
     readReplicaSet(set, `replicaSets[${i}]`, processes, problems),
   );
   const [cluster, second] = config.sharding;
-  const deployment =
+  const found =
     cluster === undefined
       ? unsharded(sets[0], processes[0], problems)
       : sharded(cluster, sets, processes, problems);
+  const { name } = config.belay;
+  const deployment = found && name !== undefined ? { ...found, name, namePath: 'belay.name' } : found;
   if (deployment === null || problems.length > 0) return deployment;
   const used = new Set([...sets, ...deployment.groups].flatMap((group) => group.processes));
   const others = [

@@ -27,6 +27,9 @@ export const metadataFor = ({ id, namespace }: Owner, name: string): Loose => ({
   labels: { [PROJECT_LABEL]: id },
 });
 
+/** The Secret with the key of the replica set that the project's database adopts. */
+export const adoptedKeySecret = ({ id }: Owner): string => `adopted-keyfile-${id}`;
+
 export async function ownObject<Kind extends string>(
   store: Pick<Store, 'get'>,
   owner: Owner,

@@ -16,7 +16,7 @@ import { applySecret } from '../admission/secretDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ignoring } from '../drills/objects.ts';
 import { ApiError, problemText } from './errors.ts';
-import { databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
+import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
 import { runRequests } from './processOperations.ts';
 import {
   PROJECT_KIND,
@@ -120,6 +120,7 @@ async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
   const { config } = await readPublished(deps, project);
   await pruneConfigs(deps, project);
   const translation = translate(config, project);
+  await storeAdoptedKey(work, translation);
   if (translation !== null) return applyDeployment(work, translation);
   const database = await databaseOf(deps.store, project);
   work.checkLease();
@@ -130,6 +131,18 @@ async function applyConfig(work: Work): Promise<Partial<ProjectStatus>> {
       manager: managerFor(project, 'MongoDB'),
     });
   return { appliedVersion: project.goal.version, users: [] };
+}
+
+async function storeAdoptedKey(
+  { deps, project, checkLease }: Work,
+  translation: Translation | null,
+): Promise<void> {
+  const [{ namespace }, name] = [project, adoptedKeySecret(project)];
+  const keyfile = translation?.keyFile;
+  const prefix = namedSecretPrefix(namespace, name);
+  checkLease();
+  if (keyfile) await applySecret(deps, { namespace, name, values: { keyfile } }, { dryRun: false, by: null });
+  else if ((await deps.secrets.list(prefix)).length > 0) await deps.secrets.delete(prefix);
 }
 
 async function applyDeployment(

@@ -86,7 +86,8 @@ export async function exportRecord(
   const { members, retired, replicaSets, configVersion, restore, users: applied } = state;
   const generations = [database, ...related].map(({ metadata }) => [metadata.uid, metadata.generation]);
   const content = [spec, generations, marks, members, retired, replicaSets, configVersion, restore, applied];
-  const version = hash('sha256', JSON.stringify(content)).slice(0, 32);
+  const adoption = state.adoption === undefined ? [] : [state.adoption.stage, state.adoption.known];
+  const version = hash('sha256', JSON.stringify([...content, ...adoption])).slice(0, 32);
   if (version === known) return null;
 
   const values: Record<string, string> = {};

@@ -66,7 +66,14 @@ export interface AutomationStatus {
   readonly belay: Obstacle &
     Pick<
       MongoDBStatus,
-      'phase' | 'blocks' | 'version' | 'featureCompatibilityVersion' | 'backup' | 'remedies' | 'warnings'
+      | 'phase'
+      | 'blocks'
+      | 'version'
+      | 'featureCompatibilityVersion'
+      | 'backup'
+      | 'remedies'
+      | 'warnings'
+      | 'adoption'
     > & {
       /** A fault has a message: its effect on applications, then its cause. */
       readonly health: (Health & Pick<MongoDBStatus, 'message'>) | undefined;
@@ -165,6 +172,7 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       featureCompatibilityVersion: status?.featureCompatibilityVersion,
       binaries: binariesOf(project, database),
       backup: status?.backup,
+      adoption: status?.adoption,
       health: status?.health && {
         ...status.health,
         ...(isFaulty(status.health) && { message: status.message }),

@@ -2,6 +2,7 @@
 
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
+import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
@@ -14,7 +15,7 @@ import {
   readDeployment,
 } from './deployment.ts';
 import { invalidConfig, parse } from './errors.ts';
-import { metadataFor, type Owner } from './objects.ts';
+import { adoptedKeySecret, metadataFor, type Owner } from './objects.ts';
 import type { ProcessAddress } from './projects.ts';
 import { ignoredSettings, refusedSettings } from './unsupported.ts';
 import { type TranslatedUser, translateUsers } from './users.ts';
@@ -29,6 +30,8 @@ export interface Translation {
   readonly deployment: string;
   readonly document: Loose;
   readonly exactVersion: boolean;
+  /** For the Secret that `spec.adoption.keyFileSecretRef` names. */
+  readonly keyFile: Secret<string> | null;
   readonly origins: Origins;
   readonly users: readonly TranslatedUser[];
   readonly processes: readonly ProcessAddress[];
@@ -57,7 +60,7 @@ export function translate(input: Loose, owner: Owner): Translation | null {
   const origins = { ...ORIGINS, 'metadata.name': namePath };
   const context: Context = { config, problems, origins, warnings: ignoredSettings(input) };
   const processes = groups.flatMap((group) => group.processes);
-  const spec = specOf(context, deployment, owner);
+  const spec = { ...specOf(context, deployment, owner), adoption: adoptionOf(config, owner) };
   const users = translateUsers(config.auth.usersWanted, owner, name, problems);
   const withFcv = processes.filter((p) => p.featureCompatibilityVersion !== undefined);
   const fcv = common(context, withFcv, 'featureCompatibilityVersion', (p) => p.featureCompatibilityVersion);
@@ -72,12 +75,20 @@ export function translate(input: Loose, owner: Owner): Translation | null {
       spec: plain(spec),
     },
     exactVersion: config.belay.exactVersion === true,
+    keyFile: config.belay.keyFile === undefined ? null : secret(config.belay.keyFile),
     origins,
     users,
     processes: processes.map((p) => ({ name: p.name, hostname: p.hostname, port: p.port })),
     featureCompatibilityVersion: fcv ?? null,
     warnings: context.warnings,
   };
+}
+
+/** A project can refer only to the key in its own config, not to other Secrets of its namespace. */
+function adoptionOf({ belay: { spec } }: Config, owner: Owner): Loose | undefined {
+  return spec.adoption?.['keyFileSecretRef'] === undefined
+    ? spec.adoption
+    : { ...spec.adoption, keyFileSecretRef: { name: adoptedKeySecret(owner) } };
 }
 
 /** Removes undefined fields. */

@@ -42,6 +42,8 @@ export interface ExternalSetOptions {
   readonly auth?: boolean;
   /** Certificates come from `ExternalSet.ca`. Clients need none. */
   readonly tlsMode?: 'allowTLS' | 'preferTLS' | 'requireTLS';
+  /** The O, OU and DC of the members' certificates. */
+  readonly attributes?: string;
   /** In addition to `ROOT`, `APP` and `MONITOR`. */
   readonly users?: readonly UserOptions[];
   readonly settings?: Document;
@@ -116,7 +118,7 @@ export class ExternalSet {
 
   async #prepare(options: MemberOptions): Promise<ExternalMember> {
     const { namespace, hostname = namespace ?? 'localhost' } = options;
-    const { auth = true, tlsMode, version = MONGODB_8, args = [] } = this.#options;
+    const { auth = true, tlsMode, attributes, version = MONGODB_8, args = [] } = this.#options;
     const port = await freePort();
     const directory = path.join(this.dir, String(port));
     const file = (name: string): string => path.join(directory, name);
@@ -139,7 +141,11 @@ export class ExternalSet {
     ];
     if (tlsMode !== undefined && this.ca !== null) {
       const names = [hostname, 'localhost'];
-      const { cert, key } = await makeCertificate(hostname, { issuer: this.ca, names });
+      const { cert, key } = await makeCertificate(hostname, {
+        issuer: this.ca,
+        names,
+        ...(attributes && { attributes }),
+      });
       writeFileSync(file('member.pem'), key + cert, { mode: 0o600 });
       command.push('--tlsMode', tlsMode, '--tlsCertificateKeyFile', file('member.pem'));
       command.push('--tlsCAFile', this.caFile, '--tlsAllowConnectionsWithoutCertificates');

@@ -79,6 +79,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^exposure$/, {}],
   [/^resources$/, { cpu: '1', memory: '2Gi' }],
   [/^dataSource$/, { backup: 'nightly' }],
+  [/^adoption$/, { seeds: ['old-0.old:27017'], keyFileSecretRef: { name: 'old-key' } }],
   [/^dataAccess$/, { enabled: true }],
 ];
 

@@ -50,9 +50,10 @@ export async function runSection(
   belay: Installation,
   heading: string,
   edit: (file: string) => string = (file) => file,
+  page: string = PAGE,
 ): Promise<void> {
   const section =
-    read(PAGE)
+    read(page)
       .split(/^#+ (?!file:)/m)
       .find((text) => text.startsWith(`${heading}\n`)) ?? '';
   expect(commandsOf(section), heading).not.toEqual([]);
@@ -61,7 +62,7 @@ export async function runSection(
     for (const [name, file] of filesOf(section)) writeFileSync(path.join(cwd, name), edit(file));
     for (const { text, output } of commandsOf(section)) {
       const command = text
-        .replace('-n mongodb', `-n ${belay.namespace}`)
+        .replaceAll('-n mongodb', `-n ${belay.namespace}`)
         .replace(/--timeout \dh/, '--timeout 7m');
       const printed = await paste(command, cwd);
       expect(missingLines(output, printed), `${text}\n${printed}`).toEqual([]);

@@ -423,6 +423,8 @@ spec:
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
                 dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}
                 dataAccess: {description: Data access for assistants through mongodb-mcp-server., x-kubernetes-preserve-unknown-fields: true}
+                replicaSetName: {description: Name of the replica set. Defaults to metadata.name. Immutable., x-kubernetes-preserve-unknown-fields: true}
+                adoption: {description: Running replica set to take over instead of creating one. Can be removed once finished., x-kubernetes-preserve-unknown-fields: true}
               x-kubernetes-validations:
                 - {rule: self.type == oldSelf.type, fieldPath: .type, message: cannot be changed}
             status:

@@ -33,6 +33,12 @@ webhooks:
     # The operator validates again when it reconciles.
     failurePolicy: Ignore
     rules: {{ .Files.Get "webhook-rules.yaml" | fromYamlArray | toJson }}
+  - {{- include "belay.webhook" (list . "adoption") | nindent 4 }}
+    sideEffects: None
+    failurePolicy: Ignore
+    rules: [{apiGroups: [mongodb.com], apiVersions: [v1], operations: [DELETE], resources: [mongodb]}]
+    matchConditions:
+      - {name: adopting, expression: "oldObject.?status.?adoption.hasValue()"}
   - {{- include "belay.webhook" (list . "evict") | nindent 4 }}
     sideEffects: NoneOnDryRun
     failurePolicy: {{ .Values.webhook.evictionFailurePolicy }}

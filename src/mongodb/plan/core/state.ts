@@ -44,7 +44,8 @@ export function initialState(desired: Desired): State {
     balancer: null,
     operation: null,
     ended: [],
-    ...(desired.adoption && { adoption: NEW_ADOPTION, keyfile: ADOPTION_KEYFILE }),
+    ...(desired.adoption && { adoption: NEW_ADOPTION }),
+    ...(desired.adoption?.keyFileSecretRef && { keyfile: ADOPTION_KEYFILE }),
   };
 }
 

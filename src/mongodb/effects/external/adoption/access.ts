@@ -2,9 +2,13 @@
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { Secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
+import { podHostName } from '../../../../channel/dedicatedHosts.ts';
 import { parseKeyfile } from '../../../../model/keyfile.ts';
 import type { ExternalAccess } from '../../../../protocol/external.ts';
-import type { Desired, State } from '../../../plan/index.ts';
+import type { ObservedAdoption } from '../../../plan/external/adoption/types.ts';
+import type { Desired, MemberState, State } from '../../../plan/index.ts';
+import type { Chain } from '../../changes/tls/chain.ts';
+import { type PodFiles, readPodChains, usesPodFiles } from '../../changes/tls/podFiles.ts';
 import { readChains } from '../../changes/tls/sources.ts';
 import type { Credentials } from '../../core/credentials.ts';
 import { namedSecret } from '../../core/names.ts';
@@ -13,6 +17,7 @@ interface Subject {
   readonly desired: Desired;
   readonly state: State;
   readonly credentials: Credentials;
+  readonly agents: PodFiles;
 }
 
 /** Reads a stored secret by its full name. */
@@ -23,16 +28,58 @@ export async function readKeyfile(desired: Desired, read: ReadNamed): Promise<Se
   return ref === undefined ? null : read(namedSecret(desired.namespace, ref.name, ref.key));
 }
 
+type Failure = NonNullable<ObservedAdoption['failure']>;
+
+/** The Host of a member's pod, also before the member has been placed. */
+export const podOf = ({ kubernetes }: Desired, { process }: MemberState): string =>
+  podHostName(kubernetes?.project ?? '', process?.hostname ?? '');
+
 /** The error says which Secret is wrong. */
 export async function externalAccess(
   subject: Subject,
   read: ReadNamed,
   now: Millis,
-): Promise<Result<ExternalAccess, string>> {
-  const { desired, state } = subject;
+): Promise<Result<ExternalAccess, Failure>> {
+  const found = await readCertificate(subject, read, now);
+  if (found?.ok === false) return found;
+  const clientPem = found && (found.value.cluster ?? found.value).pem;
+  const tls = found && clientPem && { tls: { caPem: found.value.trusted.join(''), clientPem } };
+  if (subject.desired.adoption?.keyFileSecretRef === undefined) {
+    const message =
+      'X.509 needs certificates from the CA of the members: set spec.security.tls.certsSecretPrefix';
+    return clientPem === undefined
+      ? err({ cause: 'secret', message })
+      : ok({ login: { user: '__system', db: '$external', password: clientPem }, ...tls });
+  }
   const key = await readKey(subject, read);
-  if (!key.ok) return key;
-  const login = { user: '__system', db: 'local', password: key.value };
+  if (!key.ok) return err({ cause: 'secret', message: key.error });
+  return ok({ login: { user: '__system', db: 'local', password: key.value }, ...tls });
+}
+
+/** That of any new member. Undefined unless the certificates are supplied. */
+async function readCertificate(
+  { desired, state, agents }: Subject,
+  read: ReadNamed,
+  now: Millis,
+): Promise<Result<Chain, Failure> | undefined> {
+  if (usesPodFiles(desired)) {
+    let failure: Failure = {
+      cause: 'agent',
+      message: 'no pod is connected that could inspect the replica set',
+    };
+    for (const member of state.members.map((one) => ({ ...one, host: podOf(desired, one) }))) {
+      if (!agents.host(member.host)?.connected) continue;
+      const chain = (await readPodChains(agents, desired, [member], now))[0]?.chain;
+      if (chain?.ok) return chain;
+      // A file that the kubelet has yet to mount is only waited for.
+      if (chain)
+        failure = {
+          cause: chain.error.reason === 'SecretMissing' ? 'agent' : 'secret',
+          message: chain.error.message,
+        };
+    }
+    return err(failure);
+  }
   const chains = await readChains(
     (name, field) => read(namedSecret(desired.namespace, name, field)),
     desired,
@@ -40,9 +87,7 @@ export async function externalAccess(
     now,
   );
   const chain = (chains.find((one) => one.chain.ok) ?? chains[0])?.chain;
-  if (chain === undefined) return ok({ login });
-  if (!chain.ok) return err(chain.error.message);
-  return ok({ login, tls: { caPem: chain.value.trusted.join(''), clientPem: chain.value.pem } });
+  return chain?.ok === false ? err({ cause: 'secret', message: chain.error.message }) : chain;
 }
 
 /** The Secret comes first, so that a user can correct it at any time. */

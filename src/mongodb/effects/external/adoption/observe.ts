@@ -4,6 +4,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import { asBelayError } from '../../../../base/error.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
+import { sharedHosts } from '../../../../channel/dedicatedHosts.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
@@ -14,7 +15,7 @@ import { externalHosts } from '../../../plan/external/adoption/status.ts';
 import type { AdoptionState, ObservedAdoption } from '../../../plan/external/adoption/types.ts';
 import { type Desired, memberHost, type Observed, type State } from '../../../plan/index.ts';
 import type { Credentials } from '../../core/credentials.ts';
-import { externalAccess, type ReadNamed } from './access.ts';
+import { externalAccess, podOf, type ReadNamed } from './access.ts';
 
 interface Deps {
   readonly agents: Agents;
@@ -45,9 +46,9 @@ export async function observeAdoption(
 ): Promise<Pick<Observed, 'adoption'>> {
   const { state, desired } = cluster;
   if (state.adoption === undefined || isAdoptionAt(state, 'Finished', 'Aborted')) return {};
-  const access = await externalAccess({ ...cluster, credentials: deps.credentials }, read, deps.clock.now());
-  if (!access.ok)
-    return { adoption: { via: null, members: [], failure: { cause: 'secret', message: access.error } } };
+  const { agents, credentials, clock } = deps;
+  const access = await externalAccess({ ...cluster, agents, credentials }, read, clock.now());
+  if (!access.ok) return { adoption: { via: null, members: [], failure: access.error } };
   const { adoption } = state;
   const compared = async (others: Promise<ObservedAdoption>): Promise<ObservedAdoption> => {
     const [found, settings] = await Promise.all([others, readSettings(deps, cluster, access.value)]);
@@ -104,7 +105,11 @@ function awaitsInitialSync({ state, members }: Cluster, last: ObservedAdoption |
 
 /** The hosts of members come first: their view of the network is the one that matters. */
 function inspectingHosts({ agents }: Deps, { state, desired }: Cluster): readonly string[] {
-  const others = desired.hosts ?? agents.hosts().map(({ facts }) => facts.name);
+  // The request contains the key, which the pods of other databases must not get.
+  const others =
+    desired.kubernetes === undefined
+      ? (desired.hosts ?? sharedHosts(agents).map(({ facts }) => facts.name))
+      : state.members.map((member) => podOf(desired, member));
   const all = new Set([...state.members.flatMap(({ host }) => host ?? []), ...others.toSorted()]);
   return [...all].filter((host) => agents.host(host)?.connected).slice(0, MOST_HOSTS);
 }
@@ -135,7 +140,7 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
       return { ...found, unreachable: await unreachableFromNewMembers(deps, cluster, access, found) };
     if (first === undefined || first.failure !== undefined) first = found;
   }
-  const message = 'no host is connected that could inspect the replica set';
+  const message = `no ${desired.kubernetes ? 'pod' : 'host'} is connected that could inspect the replica set`;
   return first ?? { via: null, members: [], failure: { cause: 'agent', message } };
 }
 

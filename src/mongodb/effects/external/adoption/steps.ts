@@ -5,7 +5,7 @@ import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import { mapAt } from '../../../../model/paths.ts';
 import type { ExternalCommand } from '../../../../protocol/external.ts';
 import { isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
-import { ADOPTED_PREFIX } from '../../../plan/core/activity/adoption.ts';
+import { ADOPTED_PREFIX, sharesKey } from '../../../plan/core/activity/adoption.ts';
 import { sharedSetOf } from '../../../plan/external/adoption/sharedSet.ts';
 import { STEP_DOWN_PERIOD } from '../../../plan/external/adoption/takeover.ts';
 import type { AdoptionStep } from '../../../plan/external/adoption/types.ts';
@@ -64,7 +64,7 @@ async function send(
 ): Promise<Effect> {
   const { agents, reading, userSecrets, clock, fence } = work;
   const access = await externalAccess(work, (name) => userSecrets.password(name), clock.now());
-  if (!access.ok) throw new BelayError('SecretMissing', access.error, { retry: 'later' });
+  if (!access.ok) throw new BelayError('SecretMissing', access.error.message, { retry: 'later' });
   const { login, ...tls } = access.value;
   const via = reading.adoption?.via;
   const request = { ...tls, host: primary, command: command(login) };
@@ -76,8 +76,8 @@ async function send(
 /** Stores the existing key for the new members, and the prefix of the system users. */
 export async function prepareAdoption({ desired, state, credentials, userSecrets }: Work): Promise<void> {
   const keyfile = await readKeyfile(desired, (name) => userSecrets.password(name));
-  if (keyfile === null)
+  if (keyfile !== null) await credentials.importKey(state.uid, keyfile);
+  else if (sharesKey(state))
     throw new BelayError('SecretMissing', 'the Secret with the keyfile is missing', { retry: 'later' });
-  await credentials.importKey(state.uid, keyfile);
   await credentials.setUserPrefix(state.uid, ADOPTED_PREFIX);
 }

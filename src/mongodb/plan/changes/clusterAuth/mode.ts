@@ -5,7 +5,7 @@
 import { equalValues } from '../../../../base/equal.ts';
 import type { Millis } from '../../../../base/units.ts';
 import { CLUSTER_AUTH_MODES, type ClusterAuthMode } from '../../../../model/clusterAuth.ts';
-import { isAdopting } from '../../core/activity/adoption.ts';
+import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { assignedAuthMode, type ClusterAuthState, clusterAuthModeOf } from '../../core/clusterAuth.ts';
 import { hasUnacknowledgedConfig, type MemberView, runsAssignedConfig, views } from '../../core/interpret.ts';
@@ -14,12 +14,12 @@ import { isBeforeInitiate } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { x509Obstacle } from './obstacles.ts';
 
-/** The external members of an adoption have only the keyfile. */
+/** The external members of an adoption may have only a keyfile. */
 export const wantedAuthMode = ({
   desired,
   state,
 }: Pick<PlannerInput, 'desired' | 'state'>): ClusterAuthMode =>
-  desired.internalCluster === 'X509' && !isAdopting(state) ? 'x509' : 'keyFile';
+  desired.internalCluster === 'X509' && !sharesKey(state) ? 'x509' : 'keyFile';
 
 const direction = (from: ClusterAuthMode, to: ClusterAuthMode): number =>
   Math.sign(CLUSTER_AUTH_MODES.indexOf(to) - CLUSTER_AUTH_MODES.indexOf(from));

@@ -2,7 +2,7 @@
 
 import { hasUnit } from '../../../../model/clusterAuth.ts';
 import { editSpec } from '../../../../model/remedy.ts';
-import { isAdopting } from '../../core/activity/adoption.ts';
+import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { clusterAuthModeOf } from '../../core/clusterAuth.ts';
 import { type StatusWarning, warning } from '../../core/notices.ts';
@@ -49,7 +49,7 @@ export function clusterAuthWarnings(input: PlannerInput): readonly StatusWarning
       ),
     ];
   if (desired.internalCluster !== 'X509') return [];
-  if (isAdopting(state))
+  if (sharesKey(state))
     return [`${FIELD}: takes effect after the adoption; until then the members use the keyfile`];
   const missed = everyMember(state).filter(({ awaitsStart }) => awaitsStart);
   return missed.length === 0 || exclusiveRestore(state) !== null

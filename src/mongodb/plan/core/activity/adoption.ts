@@ -1,6 +1,7 @@
 /** What the other features know about an adoption. */
 
-import { belay } from '../../../../base/commandLine.ts';
+import { remedyCommand } from '../../../../model/remedy.ts';
+import { scopeOf } from '../remedyScope.ts';
 import type { Desired, State } from '../types.ts';
 
 type AdoptionState = NonNullable<State['adoption']>;
@@ -21,11 +22,14 @@ export const isAdoptionAt = (
 export const isAdopting = (state: Pick<State, 'adoption'>): boolean =>
   state.adoption !== undefined && !isAdoptionAt(state, 'Finished');
 
-export const adoptCommand = ({ namespace, name }: Desired, verb: 'finish' | 'abort' | 'resume'): string =>
-  belay(namespace, 'adopt', verb, name);
+/** The external members have a keyfile. Otherwise they authenticate with X.509. */
+export const sharesKey = (state: Pick<State, 'keyfile'>): boolean => state.keyfile?.hold === true;
+
+const commandFor = (desired: Desired, action: 'FinishAdoption' | 'AbortAdoption'): string | null =>
+  remedyCommand({ action, description: '' }, scopeOf(desired));
 
 /** Why work that would shut out the external members cannot run; null if there are none. */
 export const adoptionObstacle = (state: State, desired: Desired): string | null =>
   isAdopting(state)
-    ? `the adoption has not ended; end it with ${adoptCommand(desired, 'finish')} or ${adoptCommand(desired, 'abort')}`
+    ? `the adoption has not ended; end it with ${commandFor(desired, 'FinishAdoption')} or ${commandFor(desired, 'AbortAdoption')}`
     : null;

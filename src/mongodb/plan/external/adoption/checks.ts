@@ -110,8 +110,13 @@ function refusalOf(
 ): Block | null {
   switch (problem) {
     case 'keyRejected':
+      if (desired.adoption?.keyFileSecretRef === undefined)
+        return cannotAdopt(
+          `${host} does not accept the certificate of the new members as a member's`,
+          manual("supply certificates with the O, OU and DC of the members' own"),
+        );
       return cannotAdopt(
-        `${host} rejects the key in Secret ${desired.adoption?.keyFileSecretRef.name}`,
+        `${host} rejects the key in ${desired.kubernetes ? 'spec.adoption.keyFileSecretRef' : `Secret ${desired.adoption.keyFileSecretRef.name}`}`,
         manual('put the content of the file that security.keyFile names on that member into the Secret'),
       );
     case 'noAuthentication':
@@ -194,7 +199,12 @@ function detailMismatches({ observed, desired, primary, config }: SharedSet): re
         ),
       ),
     );
-  if (desired.volumeBytes !== null && desired.volumeBytes < dataBytes * SPACE_MARGIN)
+  // Only the operator knows the size of a claim. `joinObstacle` checks the space that a pod reports.
+  if (
+    desired.kubernetes === undefined &&
+    desired.volumeBytes !== null &&
+    desired.volumeBytes < dataBytes * SPACE_MARGIN
+  )
     found.push(
       cannotAdopt(
         `${config._id} has ${formatBytes(dataBytes)} of data, but spec.storage.size is ${formatBytes(desired.volumeBytes)}`,

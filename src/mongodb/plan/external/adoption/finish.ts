@@ -4,6 +4,7 @@ import { editSpec, manual } from '../../../../model/remedy.ts';
 import { availabilityObstacle, restartBlock, unhealthyText } from '../../changes/rollout/availability.ts';
 import { haltedByKill } from '../../changes/rollout/kills.ts';
 import { preflightHold } from '../../changes/rollout/preflight.ts';
+import { sharesKey } from '../../core/activity/adoption.ts';
 import { checkAvailability, fullyHealthy } from '../../core/availability/check.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import {
@@ -51,6 +52,7 @@ export function lastingFinishObstacle(before: PlannerInput): Block | null {
       editSpec('add members or tags in spec.members and spec.memberConfig', 'spec.memberConfig'),
       manual('lower the default write concern with setDefaultRWConcern'),
     );
+  if (!sharesKey(input.state)) return null;
   const [block] = all.flatMap((view) => restartBlock(input, view, all) ?? delayedVoter(view, all) ?? []);
   return block === undefined ? null : { ...block, detail: `${RESTARTS}, but ${block.detail}` };
 }
@@ -84,13 +86,13 @@ function failedMember({ all, observed }: PlannerInput): Block | null {
 /** What would hold up the removal of the seed or a restart. */
 function obstacles(input: PlannerInput): readonly Decision[] {
   const after = withoutSeed(input);
+  // With X.509 there is no key to remove, and so no restart.
+  const restarts = sharesKey(input.state);
   return [
     lastingFinishObstacle(input),
-    failedMember(input),
-    haltedByKill(input),
-    preflightHold(input),
+    ...(restarts ? [failedMember(input), haltedByKill(input), preflightHold(input)] : []),
     sharedSetOf(input) === null ? withoutPrimary(input) : null,
-    ...after.all.map((view) => availabilityObstacle(after, view, after.all)),
+    ...(restarts ? after.all : []).map((view) => availabilityObstacle(after, view, after.all)),
   ].filter((decision) => decision !== null);
 }
 
@@ -107,5 +109,7 @@ export function finishWait(input: PlannerInput): string | null {
     unsettled(input) ??
     (unhealthy.length > 0 ? `waiting for ${unhealthyText(unhealthy, input.all)}` : null) ??
     obstacles(input).find((decision) => decision.kind === 'wait')?.detail;
-  return why === undefined ? null : `the seed stays until every member can be restarted: ${why}`;
+  return why === undefined
+    ? null
+    : `the seed stays until every member ${sharesKey(input.state) ? 'can be restarted' : 'is healthy'}: ${why}`;
 }

@@ -41,14 +41,19 @@ export const FINISH_ADOPTION: OperationRule = {
   },
   waitFor: (input) => (isAdoptionAt(input.state, 'AwaitingFinish') ? finishWait(input) : null),
   begin: begin((state) => withStage(state, 'Finishing')),
-  progress: ({ state, all }) => {
+  progress: ({ state, desired, all }) => {
     if (!isAdoptionAt(state, 'Finished')) return RUNNING;
     const keys = keysOf(state);
     const restarted = keys.length === 1 ? all.filter((view) => hasKeys(view, keys)).length : 0;
     if (usesImportedKey(state) || restarted < all.length)
       return { ...RUNNING, percent: Math.round((100 * restarted) / all.length) };
     const old = state.adoption?.original.map(({ host }) => host).join(', ');
-    return ended('Succeeded', `the old key is no longer accepted; you can stop ${old}`);
+    return ended(
+      'Succeeded',
+      desired.adoption && desired.adoption.keyFileSecretRef === undefined
+        ? `you can stop ${old}; destroy their private keys, which still pass as those of members`
+        : `the old key is no longer accepted; you can stop ${old}`,
+    );
   },
   // The adoption finishes without the operation.
   cancel: ({ state }) => state,

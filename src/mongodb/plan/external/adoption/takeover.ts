@@ -141,7 +141,10 @@ function awaitMember(input: PlannerInput, set: SharedSet, host: string): Decisio
     return wait('InMaintenance', soon(input), `${name} ${maintenanceText(holder)}`, member);
   const link = brokenLink(set, host);
   const detail = `${nameOf(set, link?.from ?? '')} cannot connect to ${link?.to}: ${link?.message}`;
-  if (link?.message && MISCONFIGURED.test(link.message)) {
+  // The name of a pod does not resolve while the pod is recreated.
+  const isAbsentPod =
+    set.managed.get(link?.to ?? '')?.process !== undefined && !set.reports.has(link?.to ?? '');
+  if (link?.message && MISCONFIGURED.test(link.message) && !isAbsentPod) {
     const fix = /address|found/i.test(link.message)
       ? RESOLVE_NAMES
       : 'check the certificates and the keyfile';

@@ -7,7 +7,7 @@ import { textAt } from '../../../../model/paths.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../../model/series.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import { majority } from '../../core/availability/check.ts';
-import { certifiedHosts, memberCount, secretNames, tlsModeOf } from './document.ts';
+import { certifiedHosts, memberCount, secretNames, tlsModeOf, usesX509 } from './document.ts';
 import {
   blocker,
   type ConnectionFailure,
@@ -65,6 +65,17 @@ export function connectionFindings(input: DiscoveryInput, survey: Survey | null)
         'use the file that security.keyFile names on the members; if it has two keys, finish that rotation first',
       ),
     );
+  const distrusting = servers
+    .filter((one) => one.certificateRejected && (one.details ? usesX509(one.details) : !one.keyRejected))
+    .map(({ host }) => host);
+  if (distrusting.length > 0)
+    findings.push(
+      blocker(
+        'WrongCertificate',
+        `the certificate of the new members does not pass as a member's on ${distrusting.join(', ')}`,
+        `issue it with the O, OU and DC of the members' certificates${survey ? '' : '; if they use a keyfile, give that too'}`,
+      ),
+    );
   if (survey === null && findings.length === 0)
     findings.push(blocker('MemberUnreachable', 'only an arbiter answered', 'list a data-bearing member'));
   return findings;
@@ -83,10 +94,11 @@ function namesakeFindings({ servers, reference: { config } }: Survey): readonly 
 }
 
 function serverFindings(server: SurveyedServer, survey: Survey | null): Finding[] {
-  const { host, kind, failure, keyRejected } = server;
+  const { host, kind, failure, keyRejected, certificateRejected } = server;
   const unusable = KINDS[kind ?? ''];
   if (unusable !== undefined) return [blocker(unusable[0], `${host} ${unusable[1]}`, unusable[2])];
-  if (failure === null || (keyRejected && failure.cause === 'credentials')) return [];
+  if (failure === null || ((keyRejected || certificateRejected) && failure.cause === 'credentials'))
+    return [];
   const [code, fix] = FAILURES[failure.cause];
   const message = `${host}: ${failure.message}`;
   if (survey === null) return [blocker(code, message, fix)];
@@ -184,15 +196,15 @@ function authenticationBlockers(survey: Survey): readonly Finding[] {
         'give the clients credentials, then restart each member without security.transitionToAuth',
       ),
     );
-  else if (mode !== 'keyFile')
+  else if (servers.some(({ details }) => details !== null && usesX509(details) !== usesX509(reference)))
     findings.push(
       blocker(
         'ClusterAuthMode',
-        `the members authenticate with clusterAuthMode ${mode}, and Belay uses a keyfile`,
-        'give them a keyfile, and move them to keyFile in rolling restarts through sendX509 and sendKeyFile',
+        'some members authenticate with a keyfile, and others with X.509',
+        'finish that change of security.clusterAuthMode, or reverse it',
       ),
     );
-  else if (!hasKey)
+  else if (!hasKey && !usesX509(reference))
     findings.push(
       blocker(
         'KeyfileMissing',
@@ -251,10 +263,11 @@ function stateBlockers({ reference, servers }: Survey): readonly Finding[] {
 const isLoopback = (address: string): boolean => /^(localhost$|127\.|::1$)/.test(address);
 
 function hostBlockers({ hosts, reference: { config, dataBytes } }: Survey): readonly Finding[] {
-  if (hosts.length === 0)
+  if (hosts?.length === 0)
     return [blocker('NoHosts', 'no host can take a new member', 'connect hosts with belay agent')];
   const local = config.members.some(({ host }) => isLoopback(splitHostPort(host).address));
-  const usable = hosts.filter(({ address }) => isLoopback(address) === local);
+  if (hosts === null && !local) return [];
+  const usable = hosts?.filter(({ address }) => isLoopback(address) === local) ?? [];
   if (usable.length === 0)
     return [
       blocker(

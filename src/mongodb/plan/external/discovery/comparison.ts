@@ -107,7 +107,10 @@ export function adoptionFindings(cluster: Cluster): readonly Finding[] {
       isAdoptionAt(state, 'Checking', 'Moving', 'AwaitingFinish')
       ? [NOT_RECORDED]
       : [];
-  const members = { options: new Map(flattenConfig(desired.mongodConfig)), cacheGb: cacheGb(desired) };
+  const members = {
+    options: new Map(flattenConfig(desired.mongodConfig)),
+    cacheGb: desired.kubernetes ? null : cacheGb(desired),
+  };
   return [
     ...(isAdoptionAt(state, 'Checking', 'Moving') ? settingsFindings(record, members) : []),
     ...(isAdoptionAt(state, 'AwaitingFinish')

@@ -23,6 +23,10 @@ export const secretNames = (name: string): Readonly<Record<'watch' | 'keyfile' |
 export const tlsModeOf = ({ parameters }: MemberDetails): string =>
   textAt(parameters, 'tlsMode') ?? 'disabled';
 
+/** In these modes the members send their certificates, so new members need no key. */
+export const usesX509 = ({ parameters }: MemberDetails): boolean =>
+  ['sendX509', 'x509'].includes(textAt(parameters, 'clusterAuthMode') ?? '');
+
 const common = ({ reference }: Survey, members: number): Loose => ({
   type: 'ReplicaSet',
   version: seriesOf(reference.version),
@@ -57,7 +61,7 @@ export function takeoverSpec(survey: Survey): {
     ...(listed > 0 && { memberConfig: memberConfig.slice(0, listed) }),
     adoption: {
       seeds: seedsOf(survey),
-      keyFileSecretRef: { name: secretNames(name).keyfile },
+      ...(!usesX509(reference) && { keyFileSecretRef: { name: secretNames(name).keyfile } }),
       minOplogWindow: minOplogWindowOf(survey),
     },
     security: securityOf(reference),
@@ -71,6 +75,7 @@ export function takeoverSpec(survey: Survey): {
       ...memberWarnings(survey, data, added),
       ...setWarnings(survey),
       ...applicationWarnings(survey),
+      ...srvWarnings(survey),
       ...findings,
     ],
   };
@@ -80,7 +85,7 @@ const oplogBytes = ({ settings }: MemberDetails): number => Number(settings?.opt
 
 /** The hosts that the certificate names; null if it excludes none. */
 export const certifiedHosts = ({ reference, hosts, uncertified }: Survey): readonly string[] | null =>
-  uncertified.length === 0 || tlsModeOf(reference) === 'disabled'
+  hosts === null || uncertified.length === 0 || tlsModeOf(reference) === 'disabled'
     ? null
     : hosts.filter(({ address }) => !uncertified.includes(address)).map(({ name }) => name);
 
@@ -118,6 +123,7 @@ function securityOf(reference: MemberDetails): Loose {
     authentication: {
       modes: ['SCRAM-SHA-256', ...(accepts('SCRAM-SHA-1') ? ['SCRAM-SHA-1'] : []), ...(x509 ? ['X509'] : [])],
       ...(mutual && { requireClientTLSAuthentication: true }),
+      ...(usesX509(reference) && { internalCluster: 'X509' }),
     },
   };
 }
@@ -125,6 +131,16 @@ function securityOf(reference: MemberDetails): Loose {
 type Check = readonly [applies: boolean, code: string, message: string, fix: string];
 const warnings = (checks: readonly Check[]): readonly Finding[] =>
   checks.flatMap(([applies, ...finding]) => (applies ? warning(...finding) : []));
+
+const srvWarnings = ({ srvHost }: Survey): readonly Finding[] =>
+  warnings([
+    [
+      srvHost !== undefined,
+      'SrvRecords',
+      `the SRV records of ${srvHost} list the old members, and Belay does not change them`,
+      'before you finish, point them at the new members, or give the applications the new connection string',
+    ],
+  ]);
 
 function memberWarnings(
   { reference, hosts }: Survey,
@@ -140,7 +156,7 @@ function memberWarnings(
   const delayed = named(({ secondaryDelaySecs }) => secondaryDelaySecs);
   const unindexed = named(({ buildIndexes }) => buildIndexes === false);
   const members = data.length + added;
-  const roomy = hosts.filter(({ freeBytes }) => freeBytes >= reference.dataBytes).length;
+  const roomy = hosts?.filter(({ freeBytes }) => freeBytes >= reference.dataBytes).length ?? members;
   return warnings([
     [
       arbiters !== '',
@@ -173,7 +189,7 @@ function memberWarnings(
       'allow space for them',
     ],
     [
-      data.filter(({ votes }) => votes === 1).length + added === 1,
+      data.filter(({ votes }) => votes === 1).length + added === 1 && !usesX509(reference),
       'SingleVoter',
       'finishing the adoption restarts each member, which interrupts a set with one voter',
       'add two members, or set spec.maintenance.interruption: Allowed',
@@ -185,7 +201,9 @@ function memberWarnings(
       'connect more hosts with belay agent',
     ],
     [
-      roomy > 0 && hosts.every(({ freeBytes }) => freeBytes < reference.dataBytes + oplogBytes(reference)),
+      hosts !== null &&
+        roomy > 0 &&
+        hosts.every(({ freeBytes }) => freeBytes < reference.dataBytes + oplogBytes(reference)),
       'OplogTooLarge',
       `no host has room for the data and a full oplog of ${formatBytes(oplogBytes(reference))}`,
       `free space, or lower ${OPLOG_SIZE} in spec.additionalMongodConfig, which shortens the oplog window`,

@@ -1,15 +1,18 @@
 /** Which of the options in effect a takeover carries over. The text values of the others may be secret, and are never shown. */
 import { equalValues } from '../../../../base/equal.ts';
+import { formatBytes } from '../../../../base/units.ts';
 import { cacheGb } from '../../../../model/cacheSize.ts';
 import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
 import { managedKey } from '../../../../model/managedKeys.ts';
+import { CACHE_SIZE } from '../../../../model/runtimeSettings.ts';
 import { OPLOG_SIZE } from '../../../../model/serverOptions.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import {
   ALLOWLIST,
   isMuchSmaller,
   lostOption,
+  memoryFor,
   OPTIONS_FIELD,
   pbmFinding,
   settingsFindings,
@@ -41,18 +44,26 @@ export function carriedOptions(
   );
   return {
     config: Object.fromEntries(carried),
-    findings: [...referenceFindings(survey.reference, carried), ...memberFindings(survey, carried)],
+    findings: [...referenceFindings(survey, carried), ...memberFindings(survey, carried)],
   };
 }
 
+const podCacheFinding = (cacheBytes: number): Finding =>
+  warning(
+    'CacheFromMemory',
+    `the WiredTiger cache has ${formatBytes(cacheBytes)}, and the new pods derive theirs from the memory of their container`,
+    `set spec.resources.memory to what each member may use; ${memoryFor(cacheBytes)} keeps the size`,
+  );
+
 function referenceFindings(
-  reference: MemberDetails,
+  { reference, hosts }: Survey,
   options: ReadonlyMap<string, unknown>,
 ): readonly Finding[] {
   const { settings } = reference;
   if (settings !== null)
     return [
-      ...settingsFindings(settings, { options, cacheGb: cacheGb({ memoryBytes: null }) }),
+      ...settingsFindings(settings, { options, cacheGb: hosts && cacheGb({ memoryBytes: null }) }),
+      ...(hosts === null && !options.has(CACHE_SIZE) ? [podCacheFinding(settings.cacheBytes)] : []),
       ...(settings.pbm ? [pbmFinding(settings.pbm)] : []),
     ];
   return [

@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { effectiveSettings, OWN_PBM } from '../../../../../test/support/plan/effectiveSettings.ts';
 import { GIB } from '../../../../base/units.ts';
+import { validate } from '../../../../model/index.ts';
 import type { ConfigMember, PeerFacts } from '../../../../protocol/facts.ts';
 import { discoveryReport } from './report.ts';
+import { forKubernetes } from './resource.ts';
 import type { DiscoveryInput, MemberDetails } from './types.ts';
 
 const PARAMETERS = {
@@ -87,7 +89,19 @@ test.each<[string[], Case]>([
   [[], {}],
   [['VersionUnsupported'], { details: () => ({ version: '5.0.30' }) }],
   [['VersionsDiffer'], { details: (i) => (i === 2 ? { version: '7.0.34' } : {}) }],
-  [['ClusterAuthMode'], withParameters({ clusterAuthMode: 'x509' })],
+  [[], withParameters({ clusterAuthMode: 'sendKeyFile' })],
+  [
+    [],
+    {
+      ...withParameters({ clusterAuthMode: 'x509', tlsMode: 'requireTLS' }),
+      input: { hasKey: false, hasCertificate: true },
+    },
+  ],
+  [
+    ['ClusterAuthMode'],
+    { details: (i) => (i === 2 ? { parameters: { ...PARAMETERS, clusterAuthMode: 'sendX509' } } : {}) },
+  ],
+  [[], { input: { hosts: null } }],
   [['MechanismUnsupported'], withParameters({ authenticationMechanisms: ['PLAIN'] })],
   [
     ['FcvChanging'],
@@ -211,4 +225,21 @@ test.each([
   });
   expect(document).toMatchObject({ spec: { adoption: { minOplogWindow } } });
   expect(findings.map(({ code }) => code)).not.toContain('DirectClients');
+});
+
+test('the custom resource is valid for the operator, and has the settings of the document', () => {
+  const found = report({
+    ...withParameters({ tlsMode: 'preferTLS', authenticationMechanisms: ['SCRAM-SHA-1', 'SCRAM-SHA-256'] }),
+    rows: [{ priority: 5 }, {}, { arbiterOnly: true }],
+    input: { hosts: null, hasCertificate: true },
+  });
+  const { problems, object } = validate(forKubernetes({ ...found, secrets: [] }).document, {
+    target: 'kubernetes',
+  });
+  expect(problems).toEqual([]);
+  expect(object?.spec).toMatchObject({
+    replicaSetName: 'rs0',
+    memberConfig: [{ priority: 5 }],
+    security: { tls: { mode: 'preferTLS' }, authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1'] } },
+  });
 });

@@ -17,8 +17,8 @@ const ENCRYPTION = /^security\.(enableEncryption|encryption|kmip|vault)/;
 export interface NewMembers {
   /** By dotted name. */
   readonly options: ReadonlyMap<string, unknown>;
-  /** The cache size without an option for it. */
-  readonly cacheGb: number;
+  /** The cache size without an option for it; null in pods, where it follows from the container's memory. */
+  readonly cacheGb: number | null;
 }
 
 /** What applications or operators notice without an option. The first match applies. */
@@ -85,11 +85,14 @@ function optionFindings(record: EffectiveSettings, { options }: NewMembers): rea
 /** Sizes that are derived from the memory or the disk differ a little between equal hosts. */
 export const isMuchSmaller = (size: number, than: number): boolean => size < 0.9 * than;
 
+/** The memory from which a member derives a cache of this size. */
+export const memoryFor = (cacheBytes: number): string => `${Math.ceil((2 * cacheBytes) / GIB + 0.5)}Gi`;
+
 function cacheFindings(
   { cacheBytes }: EffectiveSettings,
   { options, cacheGb }: NewMembers,
 ): readonly Finding[] {
-  const bytes = Number(options.get(CACHE_SIZE) ?? cacheGb) * GIB;
+  const bytes = Number(options.get(CACHE_SIZE) ?? cacheGb ?? Number.POSITIVE_INFINITY) * GIB;
   if (options.has(`${ENGINE_CONFIG}.cacheSizePct`) || !isMuchSmaller(bytes, cacheBytes)) return [];
   return [
     warning(
@@ -97,7 +100,7 @@ function cacheFindings(
       `the WiredTiger cache shrinks from ${formatBytes(cacheBytes)} to ${formatBytes(bytes)}, so queries may read more from disk`,
       options.has(CACHE_SIZE)
         ? `raise ${CACHE_SIZE} in ${OPTIONS_FIELD}`
-        : `set spec.resources.memory to what each member may use; ${Math.ceil((2 * cacheBytes) / GIB + 0.5)}Gi keeps the size`,
+        : `set spec.resources.memory to what each member may use; ${memoryFor(cacheBytes)} keeps the size`,
     ),
   ];
 }

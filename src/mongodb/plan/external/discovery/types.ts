@@ -48,6 +48,8 @@ export interface SurveyedServer {
   readonly me: string | null;
   readonly primary: boolean;
   readonly keyRejected: boolean;
+  /** It does not take the new members' certificate for a member's. */
+  readonly certificateRejected?: boolean;
   readonly details: MemberDetails | null;
   readonly failure: ConnectionFailure | null;
 }
@@ -60,13 +62,17 @@ export interface DiscoveryInput {
   readonly servers: readonly SurveyedServer[];
   /** The `replicaSet` option of the connection string. */
   readonly expectedSet: string | undefined;
+  /** The name in a `mongodb+srv` connection string. */
+  readonly srvHost?: string | undefined;
   readonly hasKey: boolean;
   /** The new members' certificate was given, or its Secret exists. */
   readonly hasCertificate: boolean;
   /** The addresses of `hosts` that this certificate does not name. */
   readonly uncertified: readonly string[];
-  /** The connected hosts that accept new members. */
-  readonly hosts: readonly { readonly name: string; readonly address: string; readonly freeBytes: Bytes }[];
+  /** The connected hosts that accept new members; null if those run in pods. */
+  readonly hosts:
+    | readonly { readonly name: string; readonly address: string; readonly freeBytes: Bytes }[]
+    | null;
   /** The database in Belay that has this member, as `namespace/name`. */
   readonly ownerOf: (host: string) => string | undefined;
 }

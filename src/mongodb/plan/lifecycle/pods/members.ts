@@ -1,5 +1,6 @@
 /** Keeps one member for each listed process. Pods have fixed names, and come and go without Belay's consent. */
 import type { Millis } from '../../../../base/units.ts';
+import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
 import {
   initialState,
@@ -8,8 +9,9 @@ import {
   withListedMembers,
   withMember,
   withoutPending,
+  withoutRetry,
 } from '../../core/state.ts';
-import { type Group, isBeforeInitiate, isRouter, processOf } from '../../core/topology.ts';
+import { type Group, isBeforeInitiate, isRouter, memberHost, processOf } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { withoutRuntime } from '../provisioning/runtimes.ts';
 
@@ -53,12 +55,29 @@ const hasLostVolume = (state: State, observed: Observed, member: MemberState): b
 
 export function updatePods(state: State, desired: Desired, observed: Observed, now: Millis): State {
   if (desired.kubernetes === undefined) return state;
-  const next = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
+  const present = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
+  const next = restartAdoptionSyncs(present, observed);
   if (!startsEmpty(next, desired, observed)) return next;
   const fresh = initialState(desired);
   // The new oplog must not continue the backups of the old data.
   const backupPrefix = `${fresh.backupPrefix}-${Math.trunc(now).toString(36)}`;
   return { ...fresh, backupPrefix, configVersion: next.configVersion + 1, ended: next.ended };
+}
+
+/** Until it votes, a new member of an adoption has acknowledged nothing, so it can sync again on an empty volume. */
+function restartAdoptionSyncs(state: State, observed: Observed): State {
+  if (!isAdoptionAt(state, 'Checking', 'Moving')) return state;
+  const rows = (observed.adoption?.members ?? []).flatMap(({ database }) =>
+    database.kind === 'reachable' ? (database.config?.members ?? []) : [],
+  );
+  const mayVote = (member: MemberState): boolean =>
+    rows.length === 0 || rows.some(({ host, votes }) => host === memberHost(member) && votes > 0);
+  return state.members
+    .filter((member) => hasLostVolume(state, observed, member) && !mayVote(member))
+    .reduce(
+      (next, { name }) => withoutRetry(withMember(next, name, { volumeId: null }), 'import', name),
+      state,
+    );
 }
 
 function trackRetention(state: State, desired: Desired, observed: Observed): State {

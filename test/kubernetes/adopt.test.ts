@@ -1,0 +1,215 @@
+/** Adoption into pods under a majority writer, with the commands of the two migration pages. */
+import { MongoClient } from 'mongodb';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { parse } from 'yaml';
+import { type Loose, listAt, textAt } from '../../src/model/paths.ts';
+import { merge } from '../../src/operator/plan/merge.ts';
+import { makeCertificate, tlsFiles } from '../support/certificates.ts';
+import { Installation } from '../support/kubernetes/installation.ts';
+import { kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { bitnamiSet, communitySet, type OldSet, x509Set } from '../support/kubernetes/oldSets.ts';
+import { follow, resource, runSection } from '../support/kubernetes/recovery.ts';
+import { filesOf } from '../support/markdown.ts';
+import { MONGODB_7 } from '../support/mongodb.ts';
+import { read } from '../support/pages.ts';
+import { secretOf } from '../support/suppliedCertificates.ts';
+import { MajorityWriter } from '../support/writer.ts';
+
+let belay: Installation;
+
+beforeAll(async () => {
+  belay = await Installation.create('adopt');
+});
+afterAll(() => belay?.remove());
+
+const adapted = (file: string): string =>
+  file
+    .replace('.mongodb.svc', `.${belay.namespace}.svc`)
+    .replace('minOplogWindow: 1h', 'minOplogWindow: 5s')
+    .replace('minReadySeconds: 60', 'minReadySeconds: 5');
+
+/** Waits until the status of the MongoDB, as JSON, matches. */
+async function untilStatus(name: string, pattern: RegExp): Promise<Loose> {
+  const matching = async (): Promise<Loose | false> => {
+    const { status = {} } = await belay.get(`mdb/${name}`);
+    return pattern.test(JSON.stringify(status)) && status;
+  };
+  return until(`${name} to report ${pattern}`, matching).catch(async (error) => {
+    throw new Error(`${error}\n${await belay.diagnostics()}`);
+  });
+}
+
+async function operate(name: string, type: string): Promise<void> {
+  const operation = `${name}-${Date.now()}`;
+  await belay.apply(resource('Operation', operation, { type, mongodbResourceRef: { name } }));
+  await belay.phase(`operation/${operation}`, 'Succeeded');
+}
+
+async function startWriter(set: OldSet): Promise<() => Promise<void>> {
+  const writer = await MajorityWriter.start(await set.connect(), 200);
+  onTestFinished(() => writer.close());
+  return async () => {
+    await writer.proceeds();
+    expect(await writer.stop()).toMatchObject({ lost: 0 });
+  };
+}
+
+describe.each([
+  { shape: 'Bitnami', page: 'docs/tasks/from-bitnami.md', name: 'orders', start: bitnamiSet },
+  {
+    shape: 'Community',
+    page: 'docs/tasks/from-community-operator.md',
+    name: 'products',
+    start: communitySet,
+  },
+])('$shape', ({ shape, page, name, start }) => {
+  let set: OldSet;
+  const run = (heading: string): Promise<void> => runSection(belay, heading, adapted, page);
+  const manifest = (spec: Loose, metadata: Loose = {}): Loose =>
+    merge(
+      parse(adapted(filesOf(read(page)).get(`${name}.yaml`) ?? '')),
+      { spec: { paused: null } },
+      { metadata, spec },
+    );
+  const remove = (): Promise<string> => belay.kubectl('delete', `mdb/${name}`, '--timeout=5m');
+
+  beforeAll(async () => {
+    set = await start(belay);
+    if (shape === 'Community') await run('Stop the agents');
+  });
+
+  /** Afterwards the replica set and its objects are as before, and nothing of the MongoDB is left. */
+  async function expectGivenBack(work: () => Promise<unknown>): Promise<void> {
+    const [settings, objects] = [await set.settings(), await set.objects()];
+    const expectNoLoss = await startWriter(set);
+    await work();
+    expect(await set.settings()).toEqual(settings);
+    await expectNoLoss();
+    const own = ['get', 'pods,pvc', '-l', `mongodb.com/v1.mongodbResourceOwner=${name}`, '-o', 'name'];
+    await until('the new pods and claims to be deleted', async () => (await belay.kubectl(...own)) === '');
+    expect(await set.objects()).toEqual(objects);
+  }
+
+  test('mistakes create no pod, and an abort during Checking changes nothing', () =>
+    expectGivenBack(async () => {
+      const taken = set.hosts[0]?.replace(/-0\..*/, '') ?? '';
+      await belay.apply(manifest({}, { name: taken }));
+      await untilStatus(taken, /NameConflict.*another name/);
+      await belay.kubectl('delete', `mdb/${taken}`);
+      const keyFileSecretRef = { name: 'wrong', key: 'keyfile' };
+      await belay.apply(
+        secretOf('wrong', { keyfile: 'anotherKey' }),
+        manifest({ adoption: { keyFileSecretRef } }),
+      );
+      await untilStatus(name, /WrongKey/);
+      await belay.apply(manifest({ replicaSetName: null }));
+      await untilStatus(name, /SpecDiffers: the replica set differs from spec.replicaSetName/);
+      await expect(belay.get(`sts/${name}`)).rejects.toThrow('not found');
+
+      await belay.apply(manifest({ version: MONGODB_7, members: 1 }));
+      expect(await untilStatus(name, /but spec.version is 7/)).toMatchObject({
+        adoption: { stage: 'Checking' },
+      });
+      await operate(name, 'AbortAdoption');
+      await untilStatus(name, /AdoptionAborted/);
+      await remove();
+    }));
+
+  test('during Moving, a lost volume and restarts of Belay are survived, and an abort gives the set back', () =>
+    expectGivenBack(async () => {
+      await belay.apply(manifest({ adoption: { minOplogWindow: '1h' } }));
+      await untilStatus(name, /"stage":"Moving"/);
+      await belay.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/instance=belay', '--wait=false');
+      const synced = async (): Promise<boolean> => {
+        const { members } = await set.command({ replSetGetStatus: 1 });
+        const own = members.filter((member: Loose) => textAt(member, 'name')?.startsWith(name));
+        return own.filter((member: Loose) => member['stateStr'] === 'SECONDARY').length === 3;
+      };
+      await until('the new members to sync', synced);
+      await belay.kubectl('delete', `pvc/data-${name}-1`, '--wait=false');
+      await belay.kubectl('delete', `pod/${name}-1`);
+      await until('the member to be missed', async () => !(await synced()));
+      await until('the member to sync again', synced);
+      await operate(name, 'AbortAdoption');
+      await remove();
+    }));
+
+  test('deleting the resource during AwaitingFinish gives the set back first', () =>
+    expectGivenBack(async () => {
+      await belay.apply(manifest({}));
+      await belay.phase(`mdb/${name}`, 'Running');
+      await untilStatus(name, /"stage":"AwaitingFinish"/);
+      await expect(belay.patch(`mdb/${name}`, { spec: { adoption: null } })).rejects.toThrow(
+        'cannot be removed',
+      );
+      await expect(belay.kubectl('delete', `mdb/${name}`, '--cascade=foreground')).rejects.toThrow(
+        'foreground',
+      );
+      await remove();
+    }));
+
+  test(`the page moves the set with one election${shape === 'Bitnami' ? ' (core)' : ''}`, async () => {
+    const expectNoLoss = await startWriter(set);
+    const [term, objects, config] = [await set.term(), await set.objects(), await set.config()];
+    await run('Review');
+    expect(await set.config()).toEqual(config);
+    await run('Take over');
+    const { status } = await belay.phase(`mdb/${name}`, 'Running');
+    expect(await set.term()).toBe(term + 1);
+    expect(status?.['adoption']).toMatchObject({ externalMembers: [set.hosts[0]] });
+    expect(status?.['adoption']).not.toHaveProperty('specPatch');
+    expect(await set.objects()).toEqual(objects);
+
+    await run('Finish');
+    expect((await belay.phase(`mdb/${name}`, 'Running')).status).not.toHaveProperty('adoption');
+    await expectNoLoss();
+    const [uri = ''] = /mongodb\+srv:\S+/.exec(adapted(read(page).split('## Finish')[1] ?? '')) ?? [];
+    const client = new MongoClient(uri.replace('USER:PASSWORD', 'root:root-secret-1'));
+    onTestFinished(() => client.close());
+    expect((await client.db('admin').command({ replSetGetStatus: 1 }))['members']).toHaveLength(3);
+    await remove();
+  });
+});
+
+test('belay adopt prints the resource for a mongodb+srv string, and members with X.509 are adopted', async () => {
+  const ca = await makeCertificate('ca');
+  const domain = `${belay.namespace}.svc.cluster.local`;
+  const issue = (service: string, attributes = 'O=Example, OU=ledger'): ReturnType<typeof tlsFiles> =>
+    tlsFiles(ca, { names: [`*.${service}.${domain}`], attributes });
+  const pemOf = (files: Awaited<ReturnType<typeof issue>>): string => files['tls.key'] + files['tls.crt'];
+  const set = await x509Set(belay, ca.cert, pemOf(await issue('ledger')));
+  const expectNoLoss = await startWriter(set);
+  const [term, files] = [await set.term(), await issue('books-svc')];
+
+  const inServer = (script: string, input: string): Promise<string> =>
+    kubectl(['-n', belay.namespace, 'exec', '-i', 'belay-server-0', '--', 'sh', '-c', script], input);
+  await inServer('cat > /tmp/ca.pem', ca.cert);
+  const uri = `mongodb+srv://ledger.${domain}/?tlsCAFile=/tmp/ca.pem`;
+  const command = `BELAY_ADOPT_URI='${uri}' belay adopt books --kubernetes --certificate /dev/stdin`;
+  const printed = parse(await inServer(command, pemOf(files)));
+  expect(printed.spec.adoption).not.toHaveProperty('keyFileSecretRef');
+  await belay.apply(
+    secretOf('adopted-books-cert', await issue('books-svc', 'O=Example, OU=other')),
+    merge(printed, { spec: { members: 3, adoption: { minOplogWindow: '5s' } } }),
+  );
+  const { adoption } = await untilStatus('books', /CannotAdopt/);
+  expect(listAt(adoption, 'findings')).toMatchObject([{ code: 'WrongCertificate' }]);
+  await belay.apply(secretOf('adopted-books-cert', files));
+  await untilStatus('books', /"stage":"AwaitingFinish"/);
+  await follow(belay, 'books', 'FinishAdoption');
+  await belay.phase('mdb/books', 'Running');
+
+  const pem = pemOf(files);
+  const login = { ca: ca.cert, cert: pem, key: pem, authMechanism: 'MONGODB-X509' } as const;
+  const member = new MongoClient(`mongodb+srv://books-svc.${domain}/`, login);
+  onTestFinished(() => member.close());
+  const admin = member.db('admin');
+  expect(await admin.command({ getParameter: 1, clusterAuthMode: 1 })).toMatchObject({
+    clusterAuthMode: 'x509',
+  });
+  expect(await admin.command({ replSetGetStatus: 1 })).toMatchObject({
+    term: term + 1,
+    members: [{}, {}, {}],
+  });
+  await expectNoLoss();
+});
