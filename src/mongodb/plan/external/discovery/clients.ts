@@ -20,6 +20,6 @@ export function directClientsText(
     return `clients with directConnection, or in older drivers with one host and no replicaSet, ${effect}; Belay can recognize them only by comparing the clients of two members that are not hidden${known}`;
   }
   if (clients.length === 0) return null;
-  const list = formatList(clients.map((client) => `${name(client)} (${client.member})`));
+  const list = clients.map((client) => `${name(client)} (${client.member})`).join(', ');
   return `these clients are connected to only one member, as with directConnection, and would ${effect}: ${list}`;
 }

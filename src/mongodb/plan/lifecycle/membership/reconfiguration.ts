@@ -41,7 +41,9 @@ export const settingsOf = (row: ConfigMember): string =>
 /** The row with an `_id` that none of the other members has. */
 export function withFreeId(row: ConfigMember, taken: readonly ConfigMember[]): ConfigMember {
   const used = taken.filter(({ host }) => host !== row.host).map(({ _id }) => _id);
-  return used.includes(row._id) ? { ...row, _id: Math.max(...used) + 1 } : row;
+  let id = row._id;
+  while (used.includes(id)) id++;
+  return { ...row, _id: id };
 }
 
 export function changeTo(set: Membership, members: readonly ConfigMember[], text: string): Reconfiguration {
