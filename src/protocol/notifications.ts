@@ -1,7 +1,24 @@
 /** The body of a generic webhook, and the REST API's view of a destination. */
 
-export const WEBHOOK_FORMATS = ['generic', 'slack'] as const;
-export type WebhookFormat = (typeof WEBHOOK_FORMATS)[number];
+export const DESTINATION_FORMATS = ['generic', 'slack', 'email', 'pagerduty', 'heartbeat'] as const;
+export type DestinationFormat = (typeof DESTINATION_FORMATS)[number];
+
+/** In place of a duration, it turns a reminder or a condition off. */
+export const NEVER = 'never';
+export const DEFAULT_INTERVAL = '1m';
+
+export const DEFAULT_THRESHOLDS = {
+  replicationLag: '5m',
+  oplogWindow: '6h',
+  diskFree: '10%',
+  degradedFor: '1m',
+  backupOverdue: '2h',
+} as const;
+export type Thresholds = { readonly [Name in keyof typeof DEFAULT_THRESHOLDS]?: string };
+
+/** A webhook's receiver may open a ticket for every alert, so it gets reminders only on request. */
+export const defaultReminder = (format: DestinationFormat): string =>
+  format === 'email' || format === 'pagerduty' ? '1h' : NEVER;
 
 export const ALERT_TYPES = [
   'Degraded',
@@ -14,6 +31,8 @@ export const ALERT_TYPES = [
   'DiskSpaceLow',
   'CertificateExpiring',
   'DataAtRisk',
+  'ReplicationLag',
+  'OplogWindowShort',
   'Test',
 ] as const;
 export type AlertType = (typeof ALERT_TYPES)[number];
@@ -39,6 +58,8 @@ export interface Alert {
   readonly remedies: readonly AlertRemedy[];
   readonly startedAt: string;
   readonly resolvedAt?: string;
+  /** The problem was reported before, and still lasts. */
+  readonly reminder?: true;
 }
 
 export interface Notification {
@@ -60,19 +81,32 @@ export interface DeliveryStatus {
     readonly retryAt: string;
   };
   /** The latest delivered notifications, newest first. */
-  readonly delivered: readonly { readonly id: string; readonly at: string; readonly summary: string }[];
+  readonly delivered: readonly {
+    readonly id: string;
+    readonly at: string;
+    readonly summary: string;
+    /** The recipients that the mail server refused. */
+    readonly warning?: string;
+  }[];
 }
 
 export interface Destination {
   readonly name: string;
-  readonly format: WebhookFormat;
+  readonly format: DestinationFormat;
   /** The URL's domain, without the subdomains, which may be secret. */
   readonly domain: string;
   /** Absent for the whole installation. */
   readonly namespaces?: readonly string[];
+  /** The sender and the recipients of e-mail. */
+  readonly from?: string;
+  readonly to?: readonly string[];
+  /** Between heartbeats. */
+  readonly interval?: string;
+  readonly remindEvery?: string;
+  readonly thresholds?: Thresholds;
   /** It comes from the control plane's configuration, and the API cannot change it. */
   readonly declared?: true;
-  /** Why a declared destination has no URL. Its alerts stay queued. */
+  /** Why a declared destination has no URL or routing key. Its alerts stay queued. */
   readonly problem?: string;
   readonly status: DeliveryStatus;
 }

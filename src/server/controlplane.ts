@@ -33,6 +33,7 @@ import { drillReconciler } from './drills/reconciler.ts';
 import { scheduleDrills } from './drills/schedule.ts';
 import { Watcher } from './external/watcher.ts';
 import { type ClaimedFolder, claimFolder } from './instance.ts';
+import { DatabaseMetrics } from './metrics/databases.ts';
 import { DESTINATION_KIND } from './notifications/destinations.ts';
 import { Notifier } from './notifications/notifier.ts';
 import { PROJECT_KIND } from './opsmanager/projects.ts';
@@ -240,7 +241,8 @@ async function compose(
   const stopResolving = resolveStoredVersions({ ...common, informer: engine.informer });
   undo.push(stopResolving);
   engine.add(drillReconciler(common));
-  engine.add(new Notifier(common));
+  const metrics = new DatabaseMetrics({ informer: engine.informer, agents, clock, watcher });
+  engine.add(new Notifier({ ...common, rows: (databases) => metrics.rows(databases) }));
   const stopDrills = scheduleDrills(common);
   undo.push(stopDrills);
   const stopIndexUse = collectIndexUse(common);

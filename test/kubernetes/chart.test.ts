@@ -5,10 +5,16 @@ import net from 'node:net';
 import { pipeline } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { type Loose, listAt } from '../../src/model/paths.ts';
 import { newApiKey, newCertificate, newMasterKey } from '../../src/operator/release/objects.ts';
+import { declareDestinations } from '../../src/server/notifications/declared.ts';
+import { listDestinations } from '../../src/server/notifications/destinations.ts';
+import { makeCli } from '../support/cli/rig.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { CHART, Installation, mongodb, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
+import { ROUTING_KEY } from '../support/pagerduty.ts';
 import { startPostgres } from '../support/store/postgres.ts';
 
 const ONE_OPERATOR = { operator: { replicas: 1 } };
@@ -57,7 +63,17 @@ test.each([
   ['notifications.a.url=b', /unknown field url/],
   ['notifications.a.key=b', /notifications.a.secret must be/],
   ['notifications.a.secret=b,notifications.a.key=c/d', /notifications.a.key must be/],
-  ['notifications.a.secret=b,notifications.a.format=xml', /must be generic or slack/],
+  ['notifications.a.secret=b,notifications.a.format=xml', /must be generic, slack, email/],
+  ['notifications.a.secret=b,notifications.a.interval=1m', /unknown field interval for the format generic/],
+  ['notifications.a.secret=b,notifications.a.format=email', /a.from must be an e-mail address/],
+  [
+    'notifications.a.secret=b,notifications.a.format=email,notifications.a.from=a@b,notifications.a.to=a@b',
+    /a.to must be a list/,
+  ],
+  ['notifications.a.secret=b,notifications.a.remindEvery=5s', /remindEvery must be a duration/],
+  ['notifications.a.secret=b,notifications.a.thresholds=1m', /thresholds must be a map/],
+  ['notifications.a.secret=b,notifications.a.thresholds.lag=1m', /unknown field lag/],
+  ['notifications.a.secret=b,notifications.a.thresholds.diskFree=20', /diskFree must be a percentage/],
   ['notifications.a.secret=b,notifications.a.namespaces=shop', /namespaces must list/],
   ['notifications.a.secret=b,notifications.a.namespaces={*}', /namespaces must list/],
   ['fsGroup=any', /fsGroup must be/],
@@ -74,6 +90,46 @@ test.each([
   const manifests = await render('--set', values);
   expect(manifests).not.toContain('kind: Secret');
   expect(await render('--set', values)).toBe(manifests);
+});
+
+test('the control plane reads the destinations that the chart declares', async () => {
+  const notifications = {
+    oncall: { secret: 'all', remindEvery: '30m', thresholds: { diskFree: '20%', oplogWindow: 'never' } },
+    dbas: {
+      secret: 'all',
+      key: 'smtp',
+      format: 'email',
+      from: 'belay@example.com',
+      to: ['a@example.com', 'b@example.com'],
+    },
+    pager: { secret: 'all', format: 'pagerduty', urlKey: 'url' },
+    alive: { secret: 'all', format: 'heartbeat', interval: '30s' },
+  };
+  const data: Record<string, string> = {
+    url: 'http://127.0.0.1/',
+    smtp: 'smtp://127.0.0.1',
+    routingKey: ROUTING_KEY,
+  };
+  const { metadata, spec } = parseAllDocuments(
+    await render('--set-json', `notifications=${JSON.stringify(notifications)}`),
+  )
+    .map((document) => document.toJS())
+    .find((object) => object?.kind === 'StatefulSet').spec.template;
+  const cli = await makeCli();
+  onTestFinished(() => cli.close());
+  for (const { secret } of spec.volumes.flatMap((volume: Loose) => listAt(volume, 'projected', 'sources')))
+    for (const { key, path } of secret?.name === 'all' ? secret.items : [])
+      cli.file(path.replace('notifications/', ''), data[key] ?? '');
+  const file = cli.file('destinations.json', metadata.annotations['belay.dev/notifications']);
+  onTestFinished(await declareDestinations(cli.api.deps, file));
+  const stored = await listDestinations(cli.api.deps);
+  expect(stored.filter(({ problem }) => problem)).toEqual([]);
+  expect(stored).toMatchObject([
+    { format: 'heartbeat', interval: '30s' },
+    { format: 'email', to: notifications.dbas.to },
+    { format: 'generic', remindEvery: '30m', thresholds: notifications.oncall.thresholds },
+    { format: 'pagerduty', domain: '127.0.0.1' },
+  ]);
 });
 
 test('no user is forced, and no group on OpenShift', async () => {

@@ -13,8 +13,10 @@ import {
   listDestinations,
   setDestination,
 } from '../../src/server/notifications/destinations.ts';
+import type { ReadRows } from '../../src/server/notifications/measurements.ts';
 import { Notifier } from '../../src/server/notifications/notifier.ts';
-import type { Send } from '../../src/server/notifications/webhook.ts';
+import type { Send } from '../../src/server/notifications/send.ts';
+import type { DestinationRequest } from '../../src/server/notifications/settings.ts';
 import { ManualClock } from './engine/clock.ts';
 import { openMemoryStore } from './store/memory.ts';
 
@@ -27,6 +29,8 @@ export class NotifiedFleet {
   readonly errors: string[] = [];
   /** The receiver. */
   answer: () => ReturnType<Send> = async () => null;
+  /** What the agents measure. */
+  rows: ReadRows = async () => [];
   caNotAfter: number = this.clock.now() + 3650 * DAY;
   readonly #engines = new Map<string, Engine>();
   readonly #secrets: Promise<Secrets> = openSecrets(this.store, masterKeyFrom(new Uint8Array(32)));
@@ -42,13 +46,16 @@ export class NotifiedFleet {
       error: (text, fields) => void this.errors.push(`${text} ${JSON.stringify(fields)}`),
     };
     const engine = new Engine({ store, clock, log, holder, kinds: ['MongoDB', 'Host', DESTINATION_KIND] });
-    const send: Send = (_url, _format, notification) => {
+    const send: Send = (_target, notification) => {
       this.attempts.push({ by: holder, notification });
       return this.answer();
     };
     const ca = { authority: { notAfter: this.caNotAfter } } as CertificateAuthority;
     const secrets = await this.#secrets;
-    engine.add(new Notifier({ engine, store, clock, log, secrets, ca, agents: { host: () => null }, send }));
+    const installation = await this.store.initSetting('installation', 'test');
+    const rows: ReadRows = (databases) => this.rows(databases);
+    const agents = { host: () => null };
+    engine.add(new Notifier({ engine, store, clock, log, secrets, ca, agents, installation, rows, send }));
     this.#engines.set(holder, engine);
     await engine.open();
   }
@@ -62,11 +69,12 @@ export class NotifiedFleet {
     return { store: this.store, clock: this.clock, secrets: await this.#secrets };
   }
 
-  async addDestination(namespaces?: readonly string[]): Promise<void> {
+  async addDestination(namespaces?: readonly string[], settings: DestinationRequest = {}): Promise<void> {
     await setDestination(await this.deps(), 'oncall', {
       url: 'http://127.0.0.1/',
       format: 'generic',
       ...(namespaces && { namespaces: [...namespaces] }),
+      ...settings,
     });
     await this.clock.advance(0);
   }

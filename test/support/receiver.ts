@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { json } from 'node:stream/consumers';
+import { text } from 'node:stream/consumers';
 import type { Notification } from '../../src/protocol/notifications.ts';
 
 export const URL_SECRET = 'canary-4711';
@@ -11,6 +11,7 @@ export interface Receiver {
   readonly url: string;
   readonly requests: {
     readonly status: number;
+    readonly method: string | undefined;
     readonly headers: IncomingHttpHeaders;
     readonly body: Notification & { readonly text?: string };
   }[];
@@ -22,7 +23,8 @@ export interface Receiver {
 export async function startReceiver(address = '127.0.0.1'): Promise<Receiver> {
   const server = createServer(async (request, response) => {
     const { status, headers } = receiver.answer;
-    receiver.requests.push({ status, headers: request.headers, body: (await json(request)) as Notification });
+    const body = JSON.parse((await text(request)) || '{}') as Notification;
+    receiver.requests.push({ status, method: request.method, headers: request.headers, body });
     response.writeHead(status, headers).end(request.url);
   });
   await once(server.listen(0, address), 'listening');

@@ -21,12 +21,18 @@ existingSecrets:
 # The PEM certificate of the CA that signed existingSecrets.tls. Empty: ca.crt of that Secret.
 caCertificate: ""
 
-# Webhooks that receive alerts, by name. `secret` is a Secret in the release's namespace with the URL.
+# Destinations of alerts and heartbeats, by name. `secret` is a Secret in the release's namespace with the URL or, for
+# PagerDuty, with the integration key. docs/tasks/kubernetes-gitops.md lists the fields.
 #   oncall:
 #     secret: oncall-webhook
 #     key: url # optional
-#     format: slack # optional: generic or slack
+#     format: slack # optional: generic, slack, email, pagerduty or heartbeat
 #     namespaces: [shop] # optional: report only their databases
+#     remindEvery: 1h # optional
+#     thresholds: {replicationLag: 2m} # optional
+#   dbas: {secret: smtp, format: email, from: belay@example.com, to: [dba@example.com]}
+#   pager: {secret: pagerduty, format: pagerduty}
+#   alive: {secret: heartbeat, format: heartbeat, interval: 1m}
 notifications: {}
 
 # These two need the CRDs of the Prometheus Operator. `labels` are those by which your Prometheus selects the objects.

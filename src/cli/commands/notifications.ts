@@ -2,7 +2,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
-import type { Destination, TestResult } from '../../protocol/notifications.ts';
+import { DEFAULT_INTERVAL, type Destination, type TestResult } from '../../protocol/notifications.ts';
 import { type Context, structured } from '../context.ts';
 import { age, asText, table } from '../display/output.ts';
 import { readSecretLine } from '../input/secretInput.ts';
@@ -27,14 +27,29 @@ async function report(context: Context, name: string, result: unknown, text: str
 export async function setDestination(
   context: Context,
   name: string,
-  urlFile: string,
+  files: { readonly url: string | undefined; readonly routingKey: string | undefined },
   settings: Readonly<Record<string, unknown>>,
 ): Promise<void> {
   const path = pathOf(name);
-  const url = (await readSecretLine(urlFile, context.io, 'URL')).trim();
-  const destination = await context.client.request<Destination>('PUT', path, { body: { ...settings, url } });
-  const scope = destination.namespaces?.join(', ') ?? 'all namespaces';
-  await report(context, name, destination, `destination ${name} set: ${destination.format}, ${scope}`);
+  if (files.url === undefined && files.routingKey === undefined)
+    throw new BelayError('Usage', 'a destination needs --url-file, or for PagerDuty --routing-key-file', {
+      retry: 'never',
+    });
+  if (files.url === '-' && files.routingKey === '-')
+    throw new BelayError('Usage', 'only one of the URL and the routing key can come from standard input', {
+      retry: 'never',
+    });
+  const read = async (file: string | undefined, what: string): Promise<string | undefined> =>
+    file === undefined ? undefined : (await readSecretLine(file, context.io, what)).trim();
+  const body = {
+    ...settings,
+    url: await read(files.url, 'URL'),
+    routingKey: await read(files.routingKey, 'routing key'),
+  };
+  const destination = await context.client.request<Destination>('PUT', path, { body });
+  const { format, namespaces, interval = DEFAULT_INTERVAL } = destination;
+  const scope = format === 'heartbeat' ? `every ${interval}` : (namespaces?.join(', ') ?? 'all namespaces');
+  await report(context, name, destination, `destination ${name} set: ${format}, ${scope}`);
   if (!context.quiet) context.terminal.err(`test it: ${belay(null, 'notifications', 'test', name)}`);
 }
 
@@ -51,7 +66,7 @@ export async function listDestinations(context: Context): Promise<void> {
     const delivery = failure
       ? `failed ${formatCount(failure.attempts, 'time')}: ${failure.message}; next attempt at ${failure.retryAt}`
       : last
-        ? `${age(last.at, context.now())} ago: ${last.summary}`
+        ? `${age(last.at, context.now())} ago: ${last.summary}${last.warning === undefined ? '' : `; ${last.warning}`}`
         : 'none yet';
     return [
       name,
@@ -74,7 +89,7 @@ export async function testDestination(context: Context, name: string): Promise<v
   if (result.delivered) return report(context, name, result, result.message);
   throw new BelayError('NotDelivered', `the test was not delivered: ${result.message}`, {
     retry: 'never',
-    fix: 'check the receiver, and the URL that the destination was given',
+    fix: 'check the receiver, and what the destination was given',
   });
 }
 

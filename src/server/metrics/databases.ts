@@ -62,11 +62,7 @@ export class DatabaseMetrics {
     const { informer, agents } = this.#deps;
     const visible = <Kind extends string>(kind: Kind): readonly StoredObject<Kind>[] =>
       informer.all(kind).filter(({ metadata }) => namespaces?.includes(metadata.namespace) ?? true);
-    const objects = visible('MongoDB');
-    const [statistics, watched] = await Promise.all([this.#statistics(objects), this.#watched(objects)]);
-    const databases: DatabaseRow[] = [];
-    for await (const batch of batches(objects))
-      databases.push(...batch.map((object) => this.#row(object, statistics, watched.get(object))));
+    const databases = await this.rows(visible('MongoDB'));
     yield* render(DATABASE_FAMILIES, databases);
     const running = databases.flatMap(({ members }) =>
       members.filter(({ status }) => !NOT_RUNNING.has(status.stage)),
@@ -89,6 +85,15 @@ export class DatabaseMetrics {
         .all('Host')
         .map(({ metadata: { name } }) => ({ labels: labels({ host: name }), report: agents.host(name) })),
     );
+  }
+
+  /** One for each database, in their order. */
+  async rows(objects: readonly StoredObject<'MongoDB'>[]): Promise<readonly DatabaseRow[]> {
+    const [statistics, watched] = await Promise.all([this.#statistics(objects), this.#watched(objects)]);
+    const databases: DatabaseRow[] = [];
+    for await (const batch of batches(objects))
+      databases.push(...batch.map((object) => this.#row(object, statistics, watched.get(object))));
+    return databases;
   }
 
   #row(

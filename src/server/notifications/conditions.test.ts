@@ -11,7 +11,9 @@ import {
 } from '../../../test/support/plan/statuses.ts';
 import { DAY, formatMoment, HOUR, MINUTE } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { databaseFindings, hostFindings } from './conditions.ts';
+import type { Thresholds } from '../../protocol/notifications.ts';
+import { databaseFindings, hostFindings, type Measured } from './conditions.ts';
+import { limitsOf } from './settings.ts';
 
 const NOW = Date.parse('2026-03-10T12:00:00Z');
 const ago = (millis: number): string => formatMoment(NOW - millis);
@@ -23,7 +25,13 @@ const lastBackup = (age: number, more = {}) => ({
   backup: { lastSuccessful: { restoreTo: ago(age) }, ...more },
 });
 
-function found(status: unknown, spec = {}, annotations = {}): readonly string[] {
+function found(
+  status: unknown,
+  spec = {},
+  annotations = {},
+  thresholds: Thresholds = {},
+  measured?: Measured,
+): readonly string[] {
   const metadata = {
     namespace: 'shop',
     name: 'orders',
@@ -38,7 +46,7 @@ function found(status: unknown, spec = {}, annotations = {}): readonly string[] 
     spec: specWith(spec),
     status,
   } as unknown as StoredObject<'MongoDB'>;
-  const findings = databaseFindings(object, NOW).found;
+  const findings = databaseFindings(object, NOW, limitsOf(thresholds), measured).found;
   for (const { remedies } of findings) expect(remedies.some(({ command }) => command)).toBe(true);
   return findings.map(({ type, after }) => `${type} ${after / MINUTE}`);
 }
@@ -143,4 +151,51 @@ test("an agent's certificate is reported in its last week, and is undecided whil
   expect(hostFindings('db1', NOW + 8 * DAY, NOW).found).toEqual([]);
   expect(hostFindings('db1', NOW + 6 * DAY, NOW).found).toMatchObject([{ cause: 'ExpiresSoon' }]);
   expect(hostFindings('db1', undefined, NOW).undecided).toEqual(['CertificateExpiring']);
+});
+
+test.each([
+  [{}, {}, true],
+  [{}, { replicationLag: '15m' }, false],
+  [{}, { replicationLag: 'never' }, false],
+  [{ secondaryDelaySecs: 540 }, {}, false],
+  [{ secondaryDelaySecs: 60 }, {}, true],
+  [{ fsyncLocked: true }, {}, true],
+  [{ maintenance: { task: 'kernel', owner: 'ops' } }, {}, false],
+  [{ state: 'STARTUP2' }, {}, false],
+])('ten minutes of lag with %o and the thresholds %o is reported: %s', (fields, thresholds, expected) => {
+  const status = statusWith({ 1: { lagMillis: 10 * MINUTE } });
+  const members = status.members.map((member, i) => (i === 1 ? { ...member, ...fields } : member));
+  expect(found({ ...status, members }, {}, {}, thresholds).includes('ReplicationLag 1')).toBe(expected);
+});
+
+test('the lag of a member that a snapshot has locked is not reported', () => {
+  const status = statusWith({ 1: { lagMillis: 10 * MINUTE } });
+  const problems = [{ cause: 'Snapshot', members: ['orders-1'], expected: true, message: '' }];
+  expect(found({ ...status, health: { ...status.health, problems } })).toEqual([]);
+});
+
+test.each([
+  [{ oplogSeconds: 3600, oplogUsedRatio: 0.99 }, {}, ['OplogWindowShort 1']],
+  [{ oplogSeconds: 3600, oplogUsedRatio: 0.1 }, {}, []],
+  [{ oplogSeconds: 5.5 * 3600, oplogUsedRatio: 0.85 }, {}, []],
+  [{ oplogSeconds: 7 * 3600, oplogUsedRatio: 3 }, {}, []],
+  [{ oplogSeconds: 7 * 3600, oplogUsedRatio: 1 }, { oplogWindow: '1d' }, ['OplogWindowShort 1']],
+  [{ oplogSeconds: 60, oplogUsedRatio: 1 }, { oplogWindow: 'never' }, []],
+  [{ diskFreeRatio: 0.2 }, {}, []],
+  [{ diskFreeRatio: 0.2 }, { diskFree: '25%' }, ['DiskSpaceLow 1']],
+  [{}, { diskFree: '25%' }, []],
+])('the measurement %o with the thresholds %o gives %o', (values, thresholds, expected) => {
+  const measured = new Map([
+    ['orders-1', { oplogSeconds: null, oplogUsedRatio: null, diskFreeRatio: null, ...values }],
+  ]);
+  expect(found(statusWith(), {}, {}, thresholds, measured)).toEqual(expected);
+});
+
+test('thresholds delay Degraded, except for a crash, and BackupOverdue', () => {
+  const patient = { degradedFor: '10m', backupOverdue: '12h' };
+  expect(found(statusWith({ 1: HOST_DOWN }), {}, {}, patient)).toEqual(['Degraded 10']);
+  expect(found(statusWith({ 1: EXITED }), {}, {}, patient)).toEqual(['Degraded 0']);
+  const late = statusWith({}, lastBackup(34 * HOUR));
+  expect(found(late, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
+  expect(found(late, backup('0 2 * * *'), {}, patient)).toEqual([]);
 });

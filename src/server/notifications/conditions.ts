@@ -1,17 +1,19 @@
-/** The problems worth a notification, read from the stored status. Pure. */
+/** The problems worth a notification, read from the stored status and the agents' measurements. Pure. */
 
 import { belay } from '../../base/commandLine.ts';
 import { remembered } from '../../base/memo.ts';
-import { formatMoment, MINUTE, type Millis } from '../../base/units.ts';
+import { formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { Condition, MongoDBSpec, MongoDBStatus } from '../../model/index.ts';
 import { type HealthProblem, isMemberProblem, isOutage, isWritable } from '../../model/kinds/health.ts';
+import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
 import { kubectl } from '../../model/kubectl.ts';
 import { parseDuration } from '../../model/quantity.ts';
 import type { RemedyScope } from '../../model/remedy.ts';
 import { risksOf } from '../../model/risk.ts';
 import { isProblem } from '../../model/summary.ts';
-import { CERTIFICATE_RENEWAL } from '../../mongodb/plan/core/limits.ts';
+import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../mongodb/plan/core/limits.ts';
 import { backUpText, scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
@@ -23,10 +25,13 @@ import {
   BACKUP_NOT_READY_AFTER,
   CERTIFICATE_AFTER,
   FIRE_AFTER,
+  OPLOG_FULL,
   OVERDUE_AFTER,
+  RECOVERY_MARGIN,
   RISK_AFTER,
   RUNNING_OVERDUE_AFTER,
 } from './limits.ts';
+import { DEFAULT_LIMITS, type Limits } from './settings.ts';
 
 export interface Finding {
   readonly type: AlertType;
@@ -49,21 +54,38 @@ export interface Findings {
 export const NOTHING: Findings = { found: [], undecided: [] };
 export const UNKNOWN: Findings = { found: [], undecided: ALERT_TYPES };
 
+/** Null if unknown. */
+export interface MemberMeasurement {
+  readonly oplogSeconds: number | null;
+  readonly oplogUsedRatio: number | null;
+  readonly diskFreeRatio: number | null;
+}
+
+/** By member name. */
+export type Measured = ReadonlyMap<string, MemberMeasurement>;
+
 interface Database {
   readonly object: StoredObject<'MongoDB'>;
   readonly spec: MongoDBSpec;
   readonly status: MongoDBStatus;
   readonly now: Millis;
+  readonly limits: Limits;
+  readonly measured: Measured | undefined;
 }
 
 /** A type alone is undecided. */
 type Rule = (database: Database) => readonly (Finding | AlertType)[];
 
-export function databaseFindings(object: StoredObject<'MongoDB'>, now: Millis): Findings {
+export function databaseFindings(
+  object: StoredObject<'MongoDB'>,
+  now: Millis,
+  limits: Limits = DEFAULT_LIMITS,
+  measured?: Measured,
+): Findings {
   const status = knownStatus(object.status);
   // A drill reports the failure of its scratch database as its own.
   if (status === null || isScratchDatabase(object.metadata.annotations)) return NOTHING;
-  const database = { object, spec: object.spec, status, now };
+  const database = { object, spec: object.spec, status, now, limits, measured };
   const rules: readonly Rule[] =
     status.phase === 'Suspended'
       ? [dataAtRisk]
@@ -79,6 +101,8 @@ export function databaseFindings(object: StoredObject<'MongoDB'>, now: Millis): 
             diskSpace,
             certificate,
             dataAtRisk,
+            replicationLag,
+            oplogWindow,
           ];
   const results = rules.flatMap((rule) => rule(database));
   if (results.length === 0) return NOTHING;
@@ -148,7 +172,7 @@ const degraded: Rule = (database) => {
   const found = health.problems
     .filter((problem) => !problem.expected && !isOutage(problem))
     .flatMap((problem) => {
-      const after = CRASHES.includes(problem.cause) ? 0 : FIRE_AFTER;
+      const after = CRASHES.includes(problem.cause) ? 0 : database.limits.degradedFor;
       const causes = isMemberProblem(problem)
         ? problem.members
         : [conditionOf(database, 'Ready')?.reason ?? problem.cause];
@@ -164,7 +188,7 @@ const degraded: Rule = (database) => {
 const notWritable: Rule = (database) => {
   const { health, message = '' } = database.status;
   if (health === undefined) return ['NotWritable'];
-  const restoring = health.problems.some(({ cause }) => cause === 'Restoring');
+  const restoring = isRestoring(database);
   const found = health.problems
     .filter(
       (problem) => isOutage(problem) && !(problem.expected && (restoring || problem.lock !== undefined)),
@@ -196,6 +220,84 @@ const blocked: Rule = (database) => {
   );
   if (blocks.length > 0 && explained) return ['Blocked'];
   return [{ ...fromCondition('Blocked', FIRE_AFTER, condition), remedies: statusRemedies(database) }];
+};
+
+// ── replication ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+const hasData = ({ role, arbiter, state, stage }: MemberStatus): boolean =>
+  role !== 'router' && !arbiter && state !== 'ARBITER' && stage !== 'planned' && stage !== 'removing';
+
+const isRestoring = ({ status }: Database): boolean =>
+  status.health?.problems.some(({ cause }) => cause === 'Restoring') === true;
+
+/** Null if it is unknown, or if a snapshot, a restart or a maintenance lock explains it. */
+function excessLag({ status }: Database, member: MemberStatus): Millis | null {
+  const { name, state, lagMillis, secondaryDelaySecs = 0, maintenance } = member;
+  if (state === 'PRIMARY') return 0;
+  const explained = status.health?.problems.some(
+    (problem) => problem.expected && isMemberProblem(problem) && problem.members.includes(name),
+  );
+  if (state !== 'SECONDARY' || lagMillis === undefined || maintenance || explained) return null;
+  return lagMillis - secondaryDelaySecs * SECOND;
+}
+
+const replicationLag: Rule = (database) => {
+  const { replicationLag: limit } = database.limits;
+  if (limit === null) return [];
+  if (isRestoring(database)) return ['ReplicationLag'];
+  const lags = database.status.members
+    .filter(hasData)
+    .map((member) => ({ member, lag: excessLag(database, member) }));
+  const behind = lags.filter(({ lag }) => lag !== null && lag > limit);
+  if (behind.length === 0)
+    return lags.some(({ lag }) => lag === null || lag * RECOVERY_MARGIN > limit) ? ['ReplicationLag'] : [];
+  const each = behind.map(({ member, lag }) => {
+    const beyond = member.secondaryDelaySecs ? ' beyond its delay' : '';
+    return `${member.name} lags by ${formatLimit(lag ?? 0)}${beyond}`;
+  });
+  const message = `${each.join(', ')}; the threshold is ${formatLimit(limit)}`;
+  const remedies = [describe(database, "check the member's disk, CPU and network, and the write load")];
+  return behind.map(({ member }) => ({
+    type: 'ReplicationLag',
+    cause: member.name,
+    after: FIRE_AFTER,
+    message,
+    remedies,
+  }));
+};
+
+/** The time that the oplog covers once it is full: infinite until it nearly is, and null if unknown. */
+function fullWindow(measurement: MemberMeasurement | undefined): Millis | null {
+  const { oplogSeconds = null, oplogUsedRatio = null } = measurement ?? {};
+  if (oplogSeconds === null || oplogUsedRatio === null) return null;
+  if (oplogUsedRatio <= OPLOG_FULL) return Number.POSITIVE_INFINITY;
+  return (oplogSeconds * SECOND) / Math.min(1, oplogUsedRatio);
+}
+
+const oplogWindow: Rule = (database) => {
+  const { object, status, limits, measured } = database;
+  const { oplogWindow: limit } = limits;
+  if (limit === null) return [];
+  if (isRestoring(database)) return ['OplogWindowShort'];
+  const windows = status.members
+    .filter(hasData)
+    .map((member) => ({ member, window: fullWindow(measured?.get(member.name)) }));
+  const short = windows.filter(({ window }) => window !== null && window < limit);
+  if (short.length === 0)
+    return windows.some(({ window }) => window === null || window < limit * RECOVERY_MARGIN)
+      ? ['OplogWindowShort']
+      : [];
+  const sets = [...Map.groupBy(short, ({ member }) => member.replicaSet ?? object.metadata.name)];
+  const each = sets.map(([name, members]) => {
+    const seconds = Math.min(...members.map(({ member }) => measured?.get(member.name)?.oplogSeconds ?? 0));
+    return `the oplog of ${name} covers only ${formatLimit(seconds * SECOND)}`;
+  });
+  const message = `${each.join(', ')}; a member that is down for longer needs an initial sync; the threshold is ${formatLimit(limit)}`;
+  const advice = isWatched(object)
+    ? 'enlarge the oplog of each member with replSetResizeOplog'
+    : 'raise replication.oplogSizeMB in additionalMongodConfig, which needs no restart';
+  const remedies = [remedy(advice, null), describe(database)];
+  return sets.map(([cause]) => ({ type: 'OplogWindowShort', cause, after: FIRE_AFTER, message, remedies }));
 };
 
 // ── backups and drills ─────────────────────────────────────────────────────────────────────────────────────────────
@@ -242,7 +344,7 @@ const backupOverdue: Rule = (database) => {
   const from = last ?? conditionOf(database, 'BackupReady')?.lastTransitionTime;
   if (spec.backup?.enabled !== true || from === undefined) return [];
   const due = Math.min(...spec.backup.schedules.map(({ cron }) => runAfter(cron, from)));
-  if (now < due + OVERDUE_AFTER) return [];
+  if (now < due + database.limits.backupOverdue) return [];
   if (status.backup?.running !== undefined && now < due + RUNNING_OVERDUE_AFTER) return ['BackupOverdue'];
   const message = `a backup was due at ${formatMoment(due)}; ${last === undefined ? 'there is no usable backup' : `the last good one has data as of ${last}`}`;
   return [{ type: 'BackupOverdue', cause: '', after: FIRE_AFTER, message, remedies: backUp(database) }];
@@ -275,15 +377,39 @@ const drills: Rule = (database) => {
 
 // ── disks and certificates ─────────────────────────────────────────────────────────────────────────────────────────
 
+const FREE_SPACE = 'free or add disk space, or move the member';
+
+/** For a threshold above that of the DiskSpace condition. */
+const earlyDiskWarning: Rule = (database) => {
+  const { status, limits, measured } = database;
+  if (limits.diskFreeRatio <= SPACE_WARNING) return [];
+  if (measured === undefined) return ['DiskSpaceLow'];
+  const disks = status.members.flatMap(({ name }) => {
+    const free = measured.get(name)?.diskFreeRatio ?? null;
+    return free === null ? [] : { name, free };
+  });
+  const low = disks.filter(({ free }) => free < limits.diskFreeRatio);
+  // One percentage point, because a margin in proportion could exceed the whole disk.
+  if (low.length === 0)
+    return disks.some(({ free }) => free < limits.diskFreeRatio + 0.01) ? ['DiskSpaceLow'] : [];
+  const each = low.map(({ name, free }) => `the volume of ${name} has ${Math.floor(free * 100)} % free`);
+  const message = `${each.join(', ')}; the threshold is ${Math.round(limits.diskFreeRatio * 100)} %`;
+  const remedies = [describe(database, FREE_SPACE)];
+  return [{ type: 'DiskSpaceLow', cause: 'BelowThreshold', after: FIRE_AFTER, message, remedies }];
+};
+
 const diskSpace: Rule = (database) => {
   const condition = conditionOf(database, 'DiskSpace');
   const { members, remedies = [] } = database.status;
   if (condition?.status !== 'False')
-    return members.some(({ health }) => health === 'unknown') ? ['DiskSpaceLow'] : [];
+    return [
+      ...earlyDiskWarning(database),
+      ...(members.some(({ health }) => health === 'unknown') ? (['DiskSpaceLow'] as const) : []),
+    ];
   const finding = fromCondition('DiskSpaceLow', FIRE_AFTER, condition);
   return remedies.some(({ reason }) => reason === 'DiskFull')
     ? [{ ...finding, cause: 'DiskFull', remedies: statusRemedies(database) }]
-    : [{ ...finding, remedies: [describe(database, 'free or add disk space, or move the member')] }];
+    : [{ ...finding, remedies: [describe(database, FREE_SPACE)] }];
 };
 
 const dataAtRisk: Rule = ({ object }) => {

@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type CliRig, makeCli } from '../../../test/support/cli/rig.ts';
+import { ROUTING_KEY } from '../../../test/support/pagerduty.ts';
 import { type Receiver, startReceiver, URL_SECRET } from '../../../test/support/receiver.ts';
 import { SECOND } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
@@ -58,10 +59,43 @@ test('only the file changes a declared destination, and a restart with the same 
   expect(await listDestinations(cli.api.deps)).toMatchObject([{ name: 'manual' }]);
 });
 
+test('a declared PagerDuty destination follows its routing key', async () => {
+  cli.file('hook', receiver.url);
+  onTestFinished(await declare('oncall: {urlFile: hook, routingKeyFile: key, routingKeySource: Secret key}'));
+  expect(await listDestinations(cli.api.deps)).toMatchObject([
+    { format: 'pagerduty', problem: 'Secret key does not exist' },
+  ]);
+  for (const key of [ROUTING_KEY, 'b'.repeat(32)]) {
+    cli.file('key', `${key}\n`);
+    await expect
+      .poll(async () => {
+        await problem();
+        await run('test', 'oncall');
+        return receiver.requests.at(-1)?.body;
+      })
+      .toMatchObject({ routing_key: key });
+  }
+  expect(await cli.api.deps.store.listSealed('notifications/')).toHaveLength(2);
+});
+
+test('a declared e-mail destination needs an SMTP URL', async () => {
+  cli.file('smtp', receiver.url);
+  onTestFinished(
+    await declare('dbas: {urlFile: smtp, from: belay@example.com, to: [dba@example.com], remindEvery: 2h}'),
+  );
+  expect(await problem()).toContain('is not a URL such as smtp://');
+  cli.file('smtp', 'smtp://127.0.0.1');
+  await expect.poll(problem).toBeUndefined();
+  expect(await listDestinations(cli.api.deps)).toMatchObject([{ format: 'email', remindEvery: '2h' }]);
+});
+
 test.each([
   [`oncall: {url: "http://${URL_SECRET}"}`, 'oncall.urlFile is required'],
   [`oncall: {url: http://${URL_SECRET}`, 'is not valid YAML'],
   ['On_call: {urlFile: a}', 'On_call must map DNS labels'],
+  ['oncall: {format: pagerduty}', 'oncall.routingKeyFile is required: the file with'],
+  ['oncall: {urlFile: a, to: [a@example.com]}', 'oncall.from is required'],
+  ['oncall: {urlFile: a, thresholds: {oplogWindow: 6}}', 'oncall.thresholds.oplogWindow must be'],
   ['oncall: {urlFile: a, format: xml}', 'oncall.format must be one of'],
 ])('the file %s is refused', async (text, message) => {
   const error = String(await declare(text).catch((cause) => cause));

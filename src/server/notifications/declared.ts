@@ -1,32 +1,60 @@
-/** Keeps the destinations of `--notifications-file` in the store, with the URLs of the files that it names. */
+/** Keeps the destinations of `--notifications-file` in the store, with the URLs and routing keys of the files that it names. */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
 import { equalValues } from '../../base/equal.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import { secret } from '../../base/secret.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isDnsLabel } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import { reloadFiles } from '../reloadFiles.ts';
 import {
+  type Credentials,
   DESTINATION_KIND,
-  DESTINATION_REQUEST,
   deleteDestination,
-  type Settings,
+  hasCredentials,
   type StoredDestination,
-  settingsOf,
   storeDestination,
 } from './destinations.ts';
 import { MAX_DESTINATIONS } from './limits.ts';
+import {
+  fieldProblems,
+  formatOf,
+  routingKeyProblem,
+  SETTINGS,
+  type Settings,
+  settingsOf,
+  urlProblem,
+} from './settings.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log' | 'audit'>;
 
-const ENTRY = DESTINATION_REQUEST.omit({ url: true }).extend({
-  urlFile: z.string({ error: 'is required: the file with the URL of the webhook' }).min(1),
-  /** Names the URL's origin in reports, in place of the file. */
+const FIELDS = SETTINGS.extend({
+  urlFile: z.string().min(1).optional(),
+  routingKeyFile: z.string().min(1).optional(),
+  /** These name the origin of the URL and of the key in reports, in place of the file. */
   urlSource: z.string().optional(),
+  routingKeySource: z.string().optional(),
+});
+type Entry = z.output<typeof FIELDS>;
+
+/** The entry before its files are read. */
+const unread = (entry: Entry): Parameters<typeof settingsOf>[0] => ({
+  ...entry,
+  url: entry.urlFile && '',
+  routingKey: entry.routingKeyFile && '',
+});
+
+const ENTRY = FIELDS.superRefine((entry, context) => {
+  for (const { field, message } of fieldProblems(unread(entry))) {
+    const inFile = field === 'url' || field === 'routingKey';
+    context.addIssue({
+      code: 'custom',
+      path: [inFile ? `${field}File` : field],
+      message: inFile ? message.replace('required: ', 'required: the file with ') : message,
+    });
+  }
 });
 
 const FILE = z
@@ -37,8 +65,7 @@ const FILE = z
 
 interface Declared {
   readonly name: string;
-  /** Null if the settings have a problem. */
-  readonly url: string | null;
+  readonly credentials: Credentials;
   readonly settings: Settings;
 }
 
@@ -76,29 +103,52 @@ async function readDeclared(file: string): Promise<readonly Declared[]> {
   const { data, error } = FILE.safeParse(document ?? {});
   if (data === undefined)
     return fail(error.issues.map((issue) => `${issue.path.join('.')} ${issue.message}`.trim()).join('; '));
-  return Promise.all(Object.entries(data).map(([name, entry]) => withUrl(name, entry, path.dirname(file))));
+  return Promise.all(
+    Object.entries(data).map(([name, entry]) => withCredentials(name, entry, path.dirname(file))),
+  );
 }
 
-async function withUrl(name: string, entry: z.output<typeof ENTRY>, directory: string): Promise<Declared> {
-  const urlFile = path.resolve(directory, entry.urlFile);
-  const unusable = (what: string): Declared => ({
-    name,
-    url: null,
-    settings: { ...settingsOf(entry), declared: true, problem: `${entry.urlSource ?? urlFile} ${what}` },
-  });
-  try {
-    const url = (await readFile(urlFile, 'utf8')).trim();
-    if (!DESTINATION_REQUEST.shape.url.safeParse(url).success) return unusable('is not an http or https URL');
-    return { name, url, settings: { ...settingsOf({ ...entry, url }), declared: true } };
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    return unusable(code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`);
-  }
+async function withCredentials(name: string, entry: Entry, directory: string): Promise<Declared> {
+  const problems: string[] = [];
+  const read = async (
+    field: 'url' | 'routingKey',
+    problemOf: (text: string) => string | null,
+  ): Promise<string | undefined> => {
+    const given = entry[`${field}File`];
+    if (given === undefined) return undefined;
+    const file = path.resolve(directory, given);
+    const source = entry[`${field}Source`] ?? file;
+    try {
+      const text = (await readFile(file, 'utf8')).trim();
+      const expected = problemOf(text);
+      if (expected !== null) problems.push(`${source} is not ${expected}`);
+      return text;
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      problems.push(`${source} ${code === 'ENOENT' ? 'does not exist' : `cannot be read (${code})`}`);
+      return undefined;
+    }
+  };
+  const credentials = {
+    url: await read('url', (url) => urlProblem(url, formatOf(unread(entry)))),
+    routingKey: await read('routingKey', routingKeyProblem),
+  };
+  return problems.length === 0
+    ? { name, credentials, settings: { ...settingsOf({ ...entry, ...credentials }), declared: true } }
+    : {
+        name,
+        credentials: null,
+        settings: { ...settingsOf(unread(entry)), declared: true, problem: problems.join('; ') },
+      };
 }
 
-async function isStored(deps: Deps, { url, settings }: Declared, old: StoredDestination): Promise<boolean> {
-  const { urlSecret, domain: _, ...stored } = old.spec;
-  return equalValues(stored, settings) && ((await deps.secrets.get(urlSecret))?.reveal() ?? null) === url;
+async function isStored(
+  deps: Deps,
+  { credentials, settings }: Declared,
+  old: StoredDestination,
+): Promise<boolean> {
+  const { urlSecret: _, domain: __, ...stored } = old.spec;
+  return equalValues(stored, settings) && (await hasCredentials(deps, old, credentials));
 }
 
 async function storeDeclared(deps: Deps, declared: readonly Declared[]): Promise<void> {
@@ -113,12 +163,12 @@ async function storeDeclared(deps: Deps, declared: readonly Declared[]): Promise
       target: `${DESTINATION_KIND}/${name}`,
     });
   for (const destination of declared) {
-    const { name, url, settings } = destination;
+    const { name, credentials, settings } = destination;
     if (settings.problem !== undefined)
       deps.log.warn('notifications cannot be delivered', { destination: name, reason: settings.problem });
     const old = stored.find(({ metadata }) => metadata.name === name);
     if (old !== undefined && (await isStored(deps, destination, old))) continue;
-    await storeDestination(deps, name, url === null ? null : secret(url), settings, old);
+    await storeDestination(deps, name, credentials, settings, old);
     await audit('declareNotificationDestination', name);
   }
   for (const old of stored) {

@@ -1,53 +1,32 @@
-/** Destinations are objects of an internal kind, which the generic routes do not serve. Their URLs are sealed. */
+/** Destinations are objects of an internal kind, which the generic routes do not serve. Their URLs and routing keys are sealed. */
 
 import { randomUUID } from 'node:crypto';
 import { isIP } from 'node:net';
-import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
-import { type Secret, secret } from '../../base/secret.ts';
+import { secret } from '../../base/secret.ts';
 import { formatMoment } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { isDnsLabel } from '../../model/index.ts';
-import {
-  type DeliveryStatus,
-  type Destination,
-  type TestResult,
-  WEBHOOK_FORMATS,
-} from '../../protocol/notifications.ts';
+import type { DeliveryStatus, Destination, Notification, TestResult } from '../../protocol/notifications.ts';
 import type { ApiDeps } from '../deps.ts';
 import { recordKey } from '../opsmanager/records.ts';
 import { MAX_DESTINATIONS } from './limits.ts';
 import { EMPTY_OUTBOX, statusOf } from './outbox.ts';
-import { type Send, type SendFailure, sendWebhook } from './webhook.ts';
+import { PAGERDUTY_URL } from './pagerduty.ts';
+import { type Send, send as sendByFormat } from './send.ts';
+import { type DestinationRequest, type Settings, settingsOf } from './settings.ts';
+import type { SendFailure } from './webhook.ts';
 
 export const DESTINATION_KIND = 'NotificationDestination';
 
 type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
 
-export const DESTINATION_REQUEST = z.strictObject({
-  url: z
-    .string({ error: 'is required: the URL of the webhook' })
-    .max(2048, { error: 'must have at most 2048 characters' })
-    .refine((text) => /^https?:\/\/\S+$/i.test(text) && URL.canParse(text), {
-      error: 'must be an http or https URL',
-    })
-    .describe('Stored encrypted, and never returned.'),
-  format: z
-    .enum(WEBHOOK_FORMATS, { error: `must be one of ${WEBHOOK_FORMATS.join(', ')}` })
-    .optional()
-    .describe('Defaults to slack for hooks.slack.com, and otherwise to generic.'),
-  namespaces: z
-    .array(z.string().refine((text) => isDnsLabel(text), { error: 'must be the name of a namespace' }))
-    .min(1, { error: 'must not be empty; omit it for the whole installation' })
-    .max(100, { error: 'must have at most 100 entries' })
-    .optional()
-    .describe('Report only the databases of these namespaces.'),
-});
-export type DestinationRequest = z.output<typeof DESTINATION_REQUEST>;
-
-export type Settings = Omit<Destination, 'name' | 'domain' | 'status'>;
+/** Null for a declared destination whose files are missing or invalid. */
+export type Credentials = {
+  readonly url?: string | undefined;
+  readonly routingKey?: string | undefined;
+} | null;
 
 interface DestinationSpec extends Omit<Destination, 'name' | 'status'> {
   /** A new name for each URL, so that the object and its URL change together. */
@@ -88,11 +67,6 @@ function refuseDeclared(object: StoredDestination | undefined): void {
     });
 }
 
-export const settingsOf = ({ url, format, namespaces }: Partial<DestinationRequest>): Settings => ({
-  format: format ?? (URL.parse(url ?? '')?.hostname === 'hooks.slack.com' ? 'slack' : 'generic'),
-  ...(namespaces && { namespaces }),
-});
-
 export async function setDestination(
   deps: Deps,
   name: string,
@@ -106,26 +80,47 @@ export async function setDestination(
       retry: 'never',
       fix: 'remove one, or let one cover several namespaces',
     });
-  return storeDestination(deps, name, secret(request.url), settingsOf(request), old);
+  return storeDestination(deps, name, request, settingsOf(request), old);
 }
+
+const urlOf = (credentials: Credentials): string | null =>
+  credentials === null ? null : (credentials.url ?? PAGERDUTY_URL);
+
+const routingKeySecret = ({ urlSecret }: DestinationSpec): string => `${urlSecret}-routing-key`;
 
 /** Replacing a destination keeps its undelivered notifications. */
 export async function storeDestination(
   { store, secrets }: Deps,
   name: string,
-  url: Secret<string> | null,
+  credentials: Credentials,
   settings: Settings,
   old: StoredDestination | undefined,
 ): Promise<Destination> {
-  const hostname = url === null ? '' : new URL(url.reveal()).hostname;
+  const url = urlOf(credentials);
+  const hostname = url === null ? '' : new URL(url).hostname;
   const domain = isIP(hostname) ? hostname : hostname.split('.').slice(-2).join('.');
   const spec: DestinationSpec = { ...settings, domain, urlSecret: `notifications/${randomUUID()}` };
   const key = recordKey(DESTINATION_KIND, name);
-  if (url !== null) await secrets.put(spec.urlSecret, url);
+  if (url !== null) await secrets.put(spec.urlSecret, secret(url));
+  if (credentials?.routingKey) await secrets.put(routingKeySecret(spec), secret(credentials.routingKey));
   if (old === undefined) return present(await store.create({ ...key, spec }));
   await store.update(key, { spec });
-  await secrets.delete(old.spec.urlSecret);
+  await deleteCredentials(secrets, old.spec);
   return present({ ...old, spec });
+}
+
+export async function hasCredentials(
+  { secrets }: Deps,
+  { spec }: StoredDestination,
+  credentials: Credentials,
+): Promise<boolean> {
+  const [url, routingKey] = [await secrets.get(spec.urlSecret), await secrets.get(routingKeySecret(spec))];
+  return (url?.reveal() ?? null) === urlOf(credentials) && routingKey?.reveal() === credentials?.routingKey;
+}
+
+async function deleteCredentials(secrets: Deps['secrets'], spec: DestinationSpec): Promise<void> {
+  await secrets.delete(spec.urlSecret);
+  if (spec.format === 'pagerduty') await secrets.delete(routingKeySecret(spec));
 }
 
 export async function removeDestination(deps: Deps, name: string): Promise<void> {
@@ -136,22 +131,25 @@ export async function removeDestination(deps: Deps, name: string): Promise<void>
 
 export async function deleteDestination(deps: Deps, object: StoredDestination): Promise<void> {
   await deps.store.update(keyOf(object), { delete: true });
-  await deps.secrets.delete(object.spec.urlSecret);
+  await deleteCredentials(deps.secrets, object.spec);
 }
 
 export async function deliver(
-  { secrets, send = sendWebhook }: Pick<Deps, 'secrets'> & { readonly send?: Send },
-  destination: StoredDestination,
-  notification: Parameters<Send>[2],
+  { store, secrets, send = sendByFormat }: Omit<Deps, 'clock'> & { readonly send?: Send },
+  { spec }: StoredDestination,
+  notification: Notification,
 ): Promise<SendFailure | null> {
-  const { urlSecret, format, problem = 'its URL is missing; set it again' } = destination.spec;
-  const url = await secrets.get(urlSecret);
-  return url === null ? { message: problem } : send(url, format, notification);
+  const url = await secrets.get(spec.urlSecret);
+  if (url === null) return { message: spec.problem ?? 'its URL is missing; set it again' };
+  const routingKey = spec.format === 'pagerduty' ? await secrets.get(routingKeySecret(spec)) : null;
+  const installation = (await store.getSetting('installation')) ?? '';
+  return send({ settings: spec, url, routingKey, installation }, notification);
 }
 
 /** One attempt from this control plane, which bypasses the queue. */
 export async function testDestination(deps: Deps, name: string): Promise<TestResult> {
-  const failure = await deliver(deps, await find(deps, name), {
+  const destination = await find(deps, name);
+  const failure = await deliver(deps, destination, {
     id: randomUUID(),
     alerts: [
       {
@@ -168,5 +166,10 @@ export async function testDestination(deps: Deps, name: string): Promise<TestRes
       },
     ],
   });
-  return { delivered: failure === null, message: failure?.message ?? 'the receiver accepted the test' };
+  if (failure !== null) return { delivered: false, message: failure.message };
+  const next =
+    destination.spec.format === 'pagerduty'
+      ? '; check that it opened an incident, and resolve that there'
+      : '';
+  return { delivered: true, message: `the receiver accepted the test${next}` };
 }

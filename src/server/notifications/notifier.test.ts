@@ -7,7 +7,8 @@ import {
   HOST_DOWN as SILENT,
   statusWith,
 } from '../../../test/support/plan/statuses.ts';
-import { DAY, MINUTE, SECOND } from '../../base/units.ts';
+import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts';
+import type { DatabaseRow } from '../metrics/families.ts';
 import { removeDestination } from './destinations.ts';
 
 const ORDERS = 'shop/orders';
@@ -203,4 +204,115 @@ test('a destination causes no write while nothing changes', async () => {
   await fleet.addDestination();
   await fleet.clock.advance(MINUTE);
   expect(await writesIn(3 * MINUTE)).toBe(heartbeats);
+});
+
+const PAGERDUTY = { format: 'pagerduty', routingKey: 'k'.repeat(32) } as const;
+const outages = (): readonly string[] =>
+  fleet.alerts.flatMap(({ type, state, reminder }) =>
+    type === 'NotWritable' ? (reminder ? 'reminder' : state) : [],
+  );
+
+test('a critical problem is repeated, also by the next control plane, until a lock explains it', async () => {
+  await fleet.addDestination(undefined, { remindEvery: '10m' });
+  await lasting(15 * MINUTE, { 0: DOWN, 1: DOWN });
+  await fleet.stop();
+  await fleet.start('two');
+  await fleet.clock.advance(5 * MINUTE);
+  expect(outages()).toEqual(['firing', 'reminder']);
+  await fleet.clock.advance(2 * MINUTE);
+  expect(outages()).toEqual(['firing', 'reminder', 'reminder']);
+  await lasting(30 * MINUTE, { 0: LOCKED, 1: LOCKED });
+  await lasting(30 * MINUTE);
+  expect(outages()).toEqual(['firing', 'reminder', 'reminder', 'resolved']);
+  const reminders = fleet.alerts.filter(({ reminder }) => reminder);
+  expect(reminders.map(({ type }) => type)).toEqual(['NotWritable', 'NotWritable']);
+  expect(reminders[1]?.startedAt).toBe(fleet.alerts.find(({ type }) => type === 'NotWritable')?.startedAt);
+});
+
+test.each([
+  [{}, ['firing']],
+  [PAGERDUTY, ['firing', 'reminder']],
+  [{ ...PAGERDUTY, remindEvery: 'never' }, ['firing']],
+])('with %o, an outage of over an hour gives %o', async (settings, expected) => {
+  await fleet.addDestination(undefined, settings);
+  await lasting(HOUR + 5 * MINUTE, { 0: DOWN, 1: DOWN });
+  expect(outages()).toEqual(expected);
+});
+
+test('a reminder does not replace an alert that has yet to be delivered', async () => {
+  await fleet.addDestination(undefined, { remindEvery: '1m' });
+  fleet.answer = async () => ({ message: 'refused' });
+  await lasting(10 * MINUTE, { 0: DOWN, 1: DOWN });
+  fleet.attempts.length = 0;
+  fleet.answer = async () => null;
+  await fleet.addDestination();
+  await fleet.clock.advance(MINUTE);
+  expect(outages()).toEqual(['firing']);
+});
+
+test('PagerDuty gets one alert at a time, critical ones first, also those queued for a webhook', async () => {
+  await fleet.addDestination();
+  fleet.answer = async () => ({ message: 'refused' });
+  await fleet.report('shop/other', statusWith({ 1: DOWN }));
+  await lasting(2 * MINUTE, { 0: DOWN, 1: DOWN });
+  fleet.attempts.length = 0;
+  fleet.answer = async () => null;
+  await fleet.addDestination(undefined, PAGERDUTY);
+  await fleet.clock.advance(MINUTE);
+  expect(fleet.attempts.map(({ notification }) => notification.alerts.map(({ type }) => type))).toEqual([
+    ['NotWritable'],
+    ['Degraded'],
+    ['Degraded'],
+    ['Blocked'],
+  ]);
+  await removeDestination(await fleet.deps(), 'oncall');
+  expect(await fleet.store.listSealed('notifications/')).toEqual([]);
+});
+
+test('a notification that some recipients have is not repeated, and the others are named', async () => {
+  await fleet.addDestination();
+  fleet.answer = async () => ({ message: 'refused b@example.com', partial: true });
+  await lasting(5 * MINUTE, { 1: DOWN });
+  expect(sent()).toEqual(['firing Degraded']);
+  expect(await fleet.delivery()).toMatchObject({
+    queued: 0,
+    delivered: [{ warning: 'refused b@example.com' }],
+  });
+});
+
+test('a changed threshold applies to a lag that already lasts', async () => {
+  const lag = (): readonly string[] => sent().filter((each) => each.endsWith('ReplicationLag'));
+  await fleet.addDestination();
+  await lasting(5 * MINUTE, { 1: { lagMillis: 2 * MINUTE } });
+  expect(lag()).toEqual([]);
+  await fleet.addDestination(undefined, { thresholds: { replicationLag: '90s' } });
+  await fleet.clock.advance(2 * MINUTE);
+  await lasting(2 * MINUTE, { 1: { lagMillis: 85 * SECOND } });
+  await lasting(2 * MINUTE, { 1: SILENT });
+  expect(lag()).toEqual(['firing ReplicationLag']);
+  await lasting(MINUTE);
+  expect(lag()).toEqual(['firing ReplicationLag', 'resolved ReplicationLag']);
+});
+
+test('a short oplog window resolves only on a measurement', async () => {
+  const oplog = (oplogSeconds: number): void => {
+    const statistics = { oplogSeconds, oplogUsedRatio: 1 };
+    fleet.rows = async (databases) =>
+      databases.map(
+        ({ status }) =>
+          ({ members: status?.members?.map((status) => ({ status, statistics })) }) as unknown as DatabaseRow,
+      );
+  };
+  oplog(1800);
+  await fleet.addDestination();
+  await lasting(4 * MINUTE);
+  expect(fleet.alerts).toMatchObject([
+    { type: 'OplogWindowShort', message: expect.stringContaining('the oplog of orders covers only 30 min') },
+  ]);
+  fleet.rows = () => Promise.reject(new Error('no answer'));
+  await fleet.clock.advance(10 * MINUTE);
+  expect(sent()).toHaveLength(1);
+  oplog(86_400);
+  await fleet.clock.advance(3 * MINUTE);
+  expect(sent()).toEqual(['firing OplogWindowShort', 'resolved OplogWindowShort']);
 });

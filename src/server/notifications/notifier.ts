@@ -16,6 +16,7 @@ import { isKind } from '../../engine/store.ts';
 import { RISKS_ANNOTATION } from '../../model/risk.ts';
 import type { CertificateAuthority, Secrets } from '../../security/types.ts';
 import { batches } from '../metrics/exposition.ts';
+import { readinessOf } from '../readiness.ts';
 import {
   controlPlaneFindings,
   databaseFindings,
@@ -26,7 +27,9 @@ import {
 } from './conditions.ts';
 import type { StoredDestination } from './destinations.ts';
 import { DESTINATION_KIND, deliver } from './destinations.ts';
+import { beatTime, withBeatEnded, withBeatStarted, withheld } from './heartbeat.ts';
 import { MAX_QUEUED, PACE, SWEEP_EVERY } from './limits.ts';
+import { Measurements, type ReadRows } from './measurements.ts';
 import {
   EMPTY_OUTBOX,
   type Outbox,
@@ -38,8 +41,9 @@ import {
   withNotification,
   withTransitions,
 } from './outbox.ts';
+import type { Send } from './send.ts';
+import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
 import { type Subject, Tracker } from './tracker.ts';
-import type { Send } from './webhook.ts';
 
 interface Deps {
   readonly engine: Engine;
@@ -49,12 +53,15 @@ interface Deps {
   readonly ca: Pick<CertificateAuthority, 'authority'>;
   readonly clock: Clock;
   readonly log: Log;
+  readonly installation: string;
+  readonly rows: ReadRows;
   readonly send?: Send;
 }
 
 /** A destination whose lease this process holds. */
 interface Owned {
   destination: StoredDestination;
+  limits: Limits;
   readonly tracker: Tracker;
   sweepAt: Millis;
   /** A reconcile is already scheduled for a changed finding. */
@@ -62,7 +69,7 @@ interface Owned {
   /** Null if it must be loaded. */
   stored: { readonly version: number; readonly outbox: Outbox } | null;
   /** A notification that the receiver accepted, in case that could not be stored. */
-  accepted?: string;
+  accepted?: { readonly id: string; readonly warning: string | undefined };
 }
 
 const subjectOf = ({ metadata }: StoredObject): Subject => `MongoDB/${metadata.namespace}/${metadata.name}`;
@@ -71,9 +78,11 @@ export class Notifier implements Reconciler {
   readonly kind = DESTINATION_KIND;
   readonly #deps: Deps;
   readonly #owned = new Map<string, Owned>();
+  readonly #measurements: Measurements;
 
   constructor(deps: Deps) {
     this.#deps = deps;
+    this.#measurements = new Measurements(deps);
     deps.engine.informer.onChange((change) => {
       if (this.#owned.size > 0) this.#changed(change);
     });
@@ -96,6 +105,7 @@ export class Notifier implements Reconciler {
     }
     const owned = this.#owned.get(uid) ?? {
       destination,
+      limits: limitsOf(destination.spec.thresholds),
       tracker: new Tracker(),
       sweepAt: 0,
       waking: false,
@@ -103,20 +113,28 @@ export class Notifier implements Reconciler {
     };
     this.#owned.set(uid, owned);
     const { generation } = destination.metadata;
-    if (owned.destination.metadata.generation !== generation) owned.sweepAt = 0;
+    if (owned.destination.metadata.generation !== generation) {
+      owned.sweepAt = 0;
+      owned.limits = limitsOf(destination.spec.thresholds);
+    }
     owned.destination = destination;
+    if (destination.spec.format === 'heartbeat') return this.#beat(owned, fence);
     if (clock.now() >= owned.sweepAt) await this.#sweep(owned);
 
     let outbox = await this.#load(owned);
+    // A heartbeat's failure has nothing to retry once the destination has another format.
+    if (outbox.failure !== null && queuedIn(outbox) === 0) outbox = { ...outbox, failure: null };
     const now = clock.now();
     const transitions = owned.tracker.transitions(
       outbox.open,
       MAX_QUEUED - queuedIn(outbox),
       now,
       (subject) => this.#covers(owned, subject),
+      reminderOf(destination.spec),
     );
     outbox = withTransitions(outbox, transitions, now);
-    if (sendTime(outbox, generation) <= now) outbox = withNotification(outbox, randomUUID());
+    if (sendTime(outbox, generation) <= now)
+      outbox = withNotification(outbox, randomUUID(), destination.spec.format);
     await this.#save(owned, fence, outbox);
     if (sendTime(outbox, generation) > now)
       return Math.min(owned.sweepAt, transitions.nextAt, sendTime(outbox, generation));
@@ -128,15 +146,36 @@ export class Notifier implements Reconciler {
     const { clock, log } = this.#deps;
     const { sending } = outbox;
     if (sending === null) return outbox;
-    const failure =
-      owned.accepted === sending.id ? null : await deliver(this.#deps, owned.destination, sending);
-    const { name, generation } = owned.destination.metadata;
-    if (failure !== null) {
-      log.warn('notification not delivered', { destination: name, error: failure.message });
-      return withFailure(outbox, failure, generation, clock.now());
+    if (owned.accepted?.id !== sending.id) {
+      const failure = await deliver(this.#deps, owned.destination, sending);
+      const { name, generation } = owned.destination.metadata;
+      if (failure !== null)
+        log.warn('notification not delivered', { destination: name, error: failure.message });
+      if (failure !== null && !failure.partial) return withFailure(outbox, failure, generation, clock.now());
+      owned.accepted = { id: sending.id, warning: failure?.message };
     }
-    owned.accepted = sending.id;
-    return withDelivery(outbox, sending, clock.now());
+    return withDelivery(outbox, sending, clock.now(), owned.accepted.warning);
+  }
+
+  /** A heartbeat needs a turn in the work queue, the lease, a write to the store and a ready control plane. */
+  async #beat(owned: Owned, fence: Fence): Promise<Millis | null> {
+    const { engine, store, installation, clock, log } = this.#deps;
+    const { name, generation } = owned.destination.metadata;
+    const interval = intervalOf(owned.destination.spec);
+    let outbox = await this.#load(owned);
+    if (beatTime(outbox, generation, interval, clock.now()) <= clock.now()) {
+      outbox = withBeatStarted(outbox, clock.now());
+      await this.#save(owned, fence, outbox);
+      const obstacle = withheld(await readinessOf(store, installation, engine.leases));
+      if (!engine.leases.holds(fence)) return outbox.sendAt;
+      const id = randomUUID();
+      const failure = obstacle ?? (await deliver(this.#deps, owned.destination, { id, alerts: [] }));
+      if (failure !== null)
+        log.warn('heartbeat not delivered', { destination: name, error: failure.message });
+      outbox = withBeatEnded(outbox, { id, failure }, generation, interval, clock.now());
+      await this.#save(owned, fence, outbox);
+    }
+    return Math.min(outbox.sendAt, clock.now() + SWEEP_EVERY);
   }
 
   async #load(owned: Owned): Promise<Outbox> {
@@ -180,8 +219,10 @@ export class Notifier implements Reconciler {
       for (const { metadata } of batch) {
         if (namespaces?.includes(metadata.namespace) === false) continue;
         const database = engine.informer.byUid(metadata.uid, 'MongoDB');
-        if (database !== null) tracker.observe(subjectOf(database), this.#findings(database), clock.now());
+        if (database !== null)
+          tracker.observe(subjectOf(database), this.#findings(database, owned.limits), clock.now());
       }
+    this.#measurements.refresh(engine.informer.all('MongoDB'));
     const now = clock.now();
     if (namespaces === undefined) {
       for (const { metadata, spec } of engine.informer.all('Host')) {
@@ -197,9 +238,9 @@ export class Notifier implements Reconciler {
   }
 
   /** One unreadable object must stop neither the informer nor the other notifications. */
-  #findings(database: StoredObject<'MongoDB'>): Findings {
+  #findings(database: StoredObject<'MongoDB'>, limits: Limits): Findings {
     try {
-      return databaseFindings(database, this.#deps.clock.now());
+      return databaseFindings(database, this.#deps.clock.now(), limits, this.#measurements.of(database));
     } catch (error) {
       this.#deps.log.error('cannot check for alerts', { subject: subjectOf(database), error: String(error) });
       return UNKNOWN;
@@ -212,9 +253,14 @@ export class Notifier implements Reconciler {
     const { engine, clock } = this.#deps;
     const database = after ?? before;
     if (database === null) return;
-    const findings = after === null ? NOTHING : this.#findings(after);
+    // Destinations without thresholds of their own share one result.
+    const byLimits = new Map<Limits, Findings>();
     for (const [uid, owned] of this.#owned) {
-      if (owned.destination.spec.namespaces?.includes(database.metadata.namespace) === false) continue;
+      const { format, namespaces } = owned.destination.spec;
+      if (format === 'heartbeat' || namespaces?.includes(database.metadata.namespace) === false) continue;
+      const { limits } = owned;
+      const findings = byLimits.get(limits) ?? (after === null ? NOTHING : this.#findings(after, limits));
+      byLimits.set(limits, findings);
       if (!owned.tracker.observe(subjectOf(database), findings, clock.now()) || owned.waking) continue;
       owned.waking = true;
       clock.at(clock.now() + PACE, () => {

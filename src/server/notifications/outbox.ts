@@ -3,7 +3,7 @@
 import { backoff } from '../../base/backoff.ts';
 import { equalValues } from '../../base/equal.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
-import type { Alert, DeliveryStatus, Notification } from '../../protocol/notifications.ts';
+import type { Alert, DeliveryStatus, DestinationFormat, Notification } from '../../protocol/notifications.ts';
 import {
   ALERTS_PER_NOTIFICATION,
   DELIVERIES_KEPT,
@@ -13,8 +13,9 @@ import {
   MAX_RETRY_AFTER,
   PACE,
 } from './limits.ts';
+import { summaryOf } from './text.ts';
 import type { OpenAlerts, Transitions } from './tracker.ts';
-import { type SendFailure, summaryOf } from './webhook.ts';
+import type { SendFailure } from './webhook.ts';
 
 export interface Outbox {
   readonly open: OpenAlerts;
@@ -44,7 +45,12 @@ export const EMPTY_OUTBOX: Outbox = {
 export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (sending?.alerts.length ?? 0);
 
 /** A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. */
-export function withTransitions(outbox: Outbox, { open, alerts }: Transitions, now: Millis): Outbox {
+export function withTransitions(outbox: Outbox, transitions: Transitions, now: Millis): Outbox {
+  // A reminder adds nothing to an alert that the receiver has yet to get.
+  const waits = (key: string): boolean =>
+    [...(outbox.sending?.alerts ?? []), ...outbox.queue].some((alert) => alert.key === key);
+  const alerts = transitions.alerts.filter(({ key, reminder }) => !reminder || !waits(key));
+  const { open } = transitions;
   if (alerts.length === 0) return equalValues(open, outbox.open) ? outbox : { ...outbox, open };
   const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));
   return {
@@ -61,25 +67,32 @@ export function sendTime(outbox: Outbox, generation: number): Millis {
   return outbox.failure !== null && outbox.failure.generation !== generation ? 0 : outbox.sendAt;
 }
 
-export const withNotification = (outbox: Outbox, id: string): Outbox =>
-  outbox.sending !== null
-    ? outbox
-    : {
-        ...outbox,
-        sending: { id, alerts: outbox.queue.slice(0, ALERTS_PER_NOTIFICATION) },
-        queue: outbox.queue.slice(ALERTS_PER_NOTIFICATION),
-      };
+/** With more alerts than one notification holds, the critical ones go first. */
+export function withNotification(outbox: Outbox, id: string, format: DestinationFormat): Outbox {
+  const size = format === 'pagerduty' ? 1 : ALERTS_PER_NOTIFICATION;
+  // A larger one was made for the destination's earlier format.
+  if (outbox.sending !== null && outbox.sending.alerts.length <= size) return outbox;
+  const all = [...(outbox.sending?.alerts ?? []), ...outbox.queue];
+  const rank = ({ severity }: Alert): number => Number(all.length > size && severity !== 'critical');
+  const alerts = all.toSorted((a, b) => rank(a) - rank(b));
+  return { ...outbox, sending: { id, alerts: alerts.slice(0, size) }, queue: alerts.slice(size) };
+}
 
-export const withDelivery = (outbox: Outbox, { id, alerts }: Notification, now: Millis): Outbox => ({
-  ...outbox,
-  sending: null,
-  sendAt: now + PACE,
-  failure: null,
-  delivered: [{ id, at: formatMoment(now), summary: summaryOf(alerts) }, ...outbox.delivered].slice(
-    0,
-    DELIVERIES_KEPT,
-  ),
-});
+export function withDelivery(
+  outbox: Outbox,
+  { id, alerts }: Notification,
+  now: Millis,
+  warning?: string,
+): Outbox {
+  const delivery = { id, at: formatMoment(now), summary: summaryOf(alerts), ...(warning && { warning }) };
+  return {
+    ...outbox,
+    sending: null,
+    sendAt: now + PACE,
+    failure: null,
+    delivered: [delivery, ...outbox.delivered].slice(0, DELIVERIES_KEPT),
+  };
+}
 
 export function withFailure(outbox: Outbox, failure: SendFailure, generation: number, now: Millis): Outbox {
   const before = outbox.failure?.generation === generation ? outbox.failure : null;

@@ -1,8 +1,11 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type CliRig, makeCli } from '../../../test/support/cli/rig.ts';
+import { PAGERDUTY_EVENT, ROUTING_KEY } from '../../../test/support/pagerduty.ts';
 import { type Receiver, startReceiver, URL_SECRET } from '../../../test/support/receiver.ts';
 import { secret } from '../../base/secret.ts';
 import type { Alert } from '../../protocol/notifications.ts';
+import { pagerDutyEvent } from './pagerduty.ts';
+import { parseSmtpUrl } from './smtpUrl.ts';
 import { sendWebhook, slackText } from './webhook.ts';
 
 const PATH = '/api/v1/notification-destinations';
@@ -97,3 +100,112 @@ test('a long Slack message still names every database, within the limit of Slack
   expect(text).toContain('belay describe mongodb db99 -n shop');
   expect(text.length).toBeLessThan(40_000);
 });
+
+test('PagerDuty gets a documented event, and its routing key appears nowhere', async () => {
+  receiver.answer = { status: 202 };
+  const runs = [
+    await set(receiver.url, '--routing-key-file', cli.file('key', `${ROUTING_KEY}\n`)),
+    await cli.belay(['notifications', 'test', 'oncall']),
+    await cli.belay(['notifications', 'list', '-o', 'json']),
+  ];
+  expect(runs).toMatchObject([
+    { out: 'destination oncall set: pagerduty, all namespaces\n' },
+    { code: 0 },
+    { code: 0 },
+  ]);
+  expect(receiver.requests.map(({ body }) => PAGERDUTY_EVENT.parse(body))).toMatchObject([
+    { routing_key: ROUTING_KEY, event_action: 'trigger', payload: { class: 'Test' } },
+  ]);
+  const audit = (await cli.api.call('GET', '/api/v1/audit')).text;
+  const stored = await cli.api.deps.store.list({ kind: 'NotificationDestination' });
+  expect(JSON.stringify([runs, audit, cli.api.lines, stored])).not.toContain(ROUTING_KEY);
+});
+
+test('an event keeps to the limits of PagerDuty, and only its resolution has the same key', () => {
+  const event = (installation: string, given: Alert) =>
+    PAGERDUTY_EVENT.parse(pagerDutyEvent(ROUTING_KEY, installation, given));
+  for (const name of ['orders', 'x'.repeat(253)]) {
+    const firing = { ...alert(name, `a\r\n${'😀'.repeat(600)}`), startedAt: '2026-03-02T09:14:05Z' };
+    const { dedup_key, payload } = event('one', firing);
+    expect(payload?.summary).toMatch(/^Blocked: shop\/\w+: a 😀/);
+    expect(payload?.summary.isWellFormed()).toBe(true);
+    expect(event('one', { ...firing, state: 'resolved' })).toEqual({
+      routing_key: ROUTING_KEY,
+      dedup_key,
+      event_action: 'resolve',
+    });
+    expect(event('two', firing).dedup_key).not.toBe(dedup_key);
+  }
+});
+
+test('a heartbeat is a GET without a body', async () => {
+  expect((await set(receiver.url, '--format', 'heartbeat', '--interval', '30s')).out).toContain('every 30s');
+  expect(await cli.belay(['notifications', 'test', 'oncall'])).toMatchObject({ code: 0 });
+  expect(receiver.requests.map(({ method, body }) => [method, body])).toEqual([['GET', {}]]);
+});
+
+test('thresholds and reminders are stored as given', async () => {
+  await set(
+    receiver.url,
+    '--threshold',
+    'oplogWindow=1d',
+    '--threshold',
+    'diskFree=20%',
+    '--remind-every',
+    '30m',
+  );
+  expect(JSON.parse((await cli.belay(['notifications', 'list', '-o', 'json'])).out)).toMatchObject([
+    { remindEvery: '30m', thresholds: { oplogWindow: '1d', diskFree: '20%' } },
+  ]);
+  expect(await set(receiver.url, '--threshold', 'lag=1m')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('replicationLag=5m'),
+  });
+  expect(await cli.belay(['notifications', 'set', 'oncall'])).toMatchObject({ code: 2 });
+});
+
+const HTTP = `http://127.0.0.1/${URL_SECRET}`;
+const MAIL = {
+  url: `smtp://bot:${URL_SECRET}@127.0.0.1`,
+  from: 'belay@example.com',
+  to: ['dba@example.com'],
+};
+
+test.each([
+  [{}, 'url', 'is required'],
+  [{ url: MAIL.url }, 'to', 'is required'],
+  [{ ...MAIL, url: HTTP }, 'url', 'smtp://'],
+  [{ ...MAIL, format: 'slack' }, 'url', 'http or https'],
+  [{ ...MAIL, url: `${MAIL.url}?starttls=false` }, 'url', 'expose its password'],
+  [{ ...MAIL, url: `${MAIL.url}?sendmail=true` }, 'url', 'without options'],
+  [{ ...MAIL, url: `smtp://bot:a/${URL_SECRET}@127.0.0.1` }, 'url', 'percent-encoded'],
+  [{ ...MAIL, url: `smtp://${URL_SECRET}@127.0.0.1` }, 'url', 'both a user and a password'],
+  [{ ...MAIL, from: 'a@example.com\r\nBcc: b@example.com' }, 'from', 'e-mail address'],
+  [{ ...MAIL, to: ['a@example.com, b@example.com'] }, 'to', 'e-mail address'],
+  [{ url: HTTP, format: 'pagerduty' }, 'routingKey', 'is required'],
+  [{ url: HTTP, routingKey: URL_SECRET }, 'routingKey', '32 letters'],
+  [{ url: HTTP, interval: '1m' }, 'interval', 'does not apply to the format generic'],
+  [{ url: HTTP, format: 'heartbeat', namespaces: ['shop'] }, 'namespaces', 'does not apply'],
+  [{ url: HTTP, format: 'heartbeat', interval: '1s' }, 'interval', 'at least 10s'],
+  [{ url: HTTP, remindEvery: 60 }, 'remindEvery', 'or never'],
+  [{ url: HTTP, thresholds: { degradedFor: 'never' } }, 'thresholds.degradedFor', 'a duration'],
+  [{ url: HTTP, thresholds: { diskFree: '5%' } }, 'thresholds.diskFree', 'from 10%'],
+])('the request %j is refused', async (body, path, message) => {
+  const { text } = await cli.api.call('PUT', `${PATH}/x`, { body });
+  expect(JSON.parse(text).errors).toContainEqual(
+    expect.objectContaining({
+      path: expect.stringContaining(path),
+      message: expect.stringContaining(message),
+    }),
+  );
+  expect(text).not.toContain(URL_SECRET);
+});
+
+test.each([
+  [
+    'smtp://a%40b:p%2F%25@mail',
+    { host: 'mail', port: 587, encryption: 'starttls', login: { user: 'a@b', pass: 'p/%' } },
+  ],
+  ['SMTPS://[::1]/', { host: '::1', port: 465, encryption: 'tls' }],
+  ['smtp://relay?starttls=false', { host: 'relay', port: 25, encryption: 'none' }],
+])('%s names a mail server', (url, value) => expect(parseSmtpUrl(url)).toEqual({ ok: true, value }));

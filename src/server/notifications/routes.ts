@@ -2,14 +2,8 @@ import { BelayError } from '../../base/error.ts';
 import { isDnsLabel } from '../../model/index.ts';
 import type { ApiDeps } from '../deps.ts';
 import { type Call, jsonBody, type Route } from '../rest/routes.ts';
-import {
-  DESTINATION_REQUEST,
-  type DestinationRequest,
-  listDestinations,
-  removeDestination,
-  setDestination,
-  testDestination,
-} from './destinations.ts';
+import { listDestinations, removeDestination, setDestination, testDestination } from './destinations.ts';
+import { DESTINATION_REQUEST, type DestinationRequest } from './settings.ts';
 
 function nameOf(call: Call): string {
   const name = call.param('name');

@@ -8,9 +8,14 @@ import { FIRE_AFTER, MAX_CAUSES, MAX_OPEN, MAX_REMEDIES, MAX_TEXT, RESOLVE_AFTER
 export type Subject = string;
 
 /** The reported problems, by alert key. */
-export type OpenAlerts = Readonly<
-  Record<string, { readonly at: Millis; readonly causes: readonly string[] }>
->;
+export type OpenAlerts = Readonly<Record<string, OpenAlert>>;
+
+interface OpenAlert {
+  readonly at: Millis;
+  readonly causes: readonly string[];
+  /** When a critical problem was last reported. */
+  readonly sentAt?: Millis;
+}
 
 interface Timed {
   readonly finding: Finding;
@@ -36,6 +41,8 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
   DiskSpaceLow: 'disk space is no longer low',
   CertificateExpiring: 'no certificate is near its expiry',
   DataAtRisk: 'no deletion in Kubernetes is pending',
+  ReplicationLag: 'no member lags by more than the threshold',
+  OplogWindowShort: 'no oplog window is below the threshold',
   Test: '',
 };
 
@@ -49,6 +56,16 @@ function identityOf(key: string): Pick<Alert, 'key' | 'type' | 'severity' | 'kin
   const severity = type === 'NotWritable' || type === 'DataAtRisk' ? 'critical' : 'warning';
   return { key, type, severity, kind, namespace, name };
 }
+
+const firingAlert = (key: string, { message, remedies }: Finding, since: Millis): Alert => ({
+  ...identityOf(key),
+  state: 'firing',
+  message: shortened(message),
+  remedies: remedies
+    .slice(0, MAX_REMEDIES)
+    .map((remedy) => ({ ...remedy, description: shortened(remedy.description) })),
+  startedAt: formatMoment(since),
+});
 
 /** Holds only subjects with a problem. After a change of control plane its timers start again, which loses no alert. */
 export class Tracker {
@@ -108,6 +125,7 @@ export class Tracker {
     room: number,
     now: Millis,
     exists: (subject: Subject) => boolean,
+    remindEvery: Millis | null = null,
   ): Transitions {
     const open = { ...before };
     const alerts = new Map<string, Alert>();
@@ -126,20 +144,12 @@ export class Tracker {
       const causes = [...(known?.causes ?? []), finding.cause].filter(
         (cause, index, all) => index >= all.length - MAX_CAUSES || lasting.includes(cause),
       );
-      open[key] = { at, causes };
+      open[key] = { at, causes, ...(identityOf(key).severity === 'critical' && { sentAt: now }) };
       // Members that fail together are noticed seconds apart, and the first alert already names them all.
       const last = this.#fired.get(key);
       if (last?.message === finding.message && before[key]?.causes.includes(last.cause)) return;
       this.#fired.set(key, finding);
-      alerts.set(key, {
-        ...identityOf(key),
-        state: 'firing',
-        message: shortened(finding.message),
-        remedies: finding.remedies
-          .slice(0, MAX_REMEDIES)
-          .map((remedy) => ({ ...remedy, description: shortened(remedy.description) })),
-        startedAt: formatMoment(at),
-      });
+      alerts.set(key, firingAlert(key, finding, at));
     };
     for (const [id, { key, timed }] of this.#latched)
       if (before[key]?.causes.includes(timed.finding.cause)) this.#latched.delete(id);
@@ -147,11 +157,24 @@ export class Tracker {
     for (const [subject, { found }] of this.#current)
       for (const timed of found) fire(`${timed.finding.type}/${subject}`, timed);
 
-    for (const [key, { at }] of Object.entries(open)) {
+    // Only a problem that is still seen is repeated, and not one that a maintenance lock now explains.
+    const remind = (key: string, known: OpenAlert, { finding, dueAt }: Timed, every: Millis): void => {
+      const remindAt = Math.max((known.sentAt ?? known.at) + every, dueAt);
+      if (now < remindAt) nextAt = Math.min(nextAt, remindAt);
+      else if (alerts.size < room && !alerts.has(key)) {
+        open[key] = { ...known, sentAt: now };
+        alerts.set(key, { ...firingAlert(key, finding, known.at), reminder: true });
+      }
+    };
+
+    for (const [key, known] of Object.entries(open)) {
+      const { at } = known;
       const identity = identityOf(key);
       const current = this.#current.get(subjectOf(key));
-      if (current?.undecided.includes(identity.type)) continue;
-      if (current?.found.some(({ finding }) => finding.type === identity.type)) continue;
+      const lasting = current?.found.find(({ finding }) => finding.type === identity.type);
+      if (lasting && remindEvery !== null && identity.severity === 'critical')
+        remind(key, known, lasting, remindEvery);
+      if (lasting || current?.undecided.includes(identity.type)) continue;
       const since = this.#clearSince.get(key) ?? now;
       this.#clearSince.set(key, since);
       if (now < since + RESOLVE_AFTER) nextAt = Math.min(nextAt, since + RESOLVE_AFTER);

@@ -1,34 +1,22 @@
-/** Formats and sends one notification. No result contains the URL or the response, which may repeat it. */
+/** Webhooks, and the HTTP request that other formats share. No result contains the URL or the response, which may repeat it. */
 import { unescape as decoded } from 'node:querystring';
 import { belay } from '../../base/commandLine.ts';
 import type { Secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { proxiedFetch } from '../../net/proxy.ts';
-import type { Alert, Notification, WebhookFormat } from '../../protocol/notifications.ts';
+import type { Alert, Notification } from '../../protocol/notifications.ts';
 import { REQUEST_TIMEOUT } from './limits.ts';
+import { remedyText, summaryOf, titleOf } from './text.ts';
 
 export interface SendFailure {
   readonly message: string;
   readonly retryAfter?: Millis;
+  /** Some recipients have the notification, so it is not repeated. */
+  readonly partial?: true;
 }
-
-/** Resolves to null if the receiver has accepted the notification. */
-export type Send = (
-  url: Secret<string>,
-  format: WebhookFormat,
-  notification: Notification,
-) => Promise<SendFailure | null>;
 
 /** Slack splits longer messages, also inside a code block. */
 const SLACK_DETAIL_CHARS = 3_500;
-
-function titleOf({ state, type, kind, namespace, name }: Alert): string {
-  const subject = kind === 'MongoDB' ? `${namespace}/${name}` : kind === 'Host' ? `host ${name}` : name;
-  return `${state === 'resolved' ? 'Resolved ' : ''}${type}: ${subject}`;
-}
-
-export const summaryOf = (alerts: readonly Alert[]): string =>
-  alerts.slice(0, 3).map(titleOf).join(', ') + (alerts.length > 3 ? ` and ${alerts.length - 3} more` : '');
 
 /** In a code block that it cannot close, text has no formatting, links or mentions, in Slack or its imitators. */
 const asCode = (text: string): string =>
@@ -36,10 +24,7 @@ const asCode = (text: string): string =>
 
 function slackSection(alert: Alert): string {
   const icon = alert.state === 'resolved' ? '✅' : alert.severity === 'critical' ? '🚨' : '⚠️';
-  const remedies = alert.remedies.map(
-    ({ description, command, losesData }) =>
-      `- ${losesData ? 'CAN LOSE DATA: ' : ''}${description}${command === undefined ? '' : `:\n  ${command}`}`,
-  );
+  const remedies = alert.remedies.map((remedy) => `- ${remedyText(remedy, '\n  ')}`);
   return `${icon} *${titleOf(alert)}*\n${asCode([alert.message, ...remedies].join('\n'))}`;
 }
 
@@ -57,11 +42,28 @@ export function slackText(alerts: readonly Alert[]): string {
   return parts.join('\n');
 }
 
-export const sendWebhook: Send = async (secret, format, notification) => {
+export function sendWebhook(
+  url: Secret<string>,
+  format: 'generic' | 'slack',
+  notification: Notification,
+): Promise<SendFailure | null> {
+  const body =
+    format === 'slack'
+      ? { text: slackText(notification.alerts), unfurl_links: false, unfurl_media: false }
+      : { ...notification, summary: summaryOf(notification.alerts) };
+  return request(url, body, { 'idempotency-key': notification.id });
+}
+
+/** A POST with the body as JSON, or a GET without one. */
+export async function request(
+  secret: Secret<string>,
+  body?: object,
+  moreHeaders: Readonly<Record<string, string>> = {},
+): Promise<SendFailure | null> {
   const url = new URL(secret.reveal());
   const headers: Record<string, string> = {
-    'content-type': 'application/json',
-    'idempotency-key': notification.id,
+    ...(body && { 'content-type': 'application/json' }),
+    ...moreHeaders,
     'user-agent': 'belay',
   };
   if (url.username !== '' || url.password !== '') {
@@ -70,14 +72,10 @@ export const sendWebhook: Send = async (secret, format, notification) => {
     url.username = '';
     url.password = '';
   }
-  const body =
-    format === 'slack'
-      ? { text: slackText(notification.alerts), unfurl_links: false, unfurl_media: false }
-      : { ...notification, summary: summaryOf(notification.alerts) };
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT);
   try {
-    const request = { method: 'POST', headers, body: JSON.stringify(body), signal };
-    const response = await proxiedFetch(url, { ...request, redirect: 'manual' });
+    const content = body && { method: 'POST', body: JSON.stringify(body) };
+    const response = await proxiedFetch(url, { ...content, headers, signal, redirect: 'manual' });
     await response.body?.cancel().catch(() => undefined);
     if (response.ok) return null;
     const hint = response.status < 400 ? '; redirects are not followed, so use the final URL' : '';
@@ -91,4 +89,4 @@ export const sendWebhook: Send = async (secret, format, notification) => {
     const code = (error as { cause?: NodeJS.ErrnoException }).cause?.code;
     return { message: `cannot reach the receiver (${code ?? 'check its port and HTTPS_PROXY'})` };
   }
-};
+}

@@ -1,4 +1,4 @@
-import { Button, NativeSelect, TextInput } from '@mantine/core';
+import { Button } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { formatCount } from '../../base/units.ts';
 import type { Destination, TestResult } from '../../protocol/notifications.ts';
@@ -6,7 +6,6 @@ import { request, useAction, useGet } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { List } from '../api/types.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
-import { NamespacesInput, namespacesOf } from '../ui/NamespacesInput.tsx';
 import {
   Ago,
   Card,
@@ -19,15 +18,14 @@ import {
   SmallButton,
   Table,
 } from '../ui/parts.tsx';
-
-const PATH = '/notification-destinations';
-const pathOf = (name: string): string => `${PATH}/${encodeURIComponent(name)}`;
+import { DestinationForm, PATH, pathOf } from './DestinationForm.tsx';
 
 export function Notifications(): ReactNode {
   return (
     <>
       <PageHeader title="Notifications">
-        Belay posts failures, with their remedies, to these webhooks, and posts again when they resolve.
+        Belay reports failures, with their remedies, to these destinations, and again when they resolve. A
+        heartbeat tells a monitor that Belay itself works.
       </PageHeader>
       {useCan('admin') ? (
         <Destinations />
@@ -42,7 +40,7 @@ function Delivery({ problem, status: { failure, queued, delivered } }: Destinati
   if (problem !== undefined)
     return (
       <>
-        <Pill tone="bad">No URL</Pill>
+        <Pill tone="bad">Incomplete</Pill>
         <div className="muted small">
           {problem}; {formatCount(queued, 'alert')} queued
         </div>
@@ -59,6 +57,13 @@ function Delivery({ problem, status: { failure, queued, delivered } }: Destinati
       </>
     );
   if (queued > 0) return <Pill tone="info">Sending {formatCount(queued, 'alert')}</Pill>;
+  if (delivered[0]?.warning !== undefined)
+    return (
+      <>
+        <Pill tone="warn">Partly delivered</Pill>
+        <div className="muted small">{delivered[0].warning}</div>
+      </>
+    );
   return delivered.length > 0 ? <Pill tone="good">Delivered</Pill> : <Pill>No alerts yet</Pill>;
 }
 
@@ -87,7 +92,7 @@ function Destinations(): ReactNode {
             tone={test.data.delivered ? 'good' : 'bad'}
             title={`The test of ${test.variables} ${test.data.delivered ? 'was delivered' : 'failed'}`}
           >
-            {!test.data.delivered && test.data.message}
+            {test.data.message}
           </Notice>
         )}
         <Loaded query={destinations}>
@@ -97,11 +102,11 @@ function Destinations(): ReactNode {
               rowKey={({ name }) => name}
               empty={<Empty title="No destinations yet">Failures are shown only here in the console.</Empty>}
               columns={{
-                Name: ({ name, format, domain, declared }) => (
+                Name: ({ name, format, domain, to = [], declared }) => (
                   <>
                     <strong>{name}</strong>
                     <div className="muted small">
-                      {[format, domain, declared && 'declared in the configuration']
+                      {[format, domain, ...to, declared && 'declared in the configuration']
                         .filter(Boolean)
                         .join(', ')}
                     </div>
@@ -159,71 +164,9 @@ function Destinations(): ReactNode {
           action={() => request('DELETE', pathOf(removing))}
           onClose={() => setRemoving(undefined)}
         >
-          Its URL and its undelivered notifications are deleted.
+          Its secrets and its undelivered notifications are deleted. Open problems get no resolution.
         </FormDialog>
       )}
     </>
-  );
-}
-
-function DestinationForm({
-  old,
-  taken,
-  onClose,
-}: {
-  old?: Destination;
-  taken: readonly string[];
-  onClose: () => void;
-}): ReactNode {
-  const save = async ({
-    name = '',
-    url = '',
-    format,
-    namespaces,
-  }: Readonly<Record<string, string>>): Promise<void> => {
-    if (old === undefined && taken.includes(name))
-      throw new Error(`${name} exists already. Choose another name, or replace it.`);
-    await request('PUT', pathOf(name), {
-      url: url.trim(),
-      format: format || undefined,
-      namespaces: namespacesOf(namespaces),
-    });
-  };
-  return (
-    <FormDialog
-      title={old ? `Replace destination ${old.name}` : 'Add destination'}
-      submit="Save destination"
-      action={save}
-      onClose={onClose}
-    >
-      <div className="fields">
-        <TextInput
-          name="name"
-          label="Name"
-          required
-          readOnly={old !== undefined}
-          defaultValue={old?.name}
-          data-autofocus
-        />
-        <NativeSelect
-          name="format"
-          label="Format"
-          defaultValue={old?.format}
-          data={[
-            { value: '', label: 'Detect from the URL' },
-            { value: 'slack', label: 'Slack-compatible' },
-            { value: 'generic', label: 'Generic JSON' },
-          ]}
-        />
-      </div>
-      <TextInput
-        name="url"
-        label="Webhook URL"
-        description="It is stored encrypted and never shown again."
-        autoComplete="off"
-        required
-      />
-      <NamespacesInput initial={old?.namespaces} />
-    </FormDialog>
   );
 }

@@ -10,6 +10,7 @@ import { Backups } from '../../support/backups.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { noMongosh } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
+import { ROUTING_KEY } from '../../support/pagerduty.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { type Receiver, startReceiver, URL_SECRET } from '../../support/receiver.ts';
 import { LONG, PATIENCE, ROOT, Stack } from '../../support/stack.ts';
@@ -267,6 +268,38 @@ test('a destination is added and tested, and shows a failing delivery', { timeou
   await button('Remove').click();
   await submit('Remove destination');
   await sees('No destinations yet');
+});
+
+test('e-mail, PagerDuty and heartbeat destinations have their own fields', { timeout: LONG }, async () => {
+  const forms = {
+    email: {
+      'Mail server URL': `smtp://${new URL(receiver.url).host}`,
+      Sender: 'belay@example.com',
+      Recipients: 'a@example.com, b@example.com',
+      'Oplog window below': '1d',
+    },
+    pagerduty: {
+      'Integration key': ROUTING_KEY,
+      'Events API URL': receiver.url,
+      'Repeat critical problems every': '30m',
+    },
+    heartbeat: { 'Heartbeat URL': receiver.url, Interval: '5m' },
+  };
+  await page.goto('/notifications');
+  for (const [format, fields] of Object.entries(forms)) {
+    await button('Add destination').click();
+    await page.getByLabel(/^Name \*?$/).fill(format);
+    await page.getByLabel('Format').selectOption(format);
+    for (const [label, value] of Object.entries(fields)) await page.getByLabel(label).fill(value);
+    await check(`add-destination-${format}`);
+    await submit('Save destination');
+  }
+  expect(JSON.parse(await stack.run('notifications', 'list', '-o', 'json'))).toMatchObject([
+    { format: 'email', to: ['a@example.com', 'b@example.com'], thresholds: { oplogWindow: '1d' } },
+    { format: 'heartbeat', interval: '5m' },
+    { format: 'pagerduty', remindEvery: '30m' },
+  ]);
+  for (const name of Object.keys(forms)) await stack.run('notifications', 'remove', name);
 });
 
 test('schedules are added in the form, which recommends snapshots', { timeout: LONG }, async () => {

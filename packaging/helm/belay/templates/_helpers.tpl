@@ -77,11 +77,17 @@ securityContext:
 {{- mulf (trimSuffix $unit .) (get $units $unit | default 0) | int64 }}
 {{- end }}
 
-{{/* The destinations by name, with defaults. An entry that is null was removed. */}}
+{{/* The destinations by name. `keys` has the Secret's key for `url` and `routingKey`. An entry that is null was removed. */}}
 {{- define "belay.notifications" }}
 {{- $all := dict }}
 {{- range $name, $entry := .Values.notifications }}
-{{- if kindIs "map" $entry }}{{ $_ := set $all $name (merge (deepCopy $entry) (dict "key" "url")) }}{{ end }}
+{{- if kindIs "map" $entry }}
+{{- $pagerduty := eq (toString $entry.format) "pagerduty" }}
+{{- $key := dig "key" (ternary "routingKey" "url" $pagerduty) $entry }}
+{{- $keys := dict (ternary "routingKey" "url" $pagerduty) $key }}
+{{- with $entry.urlKey }}{{ $_ := set $keys "url" . }}{{ end }}
+{{- $_ := set $all $name (merge (dict "keys" $keys) (deepCopy $entry)) }}
+{{- end }}
 {{- end }}
 {{- toJson $all }}
 {{- end }}

@@ -51,15 +51,41 @@
 {{- else if not (kindIs "map" $entry) }}
 {{- fail (printf "notifications.%s must be a map such as {secret: %s-webhook}" $name $name) }}
 {{- end }}
-{{- with omit $entry "secret" "key" "format" "namespaces" }}
-{{- fail (printf "notifications.%s: unknown field %s; use secret, key, format and namespaces, and put the URL into the Secret" $name (keys . | sortAlpha | first)) }}
+{{- $format := dig "format" "generic" $entry | toString }}
+{{- $alerting := list "namespaces" "remindEvery" "thresholds" }}
+{{- $fields := get (dict "generic" $alerting "slack" $alerting "email" (concat (list "from" "to") $alerting) "pagerduty" (prepend $alerting "urlKey") "heartbeat" (list "interval")) $format }}
+{{- if not $fields }}
+{{- fail (printf "notifications.%s.format must be generic, slack, email, pagerduty or heartbeat" $name) }}
+{{- end }}
+{{- $fields = concat (list "secret" "key" "format") $fields }}
+{{- range keys $entry | sortAlpha }}
+{{- if not (has . $fields) }}
+{{- fail (printf "notifications.%s: unknown field %s for the format %s; use %s, and put the URL or routing key into the Secret" $name . $format (join ", " $fields)) }}
+{{- end }}
 {{- end }}
 {{- if not (regexMatch "^\"[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?\"$" (toJson $entry.secret)) }}
-{{- fail (printf "notifications.%s.secret must be the name of the Secret that holds the URL" $name) }}
-{{- else if not (regexMatch "^\"[-._a-zA-Z0-9]+\"$" (toJson (dig "key" "url" $entry))) }}
-{{- fail (printf "notifications.%s.key must be a key of the Secret" $name) }}
-{{- else if not (has (dig "format" "generic" $entry) (list "generic" "slack")) }}
-{{- fail (printf "notifications.%s.format must be generic or slack" $name) }}
+{{- fail (printf "notifications.%s.secret must be the name of the Secret that holds the URL or routing key" $name) }}
+{{- end }}
+{{- /* The control plane does not start with an invalid setting. Each rule is a pattern for the value as JSON, and its meaning. */}}
+{{- $duration := "([1-9][0-9]{1,3}s|[1-9][0-9]{0,3}[mhd])" }}
+{{- $time := list (printf "\"%s\"" $duration) "a duration of at least 10s, such as 5m or 2h" }}
+{{- $timeOrNever := list (printf "\"(never|%s)\"" $duration) "a duration of at least 10s, such as 5m or 2h, or never" }}
+{{- $key := list "\"[-._a-zA-Z0-9]+\"" "a key of the Secret" }}
+{{- $address := "\"[-._+'a-zA-Z0-9]+@[a-zA-Z0-9]([-.a-zA-Z0-9]*[a-zA-Z0-9])?\"" }}
+{{- $rules := dict "key" $key "urlKey" $key "interval" $time "remindEvery" $timeOrNever "thresholds" (list "[{].*[}]" "a map such as {replicationLag: 2m}") "from" (list $address "an e-mail address") "to" (list (printf "\\[%s(,%s){0,49}\\]" $address $address) "a list of 1 to 50 e-mail addresses") }}
+{{- $thresholds := dict "replicationLag" $timeOrNever "oplogWindow" $timeOrNever "degradedFor" $time "backupOverdue" $time "diskFree" (list "\"[1-9][0-9]%\"" "a percentage from 10% to 99%") }}
+{{- range $field, $rule := $rules }}
+{{- if and (or (hasKey $entry $field) (and (eq $format "email") (has $field (list "from" "to")))) (not (regexMatch (printf "^%s$" (first $rule)) (toJson (get $entry $field)))) }}
+{{- fail (printf "notifications.%s.%s must be %s" $name $field (last $rule)) }}
+{{- end }}
+{{- end }}
+{{- range $field, $value := dig "thresholds" dict $entry }}
+{{- $rule := get $thresholds $field }}
+{{- if not $rule }}
+{{- fail (printf "notifications.%s.thresholds: unknown field %s; use %s" $name $field (keys $thresholds | sortAlpha | join ", ")) }}
+{{- else if not (regexMatch (printf "^%s$" (first $rule)) (toJson $value)) }}
+{{- fail (printf "notifications.%s.thresholds.%s must be %s" $name $field (last $rule)) }}
+{{- end }}
 {{- end }}
 {{- $namespaces := dig "namespaces" (list $own) $entry }}
 {{- $advice := printf "notifications.%s.namespaces must list 1 to 100 namespace names; omit it for all" $name }}

@@ -6,8 +6,12 @@
 {{- $annotations := deepCopy ($server.podAnnotations | default dict) }}
 {{- $destinations := dict }}
 {{- range $destination, $entry := $notifications }}
-{{- $source := printf "the key %s of Secret %s/%s" $entry.key $.Release.Namespace $entry.secret }}
-{{- $_ := set $destinations $destination (merge (dict "urlFile" (print $destination ".url") "urlSource" $source) (pick $entry "format" "namespaces")) }}
+{{- $declared := omit $entry "secret" "key" "urlKey" "keys" }}
+{{- range $field, $key := $entry.keys }}
+{{- $_ := set $declared (print $field "File") (print $destination "." $field) }}
+{{- $_ := set $declared (print $field "Source") (printf "the key %s of Secret %s/%s" $key $.Release.Namespace $entry.secret) }}
+{{- end }}
+{{- $_ := set $destinations $destination $declared }}
 {{- $_ := set $annotations "belay.dev/notifications" (toJson $destinations) }}
 {{- end }}
 {{- /* A StatefulSet's claim template is immutable, so it keeps its size, and the operator expands the claim. */}}
@@ -144,10 +148,12 @@ spec:
                       fieldRef: {apiVersion: v1, fieldPath: "metadata.annotations['belay.dev/notifications']"}
               {{- end }}
               {{- range $destination, $entry := $notifications }}
+              {{- range $field, $key := $entry.keys }}
               - secret:
                   name: {{ quote $entry.secret }}
                   optional: true
-                  items: [{key: {{ quote $entry.key }}, path: notifications/{{ $destination }}.url}]
+                  items: [{key: {{ quote $key }}, path: notifications/{{ $destination }}.{{ $field }}}]
+              {{- end }}
               {{- end }}
         {{- include "belay.items" $server.volumes | nindent 8 }}
   {{- if $server.postgresqlSecret }}

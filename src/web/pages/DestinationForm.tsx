@@ -1,0 +1,175 @@
+import { NativeSelect, TextInput } from '@mantine/core';
+import { type ReactNode, useState } from 'react';
+import {
+  DEFAULT_INTERVAL,
+  DEFAULT_THRESHOLDS,
+  type Destination,
+  type DestinationFormat,
+  defaultReminder,
+  type Thresholds,
+} from '../../protocol/notifications.ts';
+import { request } from '../api/client.ts';
+import { FormDialog } from '../ui/FormDialog.tsx';
+import { NamespacesInput, namespacesOf } from '../ui/NamespacesInput.tsx';
+
+export const PATH = '/notification-destinations';
+export const pathOf = (name: string): string => `${PATH}/${encodeURIComponent(name)}`;
+
+const SECRET = 'It is stored encrypted and never shown again.';
+
+const THRESHOLDS: readonly (readonly [keyof Thresholds, string])[] = [
+  ['replicationLag', 'Replication lag above'],
+  ['oplogWindow', 'Oplog window below'],
+  ['diskFree', 'Free disk space below'],
+  ['degradedFor', 'Member unhealthy for'],
+  ['backupOverdue', 'Backup late by'],
+];
+
+interface Props {
+  readonly old?: Destination | undefined;
+  readonly taken: readonly string[];
+  readonly onClose: () => void;
+}
+
+export function DestinationForm({ old, taken, onClose }: Props): ReactNode {
+  const [format, setFormat] = useState<DestinationFormat | ''>(old?.format ?? '');
+  const save = async (values: Readonly<Record<string, string>>): Promise<void> => {
+    const { name = '' } = values;
+    if (old === undefined && taken.includes(name))
+      throw new Error(`${name} exists already. Choose another name, or replace it.`);
+    const given = (field: string): string | undefined => values[field]?.trim() || undefined;
+    const thresholds = THRESHOLDS.flatMap(([field]) => (given(field) ? [[field, given(field)]] : []));
+    await request('PUT', pathOf(name), {
+      ...Object.fromEntries(
+        ['format', 'url', 'routingKey', 'from', 'interval', 'remindEvery'].map((field) => [
+          field,
+          given(field),
+        ]),
+      ),
+      to: given('to')?.split(/\s*,\s*/),
+      namespaces: namespacesOf(values['namespaces']),
+      thresholds: thresholds.length === 0 ? undefined : Object.fromEntries(thresholds),
+    });
+  };
+  return (
+    <FormDialog
+      title={old ? `Replace destination ${old.name}` : 'Add destination'}
+      submit="Save destination"
+      action={save}
+      onClose={onClose}
+    >
+      <div className="fields">
+        <TextInput
+          name="name"
+          label="Name"
+          required
+          readOnly={old !== undefined}
+          defaultValue={old?.name}
+          data-autofocus
+        />
+        <NativeSelect
+          name="format"
+          label="Format"
+          value={format}
+          onChange={(event) => setFormat(event.target.value as DestinationFormat | '')}
+          data={[
+            { value: '', label: 'Webhook, detected from the URL' },
+            { value: 'slack', label: 'Slack-compatible' },
+            { value: 'generic', label: 'Generic JSON' },
+            { value: 'email', label: 'E-mail' },
+            { value: 'pagerduty', label: 'PagerDuty' },
+            { value: 'heartbeat', label: 'Heartbeat' },
+          ]}
+        />
+      </div>
+      <ReceiverFields format={format || 'generic'} old={old} />
+      {format !== 'heartbeat' && <AlertFields format={format || 'generic'} old={old} />}
+    </FormDialog>
+  );
+}
+
+interface FieldsProps {
+  readonly format: DestinationFormat;
+  readonly old: Destination | undefined;
+}
+
+function ReceiverFields({ format, old }: FieldsProps): ReactNode {
+  const url = (label: string, description = SECRET): ReactNode => (
+    <TextInput
+      key={label}
+      name="url"
+      label={label}
+      description={description}
+      autoComplete="off"
+      required={format !== 'pagerduty'}
+    />
+  );
+  switch (format) {
+    case 'email':
+      return (
+        <>
+          {url('Mail server URL', `smtp://USER:PASSWORD@HOST:587 or smtps://USER:PASSWORD@HOST. ${SECRET}`)}
+          <div className="fields">
+            <TextInput name="from" label="Sender" required defaultValue={old?.from} />
+            <TextInput
+              name="to"
+              label="Recipients"
+              placeholder="Separated by commas"
+              required
+              defaultValue={old?.to?.join(', ')}
+            />
+          </div>
+        </>
+      );
+    case 'pagerduty':
+      return (
+        <>
+          <TextInput
+            name="routingKey"
+            label="Integration key"
+            description={`Of an Events API v2 integration. ${SECRET}`}
+            autoComplete="off"
+            required
+          />
+          {url('Events API URL', 'Only for another service region than the US.')}
+        </>
+      );
+    case 'heartbeat':
+      return (
+        <>
+          {url('Heartbeat URL')}
+          <TextInput
+            name="interval"
+            label="Interval"
+            placeholder={DEFAULT_INTERVAL}
+            defaultValue={old?.interval}
+          />
+        </>
+      );
+    default:
+      return url('Webhook URL');
+  }
+}
+
+const AlertFields = ({ format, old }: FieldsProps): ReactNode => (
+  <>
+    <NamespacesInput initial={old?.namespaces} />
+    <div className="fields">
+      <TextInput
+        name="remindEvery"
+        label="Repeat critical problems every"
+        placeholder={defaultReminder(format)}
+        defaultValue={old?.remindEvery}
+      />
+      {THRESHOLDS.map(([name, label]) => (
+        <TextInput
+          key={name}
+          name={name}
+          label={label}
+          placeholder={DEFAULT_THRESHOLDS[name]}
+          defaultValue={old?.thresholds?.[name]}
+        />
+      ))}
+    </div>
+  </>
+);

@@ -1,0 +1,113 @@
+/** E-mail, PagerDuty events and heartbeats about a real replica set, all on loopback. The tests build on each other. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import Sqlite from 'better-sqlite3';
+import { Binary } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MIB, MINUTE, SECOND } from '../../../src/base/units.ts';
+import { makeCertificate } from '../../support/certificates.ts';
+import { Database } from '../../support/database.ts';
+import { type Mailpit, SMTP_LOGIN, startMailpit } from '../../support/mailpit.ts';
+import { PAGERDUTY_EVENT, ROUTING_KEY } from '../../support/pagerduty.ts';
+import { type Receiver, startReceiver } from '../../support/receiver.ts';
+import { LONG, Stack } from '../../support/stack.ts';
+
+const scratch = mkdtempSync(path.join(os.tmpdir(), 'belay-alerting-'));
+let stack: Stack;
+let orders: Database;
+let mailpit: Mailpit;
+let pagerDuty: Receiver;
+let monitor: Receiver;
+
+function file(name: string, text: string): string {
+  writeFileSync(path.join(scratch, name), text);
+  return path.join(scratch, name);
+}
+
+const mailWith = (text: string): Promise<void> =>
+  stack.until(
+    async () => (await mailpit.mails()).some(({ Text }) => Text.includes(text)),
+    `an e-mail with "${text}"`,
+  );
+
+const events = (type: string) =>
+  pagerDuty.requests
+    .map(({ body }) => PAGERDUTY_EVENT.parse(body))
+    .filter(({ dedup_key }) => dedup_key.includes(type));
+
+beforeAll(async () => {
+  const ca = await makeCertificate('mail CA');
+  [stack, mailpit, pagerDuty, monitor] = await Promise.all([
+    Stack.start({ env: { NODE_EXTRA_CA_CERTS: file('ca.pem', ca.cert) } }),
+    startMailpit({ mode: 'starttls', ca }),
+    startReceiver(),
+    startReceiver(),
+  ]);
+  stack.patience = 5 * MINUTE;
+  pagerDuty.answer = { status: 202 };
+  const set = (name: string, url: string, ...flags: string[]) =>
+    stack.run('notifications', 'set', name, '--url-file', file(name, url), ...flags);
+  const lag = ['--threshold', 'replicationLag=15s'];
+  const addresses = ['--from', 'belay@example.com', '--to', 'dba@example.com'];
+  await set('dbas', `smtp://${SMTP_LOGIN}@${mailpit.address}`, ...addresses, ...lag);
+  await set('pager', pagerDuty.url, '--routing-key-file', file('key', ROUTING_KEY), ...lag);
+  await set('alive', monitor.url, '--format', 'heartbeat', '--interval', '10s');
+  const additionalMongodConfig = { replication: { oplogSizeMB: 990 } };
+  orders = await Database.create(stack, 'orders', { type: 'ReplicaSet', members: 3, additionalMongodConfig });
+}, LONG);
+
+afterAll(async () => {
+  mailpit?.close();
+  await Promise.all([stack?.stop(), pagerDuty?.close(), monitor?.close()]);
+  rmSync(scratch, { recursive: true, force: true });
+});
+
+test('a full oplog and a lagging member are reported, and resolve', { timeout: 3 * LONG }, async () => {
+  const data = new Binary(Buffer.alloc(MIB));
+  await orders.withClient(async (client) => {
+    for (let i = 0; i < 850; i++)
+      await client
+        .db('shop')
+        .collection('blobs')
+        .insertOne({ data }, { writeConcern: { w: 3 } });
+  });
+  const member = await orders.member({ state: 'SECONDARY' });
+  await orders.commandOn(member, { fsync: 1, lock: true });
+  await mailWith(`${member.name} lags by`);
+  await mailWith('the oplog of orders covers only');
+  await orders.commandOn(member, { fsyncUnlock: 1 });
+  await orders.change({ additionalMongodConfig: { replication: { oplogSizeMB: 4000 } } });
+  await mailWith('Resolved ReplicationLag: default/orders');
+  await mailWith('Resolved OplogWindowShort: default/orders');
+  for (const type of ['ReplicationLag', 'OplogWindowShort']) {
+    await expect.poll(() => events(type).at(-1)?.event_action).toBe('resolve');
+    expect(events(type)[0]).toMatchObject({ routing_key: ROUTING_KEY, payload: { class: type } });
+    expect(new Set(events(type).map(({ dedup_key }) => dedup_key)).size).toBe(1);
+  }
+});
+
+test('heartbeats stop while the store accepts no writes', { timeout: LONG }, async () => {
+  expect(monitor.requests.length).toBeGreaterThan(0);
+  const store = new Sqlite(path.join(stack.dir, 'server', 'belay.db'), { fileMustExist: true });
+  store.exec('BEGIN IMMEDIATE');
+  // One may have been on its way.
+  const limit = monitor.requests.length + 1;
+  await sleep(35 * SECOND);
+  const count = monitor.requests.length;
+  store.close();
+  expect(count).toBeLessThanOrEqual(limit);
+  await stack.until(async () => monitor.requests.length > count + 1, 'heartbeats');
+});
+
+test('no secret is in an output, a log or a stored file', async () => {
+  expect(await stack.run('notifications', 'list')).toMatch(/alive +heartbeat .* ago: heartbeat/);
+  const files = [stack.dir, path.join(stack.dir, 'server')].flatMap((dir) =>
+    readdirSync(dir, { withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ name }) => path.join(dir, name)),
+  );
+  expect(files.length).toBeGreaterThan(3);
+  expect(files.filter((name) => readFileSync(name).includes('canary'))).toEqual([]);
+});
