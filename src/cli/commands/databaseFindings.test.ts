@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { databaseFindings } from './databaseFindings.ts';
+import { databaseFindings, updateFindings } from './databaseFindings.ts';
 
 test('doctor warns about degraded and failed databases', () => {
   const databases = ['Ready', 'Degraded', 'Reconciling', 'Failed', undefined].map((phase) => ({
@@ -27,5 +27,16 @@ test('doctor warns about a blocked database, with its first remedy', () => {
       message: 'shop/orders is Blocked: no host fits',
       fix: expect.stringMatching(/^add a host: belay host token/),
     },
+  ]);
+});
+
+test('doctor names each newer patch release once', () => {
+  const databases = [undefined, '7.0.34', ...Array(7).fill('8.0.23')].map((newerVersion, i) => ({
+    metadata: { namespace: 'shop', name: `db${i}` },
+    status: { newerVersion },
+  }));
+  expect(updateFindings(databases as never).map(({ message }) => message)).toEqual([
+    'the patch release 7.0.34 can be installed for shop/db1',
+    'the patch release 8.0.23 can be installed for shop/db2, shop/db3, shop/db4, shop/db5 and 3 more',
   ]);
 });

@@ -1,7 +1,9 @@
 import { belay } from '../../base/commandLine.ts';
+import { formatList } from '../../base/units.ts';
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../model/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { inLine } from '../display/output.ts';
+import { statusOf } from '../display/rows.ts';
 import type { Finding } from './taskFindings.ts';
 
 /** Only warnings, so that a database does not affect the exit code of `belay doctor`. */
@@ -21,3 +23,20 @@ export const databaseFindings = (databases: readonly ApiObject[]): readonly Find
       },
     ];
   });
+
+/** One warning for each release, because a whole fleet may be behind it. */
+export function updateFindings(databases: readonly ApiObject[]): readonly Finding[] {
+  const byRelease = Map.groupBy(databases, (database) => statusOf(database).newerVersion);
+  return [...byRelease].flatMap(([version, behind]): readonly Finding[] => {
+    if (version === undefined) return [];
+    const names = behind.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`);
+    return [
+      {
+        level: 'warning',
+        about: 'version',
+        message: `the patch release ${version} can be installed for ${formatList(names)}`,
+        fix: `read its release notes, set spec.version to ${version}, and preview the restarts with belay plan`,
+      },
+    ];
+  });
+}

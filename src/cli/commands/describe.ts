@@ -183,6 +183,9 @@ function phaseLines(
 const detailLines = (status: StatusRow, summary: Summary | null): readonly string[] => [
   ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
   ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
+  ...(status.newerVersion
+    ? [pair('Update', `MongoDB ${status.newerVersion} can be installed; set spec.version to upgrade`)]
+    : []),
   ...runningLines(status),
   ...overrideLines(status),
   ...(summary?.warnings ?? status.warnings ?? []).map((warning) => pair('Warning', warning)),

@@ -11,7 +11,7 @@ import { type ApiList, listAll } from '../connection/client.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
-import { databaseFindings } from './databaseFindings.ts';
+import { databaseFindings, updateFindings } from './databaseFindings.ts';
 import { hostFindings } from './hostFindings.ts';
 import { switchedOff, tasksOf } from './maintenance.ts';
 import { type Finding, taskFindings } from './taskFindings.ts';
@@ -159,11 +159,13 @@ async function server(context: Context): Promise<readonly Finding[]> {
         message: off,
         fix: 'belay maintenance switch on',
       });
+    // A token that cannot list all databases still gets the other findings.
+    const databases = await listAll(context.client, 'mongodb', null).catch(() => []);
     return [
       ...findings,
       ...hostFindings(hosts),
-      // A token that cannot list all databases still gets the other findings.
-      ...databaseFindings(await listAll(context.client, 'mongodb', null).catch(() => [])),
+      ...databaseFindings(databases),
+      ...updateFindings(databases),
       ...taskFindings(await tasksOf(context), context.now()),
       ...(await disconnectedHostFindings(
         context,

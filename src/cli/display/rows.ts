@@ -71,6 +71,7 @@ export interface StatusRow {
   readonly conditions?: readonly Condition[];
   readonly warnings?: readonly string[];
   readonly version?: string;
+  readonly newerVersion?: string;
   readonly featureCompatibilityVersion?: string;
   /** Of an operation. */
   readonly state?: string;

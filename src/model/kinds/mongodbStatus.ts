@@ -249,6 +249,12 @@ export const mongodbStatusSchema = z.strictObject({
     .optional()
     .describe('Summary of the current activity, or why it is blocked. Absent when idle.'),
   version: z.string().optional().describe('Version that all members run. Absent while versions differ.'),
+  newerVersion: z
+    .string()
+    .optional()
+    .describe(
+      'Newest patch release after spec.version that the host of every member has, or finds in its installation sources.',
+    ),
   featureCompatibilityVersion: z.string().optional().describe('Current feature compatibility version.'),
   readyMembers: z.int().optional().describe('Number of healthy, active members.'),
   totalMembers: z.int().optional().describe('Desired number of members.'),

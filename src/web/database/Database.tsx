@@ -80,6 +80,9 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
       >
         <Group gap="4px 8px">
           {metadata.namespace} · {TYPE_NAMES[type]} · MongoDB {version}
+          {database.status?.newerVersion && (
+            <Pill tone="info">{database.status.newerVersion} can be installed</Pill>
+          )}
           {watched && <Pill tone="info">Watched only</Pill>}
           {managerOf(database) && <Pill tone="info">Managed through Kubernetes</Pill>}
           {Object.entries(metadata.labels ?? {}).map(([name, value]) => (

@@ -100,3 +100,20 @@ test('a member restarts after its cache was deleted', async () => {
   await database.crash(await database.member({}));
   expect((await database.command({ buildInfo: 1 }))['version']).toBe(MONGODB_7);
 });
+
+test('a newer patch release is named while the mirror lists it', async () => {
+  const archive = archives.get(MONGODB_7) as Buffer;
+  const offer = (...versions: string[]): unknown =>
+    site.files.set('/SHA256SUMS', versions.map((version) => checksumLine(fileOf(version), archive)).join(''));
+  const named = (version: string | undefined): Promise<void> =>
+    stack.until(async () => (await database.status()).newerVersion === version, `newerVersion is ${version}`);
+  site.files.set(fileOf(MONGODB_7), archive);
+  await database.change({ version: MONGODB_7 });
+  expect((await database.status()).newerVersion).toBeUndefined();
+  offer(MONGODB_7, '7.0.99', '7.0.100-1', '8.0.99');
+  await named('7.0.99');
+  expect((await stack.belay(['doctor'])).out).toContain('7.0.99 can be installed for default/orders');
+  expect(await stack.run('describe', 'mongodb', 'orders')).toContain('MongoDB 7.0.99 can be installed');
+  offer(MONGODB_7);
+  await named(undefined);
+});

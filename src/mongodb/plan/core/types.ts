@@ -580,6 +580,9 @@ export interface ObservedHost {
   readonly publicAddresses?: readonly string[];
   /** Why the host cannot open routes or enforce allowlists. */
   readonly routeProblem?: { readonly message: string; readonly fix: string };
+  /** As in `HostFacts`. Absent where the platform installs the binaries. */
+  readonly executables?: Readonly<Record<string, readonly string[]>>;
+  readonly installable?: readonly string[] | null;
   /** Absent where each member has its own runtime. */
   readonly memoryBytes?: Bytes;
   /** Identifies the underlying machine. */

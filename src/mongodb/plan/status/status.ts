@@ -20,6 +20,7 @@ import { backupCondition, backupSummary } from '../protection/backup/status.ts';
 import { blockedCondition, blocksStatus, remediesStatus } from './blocked.ts';
 import { clusterHealth } from './clusterHealth.ts';
 import { endpoint, memberStatus, replicaSetStatus } from './memberStatus.ts';
+import { newerVersionStatus } from './newerVersion.ts';
 import { operationSummaries } from './operationSummary.ts';
 import { activityOf, type Readiness, readinessOf } from './phase.ts';
 import { diskSpaceCondition } from './space.ts';
@@ -79,6 +80,7 @@ export function status(input: StatusInput): MongoDBStatus {
     warnings: [...new Set(warnings.map(warningText))],
     ...(nowDoing === null ? {} : { now: nowDoing }),
     ...(version ? { version } : {}),
+    ...newerVersionStatus(input),
     ...(fcv === null ? {} : { featureCompatibilityVersion: fcv }),
     readyMembers: counted(all, state, desired).filter((v) => isHealthy(v, all)).length,
     totalMembers: wantedMembers(desired),

@@ -9,8 +9,6 @@ export interface Machine extends ObservedHost {
   /** `Host.spec.firstPort`. */
   readonly firstPort: number | null;
   readonly executables: Readonly<Record<string, readonly string[]>>;
-  /** As `HostFacts.installable`. */
-  readonly installable?: readonly string[] | null;
   readonly memberCount: number;
   /** Ports used by other databases. */
   readonly portsTaken: readonly { readonly port: number; readonly by: string }[];
