@@ -4,11 +4,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { Document, MongoClient } from 'mongodb';
+import type { WriterReport } from '../src/selftest/writer.ts';
 import { Adoption } from '../test/support/external/adoption.ts';
 import { type ExternalMember, ExternalSet } from '../test/support/external/replicaSet.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
-import type { WriterReport } from '../test/support/writer.ts';
 import { type BenchResult, compared, cpuMillis, load, none, say, sleep } from './lib.ts';
 
 export const name = 'adopt';

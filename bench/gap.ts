@@ -3,10 +3,10 @@
  * other, against a bare stepDown of the same set in the same run.
  */
 import { objectPath } from '../src/cli/connection/client.ts';
+import { MajorityWriter, type WriterReport } from '../src/selftest/writer.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
-import { MajorityWriter, type WriterReport } from '../test/support/writer.ts';
 import { type BenchResult, compared, load, median, none, say } from './lib.ts';
 
 export const name = 'gap';

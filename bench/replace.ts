@@ -5,10 +5,10 @@
 import { randomBytes } from 'node:crypto';
 import { type Document, MongoClient } from 'mongodb';
 import type { MongoDBStatus } from '../src/model/kinds/mongodbStatus.ts';
+import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Database } from '../test/support/database.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
-import { MajorityWriter } from '../test/support/writer.ts';
 import { type BenchResult, compared, load, measured, none, say, sleep } from './lib.ts';
 
 export const name = 'replace';

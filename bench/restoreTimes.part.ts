@@ -1,12 +1,12 @@
 /** Point-in-time restores of one set of documents, without and with secondary indexes, against bare pbm's logical restores. */
 import { MIB, MINUTE, type Millis, SECOND } from '../src/base/units.ts';
 import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.ts';
+import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database, type Fields } from '../test/support/database.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
-import { MajorityWriter } from '../test/support/writer.ts';
 import { type BenchResult, compared, load, sleep } from './lib.ts';
 import { DOCUMENTS, MEGABYTES, nextSecond, note, type Order, Orders, withPbm } from './snapshot.part.ts';
 

@@ -5,12 +5,12 @@
  */
 import { MIB, MINUTE, SECOND } from '../src/base/units.ts';
 import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.ts';
+import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
-import { MajorityWriter } from '../test/support/writer.ts';
 import { type BenchResult, compared, load, measured, rssBytes, sleep } from './lib.ts';
 import {
   DOCUMENTS,

@@ -119,9 +119,25 @@ export const MODULES: readonly Module[] = [
     imports: ['base', 'model', 'engine', 'security', 'net'],
   },
   {
+    name: 'selftest',
+    purpose: 'the workload, writer and comparison of `belay selftest` and the tests',
+    imports: [],
+  },
+  {
     name: 'cli',
     purpose: 'the belay command',
-    imports: [...CORE, 'store', 'security', 'channel', 'system', 'install', 'server', 'agent', 'operator'],
+    imports: [
+      ...CORE,
+      'store',
+      'security',
+      'channel',
+      'system',
+      'install',
+      'server',
+      'agent',
+      'operator',
+      'selftest',
+    ],
   },
 ];
 

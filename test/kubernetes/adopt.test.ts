@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { parse } from 'yaml';
 import { type Loose, listAt, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
@@ -13,7 +14,6 @@ import { filesOf } from '../support/markdown.ts';
 import { MONGODB_7 } from '../support/mongodb.ts';
 import { read } from '../support/pages.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 let belay: Installation;
 

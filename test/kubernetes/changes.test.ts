@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import tls from 'node:tls';
 import { MongoClient } from 'mongodb';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, type TestCertificate, tlsFiles } from '../support/certificates.ts';
 import { Installation, mongodb, primaryPod, type Resource } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 const PODS = ['db-0', 'db-1', 'db-2'];
 let belay: Installation;

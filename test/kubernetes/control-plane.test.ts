@@ -2,10 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { Installation, mongodb, primaryPod, SHORT_GRACE, SMALL } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 const id = randomBytes(2).toString('hex');
 const belay = new Installation(`plane-${id}`);

@@ -2,10 +2,10 @@
 import path from 'node:path';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { Installation, mongodb, primaryPod } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 let belay: Installation;
 let client: MongoClient;

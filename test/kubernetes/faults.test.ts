@@ -1,10 +1,10 @@
 /** Mistakes and outages around one database. Webhooks are off, so that the reconciler sees invalid specs. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { auditedWrites, ownCluster, restartApiServer } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 let belay: Installation;
 let connection: string;

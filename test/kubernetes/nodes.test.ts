@@ -3,11 +3,11 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { type AddedNode, killNode, ownCluster, startNode } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { follow } from '../support/kubernetes/recovery.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 const ADDED = ['n2', 'n3'] as const;
 const NODES = ['n1', ...ADDED];

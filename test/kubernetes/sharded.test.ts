@@ -1,9 +1,9 @@
 /** A sharded cluster under a majority writer. Each test continues from the previous one. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { Installation, mongodb, type Resource } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 let belay: Installation;
 let client: MongoClient;

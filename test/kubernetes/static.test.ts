@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { listAt } from '../../src/model/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from '../../src/operator/plan/architecture.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadImage } from '../support/kubernetes/image.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { setting, until } from '../support/kubernetes/kubectl.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 const withImage = (image: string): object => ({
   podSpec: { podTemplate: { spec: { containers: [{ name: 'mongodb-enterprise-database', image }] } } },

@@ -1,13 +1,13 @@
 /** `helm upgrade` from the chart and image of the last release, with the manual's commands. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadRelease } from '../support/kubernetes/image.ts';
 import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { UPGRADE_FROM } from '../support/release.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 test.runIf(ownCluster())(
   `an upgrade from ${UPGRADE_FROM} keeps the data, secrets and addresses, and restarts no member`,

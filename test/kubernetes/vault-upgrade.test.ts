@@ -1,12 +1,12 @@
 /** An installation of the second build of 0.2.0 is upgraded, moves to Vault and moves back. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { loadRelease } from '../support/kubernetes/image.ts';
 import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { startVault } from '../support/kubernetes/vault.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 test.runIf(ownCluster())(
   'B2.13 an upgrade, a move to Vault and the way back restart no member',

@@ -7,6 +7,7 @@ import { connect } from 'node:tls';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { listAt, textAt } from '../../src/model/paths.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, type TestCertificate, tlsFiles } from '../support/certificates.ts';
 import { auditedWrites, ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
@@ -14,7 +15,6 @@ import { until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { NODE_ADDRESS, startVault, type TestVault } from '../support/kubernetes/vault.ts';
 import { startS3 } from '../support/s3.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 let belay: Installation;
 let vault: TestVault;

@@ -4,11 +4,11 @@ import { type Loose, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { INIT_CONTAINER } from '../../src/operator/plan/opsManagerPod.ts';
 import { CONTAINER, statefulSetOf } from '../../src/operator/plan/statefulSet.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { kubectl, setting, until } from '../support/kubernetes/kubectl.ts';
 import { database } from '../support/operator.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 let belay: Installation;
 let writer: MajorityWriter;

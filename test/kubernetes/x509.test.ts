@@ -1,11 +1,11 @@
 /** X.509 between members in pods, with supplied certificates. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { type CertificateOptions, makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 const MEMBERS = 'O=Example, OU=orders';
 const PODS = ['rs-0', 'rs-1', 'rs-2'];

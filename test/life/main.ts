@@ -2,11 +2,11 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
 import type { ApiObject } from '../../src/cli/connection/client.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { replicaSet, user } from '../support/documents.ts';
 import { crashControlPlane } from '../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../support/mongodb.ts';
 import { Stack } from '../support/stack.ts';
-import { MajorityWriter } from '../support/writer.ts';
 
 export interface LifeOptions {
   readonly rounds: number;

@@ -5,9 +5,9 @@ import { type Document, MongoClient } from 'mongodb';
 import { objectPath } from '../../src/cli/connection/client.ts';
 import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/display/rows.ts';
 import { nextStepText } from '../../src/model/summary.ts';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { user } from './documents.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
-import { MajorityWriter } from './writer.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -3,13 +3,13 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { adopt } from '../../support/external/adopt.ts';
 import { Adoption, onEachHost, startSite } from '../../support/external/adoption.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { createNetwork, isolated } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
-import type { MajorityWriter } from '../../support/writer.ts';
 
 /** Has the name of one of Belay's system users. */
 const BACKUP = { user: 'backup', pwd: 'backup-secret-4', roles: ['backup'] };

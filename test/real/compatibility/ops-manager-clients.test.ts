@@ -3,11 +3,11 @@ import { globSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { MONGODB_DIR } from '../../support/mongodb.ts';
 import { type Document, OpsManagerClient, replicaSetConfig } from '../../support/opsManager.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { commandOf, freePorts, kill, Stack } from '../../support/stack.ts';
-import { MajorityWriter } from '../../support/writer.ts';
 
 let stack: Stack;
 let om: OpsManagerClient;

@@ -5,6 +5,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { makeCertificate } from '../../support/certificates.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
 import {
@@ -18,7 +19,6 @@ import {
 import { read } from '../../support/pages.ts';
 import { freePorts, has, Stack } from '../../support/stack.ts';
 import { postgresMissing, startPostgres } from '../../support/store/postgres.ts';
-import { MajorityWriter } from '../../support/writer.ts';
 
 const PYTHON = '/usr/bin/python3';
 const missing =

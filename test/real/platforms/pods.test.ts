@@ -6,13 +6,13 @@ import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
 import { KEPT_ANNOTATION, systemPasswordSecret } from '../../../src/mongodb/effects/core/names.ts';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { makeCertificate, tlsFiles } from '../../support/certificates.ts';
 import { admitted, clusterKey, conditionOf, create, statusOf } from '../../support/effects/rig.ts';
 import { freePort } from '../../support/engine/freePort.ts';
 import { keysBelow } from '../../support/keyfiles.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { PodSite, type TestPod } from '../../support/pods.ts';
-import { MajorityWriter } from '../../support/writer.ts';
 
 const WAIT = { timeout: 180_000, interval: 200 };
 const HOSTS = ['127.0.0.21', '127.0.0.22', '127.0.0.23'];

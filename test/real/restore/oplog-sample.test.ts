@@ -1,9 +1,9 @@
 /** The check of restored documents, on real oplog entries. A server always equals its own oplog, until the test changes it. */
 import { type Collection, Decimal128, type Document, Double, Long, type MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { OPERATIONS } from '../../support/comparison/operations.ts';
+import { OPERATIONS } from '../../../src/selftest/operations.ts';
+import { Workload } from '../../../src/selftest/workload.ts';
 import { SEED } from '../../support/comparison/restores.ts';
-import { Workload } from '../../support/comparison/workload.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
 import { MONGODB_6, MONGODB_8 } from '../../support/mongodb.ts';
 import { differenceFrom, sampleOf } from '../../support/oplogSample.ts';

@@ -1,10 +1,10 @@
 /** A release of PBM that replays the oplog wrongly, and reports success. */
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
-import { type Moment, Workload } from '../../support/comparison/workload.ts';
 import { Database } from '../../support/database.ts';
 import { type Fault, faultyPbm } from '../../support/faultyPbm.ts';
 import { pbmBuild, pbmEnvironment } from '../../support/pbm.ts';

@@ -1,9 +1,9 @@
 /** The restore comparison on two shards, where resharding ends the restorable range. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { OPERATIONS, SHARDED_OPERATIONS } from '../../../src/selftest/operations.ts';
+import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
-import { OPERATIONS, SHARDED_OPERATIONS } from '../../support/comparison/operations.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
-import { type Moment, Workload } from '../../support/comparison/workload.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { startWithStorage, WITH_PITR } from '../../support/restores.ts';

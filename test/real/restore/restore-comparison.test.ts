@@ -1,8 +1,8 @@
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, stateOf, untilSaved } from '../../support/comparison/restores.ts';
-import { type Moment, Workload } from '../../support/comparison/workload.ts';
 import { Database } from '../../support/database.ts';
 import { backUp, ONE_MEMBER, startWithStorage, WITH_PITR } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
-import { type Moment, Workload } from '../../support/comparison/workload.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { installRelease } from '../../support/release.ts';

@@ -3,6 +3,7 @@
 import { globSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { makeCertificate, type TestCertificate, tlsFiles } from '../../support/certificates.ts';
 import { expectAuthMode, internalCluster, usersOf } from '../../support/clusterAuth.ts';
@@ -13,7 +14,6 @@ import { backUp, contents, insert, restore } from '../../support/restores.ts';
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import { Stack } from '../../support/stack.ts';
 import { secretOf, untilCondition, untilServed } from '../../support/suppliedCertificates.ts';
-import { MajorityWriter } from '../../support/writer.ts';
 
 const SEVERAL_ROLLOUTS = { timeout: 900_000 };
 const env = { BELAY_QUIESCE_MILLIS: '1000' };

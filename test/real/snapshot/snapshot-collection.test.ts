@@ -1,9 +1,9 @@
 /** Getting one collection back under another name. The tests share one database and one snapshot. */
 import { type Db, type MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type RecordedState, recordState } from '../../../src/selftest/state.ts';
+import { Workload } from '../../../src/selftest/workload.ts';
 import { untilSaved } from '../../support/comparison/restores.ts';
-import { type RecordedState, recordState } from '../../support/comparison/state.ts';
-import { Workload } from '../../support/comparison/workload.ts';
 import { Database } from '../../support/database.ts';
 import { ONE_MEMBER, range, untilRestore } from '../../support/restores.ts';
 import {

@@ -1,9 +1,9 @@
 /** The seeded comparison on snapshots. No restore may be refused. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
-import { type Moment, Workload } from '../../support/comparison/workload.ts';
 import { Database } from '../../support/database.ts';
 import { ONE_MEMBER, range } from '../../support/restores.ts';
 import {

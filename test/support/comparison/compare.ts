@@ -1,6 +1,7 @@
 /** Compares two dumps. A difference passes only if `allowed.ts` gives its reason, or if the restore named it. */
+
+import type { RecordedState } from '../../../src/selftest/state.ts';
 import { ALLOWED, type RestoreKind } from './allowed.ts';
-import type { RecordedState } from './state.ts';
 
 /** A difference that the test expects, and that the restore must tell its user about. */
 export interface Announced {

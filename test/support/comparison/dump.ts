@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient, MongoServerError } from 'mongodb';
+import { documentHashes, optionsText, type RecordedState, recordData } from '../../../src/selftest/state.ts';
 import type { Deployment, ReplicaSet, Server } from './deployment.ts';
-import { documentHashes, optionsText, type RecordedState, recordData } from './state.ts';
 
 type Entries = (readonly [key: string, value: string])[];
 

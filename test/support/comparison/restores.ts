@@ -1,8 +1,9 @@
 /** Restores through the API, and compares the result with a recorded state. */
+
+import { differences, type RecordedState, recordState } from '../../../src/selftest/state.ts';
 import { Backups } from '../backups.ts';
 import type { Database, Fields } from '../database.ts';
 import { restoreDocument, untilRestore } from '../restores.ts';
-import { differences, type RecordedState, recordState } from './state.ts';
 
 export const SEED = Number(process.env['BELAY_SEED'] ?? 1);
 

@@ -6,13 +6,13 @@ import os from 'node:os';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { type Document, MongoClient, type MongoClientOptions } from 'mongodb';
+import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { makeCertificate, type TestCertificate } from '../certificates.ts';
 import { freePort } from '../engine/freePort.ts';
 import { killChild } from '../hosts.ts';
 import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { onHost } from '../namespaces.ts';
 import { PATIENCE } from '../stack.ts';
-import { MajorityWriter } from '../writer.ts';
 
 export interface MemberOptions {
   /** A host of `namespaces.ts`. Without one, the member listens on loopback. */

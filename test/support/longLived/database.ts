@@ -1,11 +1,11 @@
 /** The long-lived deployment as a Belay database, with a backup and a later time to restore. */
 import { globSync, writeFileSync } from 'node:fs';
+import type { RecordedState } from '../../../src/selftest/state.ts';
 import { Backups } from '../backups.ts';
 import { nextSecond } from '../bank.ts';
 import { withDeployment } from '../comparison/deployment.ts';
 import { dump } from '../comparison/dump.ts';
 import { untilSaved } from '../comparison/restores.ts';
-import type { RecordedState } from '../comparison/state.ts';
 import { Database, type Fields } from '../database.ts';
 import { startHost } from '../hosts.ts';
 import { MONGODB_8 } from '../mongodb.ts';

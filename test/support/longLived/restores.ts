@@ -1,8 +1,8 @@
 /** Restores, clones and undoes with the command line, and keeps what it told the user. */
 import { appendFileSync, rmSync } from 'node:fs';
+import type { RecordedState } from '../../../src/selftest/state.ts';
 import { type Announced, type Comparison, unexplained } from '../comparison/compare.ts';
 import { withDeployment } from '../comparison/deployment.ts';
-import type { RecordedState } from '../comparison/state.ts';
 import { Database } from '../database.ts';
 import { killHost, startHost } from '../hosts.ts';
 import { untilRestore } from '../restores.ts';

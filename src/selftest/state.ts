@@ -1,4 +1,4 @@
-/** Records the application data of a database, and compares two records. It shares no code with the product. */
+/** Records the application data of a database, and compares two records. It shares no code with backups and restores. */
 import { createHash } from 'node:crypto';
 import { BSON, type Collection, type Document, type FindOptions, type MongoClient } from 'mongodb';
 
@@ -69,7 +69,7 @@ export async function recordData(
   return state;
 }
 
-/** The application's data, users, roles and shard keys. `dump.ts` records the rest of a deployment. */
+/** The application's data, users, roles and shard keys. */
 export async function recordState(client: MongoClient): Promise<RecordedState> {
   const state: Record<string, string> = { ...(await recordData(client)) };
   const admin = client.db('admin');

@@ -1,6 +1,6 @@
 /** A seeded workload that applies every operation to randomly chosen kinds of collection. It knows nothing about backups. */
+import { hash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import fc from 'fast-check';
 import { type Document, type MongoClient, MongoServerError } from 'mongodb';
 import { COLLECTIONS, insert, OPERATIONS, type Operation, type Target } from './operations.ts';
 import { type RecordedState, recordState } from './state.ts';
@@ -114,8 +114,11 @@ export class Workload {
   }
 
   #shuffled<T>(items: T[]): T[] {
-    const seed = this.#seed * 1_000_003 + this.#counter++;
-    return fc.sample(fc.shuffledSubarray(items, { minLength: items.length }), { seed, numRuns: 1 })[0] ?? [];
+    const seed = `${this.#seed} ${this.#counter++}`;
+    return items
+      .map((item, index) => ({ item, rank: hash('sha256', `${seed} ${index}`) }))
+      .sort((a, b) => (a.rank < b.rank ? -1 : 1))
+      .map(({ item }) => item);
   }
 
   #target(database: string, name: string, other: string): Target {
