@@ -74,6 +74,7 @@ async function takeOver(fields: Fields): Promise<{ orders: Adoption; discovery: 
   expect(code, err).toBe(0);
   const { spec } = parse(out);
   const orders = new Adoption(stack, set, {
+    storage: {},
     ...spec,
     adoption: { ...spec.adoption, minOplogWindow: '0s', ...(fields['adoption'] as Fields) },
     maintenance: { interruption: 'Allowed' },

@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import type { Document } from 'mongodb';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { killChild } from '../hosts.ts';
 import { pbmBuild } from '../pbm.ts';
 import { PATIENCE } from '../stack.ts';
@@ -57,21 +57,22 @@ export class OwnPbm {
     await this.startAgents();
     const healthy = async (): Promise<boolean> =>
       (await this.run('status', '-s', 'cluster'))['cluster'][0].nodes.every(({ ok }: Document) => ok);
-    await expect.poll(healthy, POLL).toBe(true);
+    await vi.waitFor(async () => expect(await healthy()).toBe(true), POLL);
     const { name } = await this.run('backup');
-    await expect.poll(() => this.backups(), POLL).toEqual([name]);
+    await vi.waitFor(async () => expect(await this.backups()).toEqual([name]), POLL);
     await this.run('config', '--set', 'pitr.enabled=true');
     return name;
   }
 
   async backups(): Promise<readonly string[]> {
-    return ((await this.run('list'))['snapshots'] ?? []).map(({ name }: Document) => name);
+    const { snapshots } = await this.run('list');
+    return (snapshots ?? []).filter(({ status }: Document) => status === 'done').map(({ name }: Document) => name);
   }
 
   /** Waits until the saved oplog reaches the present, and returns the number of its ranges. */
   async savesOplog(): Promise<number> {
     const now = Date.now() / 1000;
-    const ranges = async (): Promise<readonly Document[]> => (await this.run('list'))['pitr'].ranges ?? [];
+    const ranges = async (): Promise<readonly Document[]> => (await this.run('list'))['pitr']?.ranges ?? [];
     await expect.poll(async () => (await ranges()).at(-1)?.['range'].end ?? 0, POLL).toBeGreaterThan(now);
     return (await ranges()).length;
   }
