@@ -4,6 +4,7 @@
  */
 import type { Collection, Db, Document } from 'mongodb';
 import { foreignPbmAgents, readExistingPbm } from '../../backup/existingPbm.ts';
+import { isStale } from '../../backup/pbmMetadata.ts';
 import { SECOND } from '../../base/units.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../protocol/effectiveSettings.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
@@ -26,8 +27,9 @@ export const ADOPTED_PBM_USER = /^belay-/;
 const SAVED = 'belaySavedPbm';
 /** A change of the storage replaces the documents of these collections. */
 const REPLACED = ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmRestores'];
-/** pbm-agent creates these too. */
-const CREATED = ['pbmAgents', 'pbmCmd', 'pbmLock', 'pbmLockOp', 'pbmLog', 'pbmOpLog', 'pbmPITR'];
+/** The state of running agents. New agents would wait minutes for the former ones, or join their nomination. */
+const TRANSIENT = ['pbmAgents', 'pbmLock', 'pbmLockOp', 'pbmPITR'];
+const LOGS = ['pbmCmd', 'pbmLog', 'pbmOpLog'];
 const MAJORITY = { writeConcern: { w: 'majority', wtimeoutMS: 10 * SECOND } } as const;
 const LOCAL = { readConcern: { level: 'local' } } as const;
 const BATCH = 1000;
@@ -43,7 +45,7 @@ interface Claim {
 const claims = (db: Db): Collection<Claim> => db.collection<Claim>(SAVED, LOCAL);
 
 async function pbmCollections(db: Db): Promise<readonly string[]> {
-  const filter = { name: { $in: [...REPLACED, ...CREATED] } };
+  const filter = { name: { $in: [...REPLACED, ...TRANSIENT, ...LOGS] } };
   return (await db.listCollections(filter, { nameOnly: true }).toArray()).map(({ name }) => name);
 }
 
@@ -59,6 +61,20 @@ async function copy(
     signal.throwIfAborted();
     await db.collection(to).insertMany(cursor.readBufferedDocuments().map(convert), MAJORITY);
   }
+}
+
+async function clear(db: Db, collections: readonly string[]): Promise<void> {
+  for (const collection of collections) await db.collection(collection).deleteMany({}, MAJORITY);
+}
+
+/** One of the owner's agents still works with Belay's storage, and would add its files to the owner's catalog. */
+async function isBusy(db: Db): Promise<boolean> {
+  if ((await foreignPbmAgents(db.client, ADOPTED_PBM_USER)).length === 0) return false;
+  const { lastWrite } = await db.command({ hello: 1 });
+  const locks = await Promise.all(
+    ['pbmLock', 'pbmLockOp'].map((name) => db.collection(name, LOCAL).find().toArray()),
+  );
+  return locks.flat().some(({ hb }) => !isStale(hb, lastWrite.opTime.ts.t));
 }
 
 export async function claimPbm(
@@ -80,7 +96,7 @@ export async function claimPbm(
       await copy(context, db, [collection, {}], SAVED, (document) => ({ owner, collection, document }));
     await claims(db).insertOne({ _id: owner, collections: await pbmCollections(db) }, MAJORITY);
   }
-  for (const collection of REPLACED) await db.collection(collection).deleteMany({}, MAJORITY);
+  await clear(db, [...REPLACED, ...TRANSIENT]);
   return done();
 }
 
@@ -94,14 +110,18 @@ export async function returnPbm(
   const db = admin(context, as);
   const claim = await claims(db).findOne({ _id: owner });
   if (claim !== null) {
+    // Without a configuration, pbm-agents stop saving the oplog. So it is removed first, and put back last.
+    await clear(db, ['pbmConfig']);
+    if (await isBusy(db))
+      return {
+        ...refused(0, PBM_AGENTS_FOREIGN, 'a pbm-agent is still finishing its job'),
+        class: 'transient',
+      };
+    await clear(db, [...REPLACED, ...TRANSIENT]);
     for (const name of await pbmCollections(db))
       if (!claim.collections.includes(name)) await db.collection(name).drop(MAJORITY);
-    // The configuration comes last, because a running pbm-agent acts on it.
-    await db.collection('pbmConfig').deleteMany({}, MAJORITY);
-    for (const collection of REPLACED.toReversed()) {
-      await db.collection(collection).deleteMany({}, MAJORITY);
+    for (const collection of REPLACED.toReversed())
       await copy(context, db, [SAVED, { owner, collection }], collection, (saved) => saved['document']);
-    }
     await claims(db).deleteOne({ _id: owner }, MAJORITY);
   }
   await db.collection(SAVED).deleteMany({ owner }, MAJORITY);

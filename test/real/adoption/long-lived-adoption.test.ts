@@ -116,7 +116,7 @@ test('an abort gives back everything, also a PBM that Belay had replaced', TIMEO
   await pbm.stopAgents();
 
   await output(['adopt', 'abort', 'orders', '--plan']);
-  expect.soft(await output(['adopt', 'abort', 'orders'])).toContain('PBM has its own configuration again');
+  expect.soft(await output(['adopt', 'abort', 'orders'])).toContain('PBM gets back its own configuration');
   expect.soft(await pbmConfig()).toEqual(config);
   expect.soft(await pbm.backups()).toEqual([ownBackup]);
   expect.soft((await set.config())['members']).toMatchObject(set.members.map(({ host }) => ({ host })));
@@ -186,7 +186,7 @@ test('after a finish, only what the plan has named differs', TIMEOUT, async () =
     expect.soft(text).toContain('the profiler settings of queue (level 1)');
   for (const flag of ['--plan', '--yes']) {
     const text = await output(['adopt', 'finish', 'orders', flag]);
-    expect.soft(text).toContain('internalQueryMaxPushBytes was 50000000, and is the default');
+    expect.soft(text).toContain('internalQueryMaxPushBytes was 50000000, and is now the default');
     expect.soft(text).toContain('its own PBM');
   }
   await orders.ready();

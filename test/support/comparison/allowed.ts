@@ -184,4 +184,10 @@ export const ALLOWED: readonly Allowed[] = [
     after: ['adoption'],
     when: (expected) => expected === undefined,
   },
+  {
+    reason: 'the document enables X.509 logins only for a replica set with TLS and with users in $external',
+    keys: /^rs-\d+ parameter authenticationMechanisms$/,
+    after: ['adoption'],
+    when: (expected, found) => expected?.replace('"MONGODB-X509",', '') === found,
+  },
 ];

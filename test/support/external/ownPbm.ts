@@ -66,7 +66,9 @@ export class OwnPbm {
 
   async backups(): Promise<readonly string[]> {
     const { snapshots } = await this.run('list');
-    return (snapshots ?? []).filter(({ status }: Document) => status === 'done').map(({ name }: Document) => name);
+    return (snapshots ?? [])
+      .filter(({ status }: Document) => status === 'done')
+      .map(({ name }: Document) => name);
   }
 
   /** Waits until the saved oplog reaches the present, and returns the number of its ranges. */

@@ -30,8 +30,9 @@ export function abortNotes({ state, desired }: Cluster): readonly string[] {
       writeConcern.set !== undefined &&
       `the default write concern w: ${writeConcern.original} stays explicit, because MongoDB cannot unset it`,
     accounts.length > 0 && `the accounts that you declared stay as they are: ${formatList(accounts)}`,
-    pbm !== undefined &&
-      record?.pbm !== undefined &&
-      `PBM has its own configuration again, for ${record.pbm.storage}; start the pbm-agents that you stopped`,
+    record?.pbm !== undefined &&
+      (pbm === undefined
+        ? "PBM's configuration is unchanged; restart your pbm-agents, and check pbm status"
+        : `PBM gets back its own configuration, for ${record.pbm.storage}; afterwards, start the pbm-agents that you stopped`),
   ].filter((note) => typeof note === 'string');
 }

@@ -46,11 +46,11 @@ test('every setting of every new member is compared with the record', () => {
   const lost = effectiveSettings({ parameters: { 'setParameter.a': 2 } });
   const found = { 'orders-0': allowed, 'orders-1': lost };
   expect(settingsDifferences(cluster({ stage: 'AwaitingFinish', record }, {}, found))).toEqual([
-    'defaultWriteConcern was {"w":1}, and is the default on orders-1',
-    'replication.oplogSizeMB was 5000, and is 990 on orders-1',
-    'setParameter.a was 1, and is 2 on orders-1',
-    'setParameter.notablescan was true, and is the default on orders-1',
-    'the WiredTiger cache was 1 GiB, and is 256 MiB on orders-1',
+    'defaultWriteConcern was {"w":1}, and is now the default on orders-1',
+    'replication.oplogSizeMB was 5000, and is now 990 on orders-1',
+    'setParameter.a was 1, and is now 2 on orders-1',
+    'setParameter.notablescan was true, and is now the default on orders-1',
+    'the WiredTiger cache was 1 GiB, and is now 256 MiB on orders-1',
     'the settings of orders-2 could not be read',
   ]);
 });

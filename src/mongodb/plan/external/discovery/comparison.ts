@@ -67,12 +67,16 @@ export function settingsDifferences({ state, observed }: Cluster): readonly stri
     const settings = found[name];
     if (settings === undefined) unread.push(name);
     for (const [setting, was, is] of settings ? memberDifferences(record, settings) : []) {
-      const line = `${setting} was ${was}, and is ${is}`;
+      const line = `${setting} was ${was}, and is now ${is}`;
       members.set(line, [...(members.get(line) ?? []), name]);
     }
   }
   return [
-    ...[...members].map(([line, names]) => `${line} on ${formatList(names)}`).sort(),
+    ...[...members]
+      .map(([line, names]) =>
+        names.length === state.members.length ? line : `${line} on ${formatList(names)}`,
+      )
+      .sort(),
     ...(unread.length > 0 ? [`the settings of ${formatList(unread)} could not be read`] : []),
   ];
 }

@@ -43,7 +43,7 @@ export function carriedOptions(
     candidates.filter(([key]) => !problems.some(({ path }) => path === `${OPTIONS_FIELD}.${key}`)),
   );
   return {
-    config: Object.fromEntries(carried),
+    config: Object.fromEntries([...carried].sort(([a], [b]) => (a < b ? -1 : 1))),
     findings: [...referenceFindings(survey, carried), ...memberFindings(survey, carried)],
   };
 }

@@ -123,7 +123,7 @@ export function uncopiedFindings({
       localCollections.length > 0,
       'LocalNotCopied',
       `the database local is not replicated, so the new members lack ${formatList(localCollections.map((name) => `local.${name}`))}`,
-      'move what you need to another database',
+      'move the collections that you need from local to another database',
     ],
     [
       hasPreImages,

@@ -79,7 +79,7 @@ export function claimObstacle(input: PlannerInput): Notice | null {
       PBM_CONFIG_EXISTS,
       `Belay takes no backups, because the replica set has its own PBM configuration, for ${storage}`,
       editSpec(
-        `to replace it, set ${REPLACE_FIELD} to true; its backups stay on their storage`,
+        `to replace PBM's configuration, set ${REPLACE_FIELD} to true; its backups stay on their storage`,
         REPLACE_FIELD,
       ),
     );
