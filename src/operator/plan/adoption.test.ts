@@ -97,3 +97,16 @@ test('spec.adoption can be removed only after the finish, and Ops Manager refuse
     'spec.adoption',
   );
 });
+
+test.each([
+  ['Pending', ['spec.replicaSetName', 'spec.adoption']],
+  ['Failed', []],
+])(
+  'while the MongoDB is %s, admission refuses %j, so that a refused change can be reverted',
+  (phase, paths) => {
+    const status = { phase, projectId: 'p', observedGeneration: 1, adoption: { stage: 'Moving' } };
+    const changed = databaseOf(resourceOf({ adoption: null, replicaSetName: 'rs1' }));
+    const problems = updateProblems(changed, resourceOf({}, status), { server: 'kubernetes', hasData: true });
+    expect(problems.map(({ path }) => path)).toEqual(paths);
+  },
+);

@@ -9,6 +9,7 @@ import {
   upgradeStep,
   validateChange,
 } from '../../model/index.ts';
+import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
 import { numberAt, textAt } from '../../model/paths.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
 import { type KubeObject, range } from './objects.ts';
@@ -29,13 +30,24 @@ export function updateProblems(
   if (tooLong.length > 0) return tooLong;
   const before = previous && runningDatabase(previous, server);
   if (server === 'opsManager') return before === undefined ? [] : shardProblems(before, database);
-  if (before === undefined) return hasData ? [] : creationProblems(database);
+  if (before === undefined)
+    return [...adoptionProblems(database, previous), ...(hasData ? [] : creationProblems(database))];
   return [
     ...shardProblems(before, database),
     ...versionProblems(before, database),
     ...fixedFieldProblems(before, database),
     ...sharedProblems(before, database),
   ];
+}
+
+/** An adoption is Pending for hours, and these fields are fixed as soon as the control plane has accepted them. */
+function adoptionProblems({ spec }: Database, previous: KubeObject | undefined): readonly Problem[] {
+  const { phase, projectId, observedGeneration } = previous?.status ?? {};
+  if (previous === undefined || projectId === undefined) return [];
+  if (phase !== 'Pending' || observedGeneration !== previous.metadata.generation) return [];
+  return adoptionChangeProblems(previous, spec).filter(({ path }) =>
+    /^spec\.(adoption|replicaSetName)/.test(path),
+  );
 }
 
 function hostnameProblems({ groups, spec }: Database): readonly Problem[] {
