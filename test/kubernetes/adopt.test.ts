@@ -6,11 +6,11 @@ import { type Loose, listAt, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
+import { adapted, manifestOf, operate, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { bitnamiSet, communitySet, type OldSet, x509Set } from '../support/kubernetes/oldSets.ts';
-import { follow, resource, runSection } from '../support/kubernetes/recovery.ts';
-import { filesOf } from '../support/markdown.ts';
+import { follow, runSection } from '../support/kubernetes/recovery.ts';
 import { MONGODB_7 } from '../support/mongodb.ts';
 import { read } from '../support/pages.ts';
 import { secretOf } from '../support/suppliedCertificates.ts';
@@ -22,38 +22,6 @@ beforeAll(async () => {
 });
 afterAll(() => belay?.remove());
 
-const adapted = (file: string): string =>
-  file
-    .replace('.mongodb.svc', `.${belay.namespace}.svc`)
-    .replace('minOplogWindow: 1h', 'minOplogWindow: 5s')
-    .replace('minReadySeconds: 60', 'minReadySeconds: 5');
-
-/** Waits until the status of the MongoDB, as JSON, matches. */
-async function untilStatus(name: string, pattern: RegExp): Promise<Loose> {
-  const matching = async (): Promise<Loose | false> => {
-    const { status = {} } = await belay.get(`mdb/${name}`);
-    return pattern.test(JSON.stringify(status)) && status;
-  };
-  return until(`${name} to report ${pattern}`, matching).catch(async (error) => {
-    throw new Error(`${error}\n${await belay.diagnostics()}`);
-  });
-}
-
-async function operate(name: string, type: string): Promise<void> {
-  const operation = `${name}-${Date.now()}`;
-  await belay.apply(resource('Operation', operation, { type, mongodbResourceRef: { name } }));
-  await belay.phase(`operation/${operation}`, 'Succeeded');
-}
-
-async function startWriter(set: OldSet): Promise<() => Promise<void>> {
-  const writer = await MajorityWriter.start(await set.connect(), 200);
-  onTestFinished(() => writer.close());
-  return async () => {
-    await writer.proceeds();
-    expect(await writer.stop()).toMatchObject({ lost: 0 });
-  };
-}
-
 describe.each([
   { shape: 'Bitnami', page: 'docs/tasks/from-bitnami.md', name: 'orders', start: bitnamiSet },
   {
@@ -64,13 +32,10 @@ describe.each([
   },
 ])('$shape', ({ shape, page, name, start }) => {
   let set: OldSet;
-  const run = (heading: string): Promise<void> => runSection(belay, heading, adapted, page);
+  const run = (heading: string): Promise<void> =>
+    runSection(belay, heading, (file) => adapted(belay, file), page);
   const manifest = (spec: Loose, metadata: Loose = {}): Loose =>
-    merge(
-      parse(adapted(filesOf(read(page)).get(`${name}.yaml`) ?? '')),
-      { spec: { paused: null } },
-      { metadata, spec },
-    );
+    merge(manifestOf(belay, page, name), { metadata, spec });
   const remove = (): Promise<string> => belay.kubectl('delete', `mdb/${name}`, '--timeout=5m');
 
   beforeAll(async () => {
@@ -94,31 +59,31 @@ describe.each([
     expectGivenBack(async () => {
       const taken = set.hosts[0]?.replace(/-0\..*/, '') ?? '';
       await belay.apply(manifest({}, { name: taken }));
-      await untilStatus(taken, /NameConflict.*another name/);
+      await untilStatus(belay, taken, /NameConflict.*another name/);
       await belay.kubectl('delete', `mdb/${taken}`);
       const keyFileSecretRef = { name: 'wrong', key: 'keyfile' };
       await belay.apply(
         secretOf('wrong', { keyfile: 'anotherKey' }),
         manifest({ adoption: { keyFileSecretRef } }),
       );
-      await untilStatus(name, /WrongKey/);
+      await untilStatus(belay, name, /WrongKey/);
       await belay.apply(manifest({ replicaSetName: null }));
-      await untilStatus(name, /SpecDiffers: the replica set differs from spec.replicaSetName/);
+      await untilStatus(belay, name, /SpecDiffers: the replica set differs from spec.replicaSetName/);
       await expect(belay.get(`sts/${name}`)).rejects.toThrow('not found');
 
       await belay.apply(manifest({ version: MONGODB_7, members: 1 }));
-      expect(await untilStatus(name, /but spec.version is 7/)).toMatchObject({
+      expect(await untilStatus(belay, name, /but spec.version is 7/)).toMatchObject({
         adoption: { stage: 'Checking' },
       });
-      await operate(name, 'AbortAdoption');
-      await untilStatus(name, /AdoptionAborted/);
+      await operate(belay, name, 'AbortAdoption');
+      await untilStatus(belay, name, /AdoptionAborted/);
       await remove();
     }));
 
   test('during Moving, a lost volume and restarts of Belay are survived, and an abort gives the set back', () =>
     expectGivenBack(async () => {
       await belay.apply(manifest({ adoption: { minOplogWindow: '1h' } }));
-      await untilStatus(name, /"stage":"Moving"/);
+      await untilStatus(belay, name, /"stage":"Moving"/);
       await belay.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/instance=belay', '--wait=false');
       const synced = async (): Promise<boolean> => {
         const { members } = await set.command({ replSetGetStatus: 1 });
@@ -130,7 +95,7 @@ describe.each([
       await belay.kubectl('delete', `pod/${name}-1`);
       await until('the member to be missed', async () => !(await synced()));
       await until('the member to sync again', synced);
-      await operate(name, 'AbortAdoption');
+      await operate(belay, name, 'AbortAdoption');
       await remove();
     }));
 
@@ -138,7 +103,7 @@ describe.each([
     expectGivenBack(async () => {
       await belay.apply(manifest({}));
       await belay.phase(`mdb/${name}`, 'Running');
-      await untilStatus(name, /"stage":"AwaitingFinish"/);
+      await untilStatus(belay, name, /"stage":"AwaitingFinish"/);
       await expect(belay.patch(`mdb/${name}`, { spec: { adoption: null } })).rejects.toThrow(
         'cannot be removed',
       );
@@ -163,7 +128,7 @@ describe.each([
     await run('Finish');
     expect((await belay.phase(`mdb/${name}`, 'Running')).status).not.toHaveProperty('adoption');
     await expectNoLoss();
-    const [uri = ''] = /mongodb\+srv:\S+/.exec(adapted(read(page).split('## Finish')[1] ?? '')) ?? [];
+    const [uri = ''] = /mongodb\+srv:\S+/.exec(adapted(belay, read(page).split('## Finish')[1] ?? '')) ?? [];
     const client = new MongoClient(uri.replace('USER:PASSWORD', 'root:root-secret-1'));
     onTestFinished(() => client.close());
     expect((await client.db('admin').command({ replSetGetStatus: 1 }))['members']).toHaveLength(3);
@@ -192,10 +157,10 @@ test('belay adopt prints the resource for a mongodb+srv string, and members with
     secretOf('adopted-books-cert', await issue('books-svc', 'O=Example, OU=other')),
     merge(printed, { spec: { members: 3, adoption: { minOplogWindow: '5s' } } }),
   );
-  const { adoption } = await untilStatus('books', /CannotAdopt/);
+  const { adoption } = await untilStatus(belay, 'books', /CannotAdopt/);
   expect(listAt(adoption, 'findings')).toMatchObject([{ code: 'WrongCertificate' }]);
   await belay.apply(secretOf('adopted-books-cert', files));
-  await untilStatus('books', /"stage":"AwaitingFinish"/);
+  await untilStatus(belay, 'books', /"stage":"AwaitingFinish"/);
   await follow(belay, 'books', 'FinishAdoption');
   await belay.phase('mdb/books', 'Running');
 

@@ -1,0 +1,93 @@
+/** One adoption into pods that meets many obstacles, with its key in Vault. The tests build on each other. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { type Loose, textAt } from '../../src/model/paths.ts';
+import { merge } from '../../src/operator/plan/merge.ts';
+import { manifestOf, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { Installation } from '../support/kubernetes/installation.ts';
+import { until } from '../support/kubernetes/kubectl.ts';
+import { bitnamiSet, type OldSet } from '../support/kubernetes/oldSets.ts';
+import { follow, paste, resource, s3Storage } from '../support/kubernetes/recovery.ts';
+import { NODE_ADDRESS, startVault, type TestVault } from '../support/kubernetes/vault.ts';
+import { startS3, type TestS3 } from '../support/s3.ts';
+import { secretOf } from '../support/suppliedCertificates.ts';
+
+let belay: Installation;
+let vault: TestVault;
+let s3: TestS3;
+let set: OldSet;
+
+const manifest = (spec: Loose): Loose =>
+  merge(manifestOf(belay, 'docs/tasks/from-bitnami.md', 'orders'), { spec });
+const inVault = (name: string): string => `database/${belay.namespace}/${name}`;
+const status = (pattern: RegExp): Promise<Loose> => untilStatus(belay, 'orders', pattern);
+
+describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => {
+  beforeAll(async () => {
+    belay = await Installation.create('adopt-faults');
+    [vault, set, s3] = await Promise.all([
+      startVault(belay.namespace),
+      bitnamiSet(belay),
+      startS3({ address: NODE_ADDRESS }),
+    ]);
+    await vault.addRole();
+    await vault.put(`operator/${belay.namespace}/belay-credentials`, await belay.secret('belay-credentials'));
+    await vault.put(inVault('s3-keys'), { accessKeyId: s3.accessKeyId, secretAccessKey: s3.secretAccessKey });
+    await belay.apply(secretOf('vault-tls', { 'ca.crt': vault.ca }));
+    const vaultSecretBackend = { enabled: true, address: vault.address, tlsSecretRef: 'vault-tls' };
+    await belay.upgrade({ operator: { vaultSecretBackend } });
+  });
+  afterAll(() => Promise.all([vault?.close(), s3?.stop(), belay?.remove()]));
+
+  test('the arbiter is down, another tool changes the set, and a new pod is evicted', async () => {
+    const expectNoLoss = await startWriter(set);
+    await belay.kubectl('scale', 'sts/shop-mongodb-arbiter', '--replicas=0');
+    await belay.apply(s3Storage(s3), manifest({ adoption: { minOplogWindow: '1h' } }));
+    await status(/Vault secret \S+shop-mongodb does not exist/);
+    await vault.put(inVault('shop-mongodb'), await belay.secret('shop-mongodb'));
+    await status(/"stage":"Moving"/);
+    await until('the new members to join', async () => (await set.config())['members'].length === 6);
+    await until('the eviction', async () => (await belay.evict('orders-0')) === null, 90_000);
+
+    const { term: _, ...config } = await set.config();
+    config['members'][1].priority = 2;
+    await set.command({ replSetReconfig: { ...config, version: config['version'] + 1 } });
+    await status(/ConfigurationConflict/);
+    await follow(belay, 'orders', 'ResumeAdoption');
+    await belay.apply(manifest({ backup: { storage: 'main' } }));
+    expect(JSON.stringify(await status(/"stage":"AwaitingFinish"/))).toContain('MemberDown');
+    await belay.phase('mdb/orders', 'Running');
+    await belay.apply(resource('Backup', 'first', { mongodbResourceRef: { name: 'orders' } }));
+    await belay.phase('backups.belay.dev/first', 'Succeeded');
+    await expectNoLoss();
+  });
+
+  test('without the old members, a deletion waits until the adoption is finished, and keeps the data', async () => {
+    await belay.kubectl('delete', 'sts/shop-mongodb', '--cascade=foreground');
+    await vault.call('DELETE', `secret/metadata/mongodbenterprise/${inVault('shop-mongodb')}`);
+    await belay.kubectl('delete', 'mdb/orders', '--wait=false');
+    const message = textAt(await status(/CannotAbort/), 'message') ?? '';
+    expect(await belay.evict('orders-1', true)).toBeNull();
+    await paste(message.slice(message.lastIndexOf('echo ')));
+    await belay.kubectl('wait', 'mdb/orders', '--for=delete', '--timeout=4m');
+
+    await belay.apply(manifest({ backup: { storage: 'main' } }));
+    expect((await belay.phase('mdb/orders', 'Running')).status).toMatchObject({
+      adoption: { stage: 'Finished' },
+    });
+  });
+
+  test('a MongoDBUser gets the name of the replica set, and a backup from the adoption is restored', async () => {
+    await vault.put(inVault('orders-app-password'), { password: 'app-secret-2' });
+    const client = await belay.connect(await belay.addUser('orders'));
+    expect(client.options.replicaSet).toBe('rs0');
+    await client.db('live').collection('writes').drop();
+    await belay.apply(
+      resource('Restore', 'back', { mongodbResourceRef: { name: 'orders' }, backup: 'first' }),
+    );
+    await belay.phase('restores.belay.dev/back', 'Succeeded');
+    await belay.phase('mdb/orders', 'Running');
+    const restored = await belay.connect('orders-orders-app-admin');
+    expect(await restored.db('live').collection('writes').countDocuments()).toBeGreaterThan(0);
+  });
+});
