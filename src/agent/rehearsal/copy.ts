@@ -40,7 +40,7 @@ async function* entriesUntilNow(
     context.signal.throwIfAborted();
   }
   context.warn(
-    `the copy lacks the writes and index changes after ${formatMoment(timeOf(last.ts))}, whose oplog could not be read; a new snapshot would have them`,
+    `the copy has the data and indexes of ${formatMoment(timeOf(last.ts))}, because no oplog leads from there to the current data; take a new snapshot for a current copy`,
   );
 }
 

@@ -21,7 +21,7 @@ export async function planRehearsal(
   return previewRehearsal(...(await rehearsalInput(deps, database, name, spec)));
 }
 
-/** For a major upgrade of a replica set. A rehearsal that failed or was cancelled has no result. */
+/** For a major upgrade of a replica set. */
 export function lastRehearsal(
   { informer, clock }: Pick<ApiDeps, 'informer' | 'clock'>,
   current: StoredObject<'MongoDB'>,
@@ -31,22 +31,25 @@ export function lastRehearsal(
   if (spec.type === 'ShardedCluster' || upgradeStep(spec.version, version) !== 'next') return {};
   const [last] = informer
     .all('Rehearsal')
-    .filter((each) => isRehearsalOf(each, current) && each.status?.state === 'Succeeded')
+    .filter(
+      (each) => isRehearsalOf(each, current) && ['Succeeded', 'Failed'].includes(each.status?.state ?? ''),
+    )
     .filter(({ status }) => seriesOf(status?.toVersion ?? '') === seriesOf(version))
     .filter(({ status }) => seriesOf(status?.fromVersion ?? '') === seriesOf(spec.version))
     .sort((a, b) => b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp));
   const rehearse = belay(metadata.namespace, 'rehearse', metadata.name, '--to', version);
   if (last === undefined)
     return { rehearsal: { message: 'This upgrade has not been rehearsed.', command: rehearse } };
-  const { finishedAt = '', toVersion, message, report } = last.status ?? {};
+  const { finishedAt = '', toVersion, message, report, state } = last.status ?? {};
   const age = formatDuration(Math.max(0, clock.now() - Date.parse(finishedAt)));
-  const isSame = toVersion === version;
+  const [isSame, failed] = [toVersion === version, state === 'Failed'];
   return {
     rehearsal: {
       name: last.metadata.name,
       regressions: report?.verdict === 'Regressions',
-      message: `Rehearsed ${age} ago${isSame ? '' : ' with another build'} (${changeText(last.spec, last.status)}): ${message}`,
-      command: isSame ? belay(metadata.namespace, 'describe', 'rehearsal', last.metadata.name) : rehearse,
+      message: `${failed ? 'A rehearsal failed' : 'Rehearsed'} ${age} ago${isSame ? '' : ' with another build'} (${changeText(last.spec, last.status)}): ${message}`,
+      command:
+        isSame && !failed ? belay(metadata.namespace, 'describe', 'rehearsal', last.metadata.name) : rehearse,
     },
   };
 }

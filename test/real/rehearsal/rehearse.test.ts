@@ -256,6 +256,19 @@ describe('with a snapshot', () => {
     await db.ready();
   });
 
+  test('a rolling restart is not held up, and the rehearsal says what it missed', async () => {
+    await underQueries(shop, async () => {
+      await start('restart', '20s');
+      await untilSampling();
+      await db.operate({ type: 'Restart' });
+    });
+    expect(await ended('restart')).toMatchObject({
+      state: 'Succeeded',
+      warnings: expect.arrayContaining([expect.stringMatching(/sampl/)]),
+    });
+    await db.ready();
+  });
+
   test('a restore is not held up, and ends the rehearsal', async () => {
     await start('restored', '30m');
     await untilSampling();
@@ -266,5 +279,10 @@ describe('with a snapshot', () => {
     });
     expect(await untilRestore(stack, 'back')).toMatchObject({ state: 'Succeeded' });
     await db.ready();
+    expect(await planUpgrade()).toMatch(/A rehearsal failed .* ago .*restore back/);
+    // The members' oplog no longer continues the snapshot.
+    const { code, out, err } = await rehearse(...ORDERS, '--hide-index', 'status_1');
+    expect(code, out + err).toBe(10);
+    expect(out).toContain('no oplog leads from there');
   });
 });

@@ -142,8 +142,6 @@ function memberObstacle(
   const offered = builds[host ?? ''];
   if (offered === undefined || stage === 'removing' || !isHealthy(view, input.all))
     return { message: `${name} is not healthy` };
-  if (lacks(view.facts, 'rehearsals'))
-    return { field: 'host', message: `the agent of ${name} cannot run rehearsals; upgrade it` };
   if (toVersion !== undefined && !offered.installed.includes(toVersion) && !mayInstall(offered))
     return { field: 'version', message: missingBuild(input.desired, `MongoDB ${toVersion}`, toVersion) };
   const shortage =
@@ -213,6 +211,10 @@ export function setUp(input: PlannerInput, request: RehearsalRequest): Checked<R
     );
   if (desired.deleting !== null) return never('is being deleted');
   if (isAdopting(state)) return never('is being adopted; finish the adoption first');
+  // Each agent must keep the samples out of its member's snapshots.
+  const old = input.all.find(({ facts }) => lacks(facts, 'rehearsals'));
+  if (old !== undefined)
+    return never(`has an agent that does not support rehearsals, on ${old.member.host}; upgrade it`);
   const running = runningVersions(input);
   if (running === null) return waiting('the database is being created or upgraded');
   const target = chooseTarget(input, request, running);

@@ -126,3 +126,10 @@ test('a second rehearsal waits for the first', () => {
   f.observed = { ...f.observed, rehearsals: [f.request, second] };
   expect(rehearsalStatus(f.scene(), second).message).toBe('rehearsal try is ahead in the queue');
 });
+
+test('it is not called cancelled while a pause keeps its job from being stopped', () => {
+  const f = running();
+  f.desired = { ...f.desired, paused: true };
+  Object.assign(f.request, { cancelRequested: true });
+  expect(f.status).toMatchObject({ state: 'Running', message: expect.stringContaining('paused') });
+});

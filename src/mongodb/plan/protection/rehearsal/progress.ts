@@ -55,7 +55,8 @@ function follow(
   const view = viewOf(input, active);
   const job = view && jobOf(input, active, view);
   if (job?.kind === 'succeeded') return outcomeOf(job.report);
-  if (request.cancelRequested) return CANCELLED;
+  // A paused database gets no step that would stop the job.
+  if (request.cancelRequested && !input.desired.paused) return CANCELLED;
   const reason = interruption(input);
   if (reason !== null) return failed(`stopped because ${reason}`);
   if (!equalValues(runningVersions(input), { fromVersion, fromFCV }))

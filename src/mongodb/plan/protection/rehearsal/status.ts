@@ -57,8 +57,9 @@ export function rehearsalStatus(input: PlannerInput, request: RehearsalRequest):
   const { message = 'starting', doneBytes = 0, totalBytes = 0 } = report ?? {};
   const bytes = totalBytes > 0 ? `, ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}` : '';
   const doing = active.silentSince === undefined ? message + bytes : 'waiting for its agent';
+  const held = request.cancelRequested ? '; it cannot be cancelled while the database is paused' : '';
   return {
-    ...statusOf('Running', `${active.setup.member}: ${doing}`, active),
+    ...statusOf('Running', `${active.setup.member}: ${doing}${held}`, active),
     ...(report && { stage: STAGES[report.stage] ?? 'Restoring' }),
   };
 }
