@@ -176,9 +176,6 @@ export async function cancel(
   word: string,
   options: { readonly wait: boolean; readonly timeoutMillis: Millis },
 ): Promise<void> {
-  const rehearsal = /^rehearsals?\/(.+)/i.exec(word)?.[1];
-  if (rehearsal !== undefined)
-    return (await import('../rehearsal/commands.ts')).cancelRehearsal(context, rehearsal, options);
   const name = withoutKind(word, /^(operations?|ops?)\//i);
   const path = `${objectPath('operations', context.namespace, name)}/cancel`;
   const requested = await context.client.request<ApiObject>('POST', path);

@@ -234,11 +234,13 @@ function listAndCancelCommands(program: Command, subcommand: AddSubcommand): voi
     program,
     'cancel <operation>',
     'cancel an operation at the next safe point, or rehearsals/NAME',
-    async (c, o, [name = '']) =>
-      (await import('../commands/operations.ts')).cancel(c, name, {
-        wait: o['wait'] !== false,
-        timeoutMillis: o['timeout'] as number,
-      }),
+    async (c, o, [name = '']) => {
+      const options = { wait: o['wait'] !== false, timeoutMillis: o['timeout'] as number };
+      const rehearsal = /^rehearsals?\/(.+)/i.exec(name)?.[1];
+      return rehearsal === undefined
+        ? (await import('../commands/operations.ts')).cancel(c, name, options)
+        : (await import('../rehearsal/commands.ts')).cancelRehearsal(c, rehearsal, options);
+    },
   )
     .option('--no-wait', 'do not wait for the operation to stop')
     .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT));
