@@ -9,6 +9,8 @@ WORKDIR /source
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY . .
+# Shown by belay version.
+ARG BELAY_COMMIT
 RUN npm pack && mkdir /opt/belay && tar -xf belay-*.tgz --strip-components=1 -C /opt/belay \
  && chmod -R a+rX /opt/belay && node scripts/build-installer.mjs /opt/installer
 

@@ -1,7 +1,7 @@
 // Compiles the package's entry points into dist/. npm runs it for `npm pack` and for installations from git, possibly on a
 // Node that cannot strip types, so it is plain JavaScript.
-import { execFileSync } from 'node:child_process';
-import { existsSync, rmSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
 
 if (!existsSync('node_modules/rolldown'))
@@ -28,3 +28,8 @@ await build({
   // Two levels below the package root, like the source files that locate package files relative to themselves.
   output: { dir: 'dist/bin', format: 'esm', keepNames: true },
 });
+
+// For `belay version`. The image is built without the repository, and is given the commit.
+const describe = ['describe', '--always', '--dirty', '--abbrev=12', '--exclude=*'];
+const described = existsSync('.git') ? spawnSync('git', describe, { encoding: 'utf8' }).stdout : null;
+writeFileSync('dist/commit', process.env.BELAY_COMMIT || described || '');

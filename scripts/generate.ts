@@ -68,6 +68,8 @@ const json = (value: unknown): string =>
 /** Routes are only described here; none is called. */
 const UNUSED = { version } as ApiDeps;
 
+const CHART_FILE = 'packaging/helm/belay/Chart.yaml';
+
 const FILES: Readonly<Record<string, () => string>> = {
   'docs/reference/cli.md': cliReference,
   'docs/reference/kinds.md': referenceMarkdown,
@@ -81,6 +83,7 @@ const FILES: Readonly<Record<string, () => string>> = {
       ),
     ),
   'ARCHITECTURE.md': architecture,
+  [CHART_FILE]: () => readFileSync(CHART_FILE, 'utf8').replace(/^version: .*/m, `version: ${version}`),
   ...chartFiles(json),
 };
 

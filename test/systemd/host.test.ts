@@ -54,6 +54,13 @@ async function expectLimits() {
   expect(await guest.run(STATUS)).not.toContain('not limited');
 }
 
+test('the .deb installs on a machine without Node, and starts nothing', async () => {
+  expect(await guest.run('command -v node nodejs npm || true')).toBe('');
+  await guest.run('dpkg --install /opt/packages/1.deb');
+  expect(await guest.run('belay version')).toContain('commit revision-1');
+  expect(await guest.run('systemctl is-active belay-server belay-agent || true')).toBe('inactive\ninactive');
+});
+
 test('one command sets up the control plane, and one the host', async () => {
   await guest.run('BELAY_INSTALL_SOURCES=none belay setup server --public-url https://db1:7718');
   const printed = await guest.run(`${BELAY} host token db1 --setup 2>/dev/null`);
@@ -93,6 +100,24 @@ test('setting the host up again restarts the agent, keeps its settings and leave
   expect(after.rest).toBe(before.rest);
 });
 
+test('upgrading the package restarts both services, and not mongod', async () => {
+  const read = async () => ({
+    server: await guest.run('systemctl show --property=MainPID belay-server'),
+    agent: await guest.run('systemctl show --property=MainPID belay-agent'),
+    mongod: await guest.run('pidof mongod'),
+  });
+  const before = await read();
+  await guest.run('dpkg --install /opt/packages/2.deb');
+  await guest.until(`${BELAY} get host db1 -o json | grep '"connected": true'`);
+  await guest.run(`${BELAY} wait mongodb orders --for Ready`);
+  const after = await read();
+  expect(after.server).not.toBe(before.server);
+  expect(after.agent).not.toBe(before.agent);
+  expect(after.mongod).toBe(before.mongod);
+  expect(await guest.run('belay version')).toContain('commit revision-2');
+  expect(await guest.run('systemctl cat belay-agent')).toContain('# revision 2');
+});
+
 test('a reboot shuts mongod down cleanly, and the database returns with its limits', async () => {
   await guest.reboot();
   await guest.until(`[ $(grep -c 'Transition to primary complete' ${LOG}) -ge 2 ] && ${STATUS}`);
@@ -106,4 +131,22 @@ test('pbm-agent takes a backup, and sees only its own directory', async () => {
   await guest.run(`${BELAY} backup create orders --timeout 3m`);
   expect(await guest.run('ls /srv/backups/default/orders-*')).toContain('.pbm.json');
   expect(await guest.run('ls /proc/$(pidof pbm-agent)/root/srv/backups')).toBe('default');
+});
+
+test('purging the package stops the services, and keeps mongod, the data and the master key', async () => {
+  const kept = () => guest.run(`pidof mongod; sha256sum /etc/belay/*; ls ${SERVER}/belay.db ${LOG}`);
+  const before = await kept();
+  expect(await guest.run('dpkg --purge belay')).toContain('are kept');
+  expect(await guest.run('systemctl is-active belay-server belay-agent || true')).toBe('inactive\ninactive');
+  expect(
+    await guest.run(
+      'ls -d /usr/bin/belay /usr/lib/belay /etc/systemd/system/*.wants/belay-* 2>/dev/null || true',
+    ),
+  ).toBe('');
+  expect(await kept()).toBe(before);
+
+  await guest.run('dpkg --install /opt/packages/2.deb; belay setup server; belay setup agent');
+  await guest.until(`${BELAY} get host db1 -o json | grep '"connected": true'`);
+  await guest.run(`${BELAY} wait mongodb orders --for Ready`);
+  expect(await guest.run('pidof mongod')).toBe(before.split('\n')[0]);
 });

@@ -1,19 +1,25 @@
 import { BelayError } from '../../base/error.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from '../display/output.ts';
-import { ownVersion } from '../version.ts';
+import { ownCommit, ownVersion } from '../version.ts';
 
 /** `belay version`: the versions of the CLI and, if it responds, the control plane. */
 export async function version(context: Context): Promise<void> {
   const { client, terminal } = context;
   const server = await serverVersion(context);
-  const found = { belay: ownVersion(), node: process.versions.node, server: server.version, url: client.url };
+  const found = {
+    belay: ownVersion(),
+    node: process.versions.node,
+    server: server.version,
+    url: client.url,
+    commit: ownCommit(),
+  };
   const format = structured(context);
   if (format !== null) {
     terminal.out(await asText(found, format));
     return;
   }
-  terminal.out(`belay ${found.belay}   node ${found.node}`);
+  terminal.out(`belay ${found.belay}   node ${found.node}   commit ${found.commit ?? 'unknown'}`);
   if (server.version !== null) terminal.out(`control plane ${server.version} at ${client.url}`);
   else terminal.err(server.why);
 }

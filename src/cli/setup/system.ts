@@ -1,6 +1,6 @@
 /** The changes that `belay setup` makes to this machine. All are idempotent. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BelayError } from '../../base/error.ts';
@@ -13,6 +13,10 @@ const START_TIMEOUT = 2 * MINUTE;
 const EXECUTABLE = packageFile('bin/belay');
 export const STATE = '/var/lib/belay';
 export const SETTINGS = '/etc/belay';
+/** Where the .deb and the .rpm put Belay and its units. */
+export const PACKAGE_HOME = '/usr/lib/belay';
+export const PACKAGED_UNITS = '/usr/lib/systemd/system';
+const LOCAL_UNITS = '/etc/systemd/system';
 
 export interface Account {
   readonly uid: number;
@@ -80,13 +84,20 @@ export async function asAccount<T>({ uid, gid }: Account, work: () => Promise<T>
 }
 
 export function writeUnitFile(name: string, text: string): void {
-  const file = join('/etc/systemd/system', name);
+  const file = join(LOCAL_UNITS, name);
   mkdirSync(dirname(file), { recursive: true });
   atomicWrite(file, text);
 }
 
-/** Installs a file of `packaging/systemd`. */
+/** Installs a file of `packaging/systemd`, unless the .deb or the .rpm has. A copy would hide the next package's unit. */
 export function installUnitFile(source: string, name: string = source): void {
+  if (EXECUTABLE.startsWith(`${PACKAGE_HOME}/`) && existsSync(join(PACKAGED_UNITS, name))) {
+    if (!existsSync(join(LOCAL_UNITS, name))) return;
+    // The link that enables the unit points to the copy.
+    run('systemctl', 'disable', name);
+    rmSync(join(LOCAL_UNITS, name), { force: true });
+    return;
+  }
   const text = readFileSync(packageFile(`packaging/systemd/${source}`), 'utf8');
   writeUnitFile(name, text.replaceAll('/usr/bin/belay', EXECUTABLE));
 }

@@ -1,12 +1,12 @@
-/** Builds the disk of a Debian guest with the packed Belay package, MongoDB and PBM. */
+/** Builds the disk of a Debian guest with two revisions of Belay's .deb in /opt/packages, MongoDB and PBM, and no Node. */
 import fs from 'node:fs';
 import path from 'node:path';
+import { buildPackage, stage } from '../../../scripts/package/linux.ts';
 import { cacheDirectory } from '../../../src/install/settings.ts';
 import { run } from '../kubernetes/tools.ts';
 import { MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
 
-const CHECKOUT = path.resolve(import.meta.dirname, '../../..');
 const CACHE = path.join(cacheDirectory(process.env), 'test-systemd');
 const PACKAGES = 'systemd-sysv,dbus,libpam-systemd,kmod,nftables,iproute2,curl';
 /** The guest has no udev, so a unit that needs a device would delay the boot. */
@@ -65,10 +65,14 @@ export async function buildImage(scratch: string): Promise<Image> {
   );
   for (const unit of MASKED) fs.symlinkSync('/dev/null', at(`etc/systemd/system/${unit}`));
 
-  // The guest has no network, so npm runs outside it.
-  await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: CHECKOUT });
-  const install = ['install', '--global', '--prefer-offline', '--no-audit', '--prefix', at('usr')];
-  await run('npm', [...install, ...fs.globSync(`${scratch}/*.tgz`)], { cwd: scratch });
+  const staged = stage(scratch, 'x64').root;
+  for (const revision of ['1', '2']) {
+    // The second revision shows whether an upgrade replaces the code and the units.
+    fs.writeFileSync(path.join(staged, 'dist/commit'), `revision-${revision}`);
+    fs.appendFileSync(path.join(staged, 'packaging/systemd/belay-agent.service'), `# revision ${revision}\n`);
+    const deb = buildPackage('deb', { root: staged, arch: 'x64', revision }, scratch);
+    fs.renameSync(deb, at(`opt/packages/${revision}.deb`));
+  }
 
   const build = fs.realpathSync(path.join(MONGODB_DIR, MONGODB_8));
   const mongod = path.join(build, 'bin/mongod');
