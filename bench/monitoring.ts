@@ -63,7 +63,7 @@ export async function run(): Promise<readonly BenchResult[]> {
 async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
   await orders.insertMany(Array.from({ length: DOCUMENTS }, (_, _id) => ({ _id, total: 0 })));
   const belay = [stack.server.process.pid, stack.agents.get('local')?.pid] as number[];
-  const cpu = (): number => belay.reduce((sum, pid) => sum + cpuMillis(pid), 0);
+  const cpu = (): number[] => belay.map(cpuMillis);
   const poll = async (route: string): Promise<void> => {
     const response = await fetch(stack.server.url + route, {
       headers: { authorization: `Bearer ${stack.server.token}` },
@@ -100,7 +100,9 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
     side.rates.push((done - before) / (performance.now() - started));
   }
   for (const pid of belay) kill(pid, 'SIGCONT');
-  const belayCorePercent = round((100 * (cpu() - cpuBefore)) / managed.millis);
+  const [server = 0, agent = 0] = cpu().map(
+    (millis, at) => (100 * (millis - (cpuBefore[at] ?? 0))) / managed.millis,
+  );
   running = false;
   await Promise.all([...clients, ...polls]);
   if (failedPolls > 0) throw new Error(`${failedPolls} monitoring requests failed`);
@@ -110,7 +112,8 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
     detail: {
       seconds: SECONDS,
       standardError: standardError(managed.rates, alone.rates),
-      belayCorePercent,
+      belayCorePercent: round(server + agent),
+      agentCorePercent: round(agent),
       slowEntries: await counted(stack),
       load: load(),
     },

@@ -1,9 +1,8 @@
 /** Reads a member's statistics as the clusterMonitor user. */
 import type { MongoClient, Timestamp } from 'mongodb';
-import { MIB } from '../base/units.ts';
 import type { MemberStatistics, Sample } from '../protocol/monitor.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
-import { serverMetrics } from './serverMetrics.ts';
+import { readServerStatus, serverMetrics } from './serverStatus.ts';
 
 /** Totals since the process started; NaN if the server does not report them. */
 interface Latency {
@@ -26,32 +25,30 @@ export interface Activity
 export type Oplog = Pick<MemberStatistics, 'oplogSeconds' | 'oplogUsedRatio'>;
 
 const OPERATIONS = ['insert', 'query', 'update', 'delete', 'getmore', 'command'];
-/** Large sections that are not needed. Leaving out `metrics` would also leave out `mem`. */
-const EXCLUDED = { tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
 
 const finite = (value: number): number | null => (Number.isFinite(value) ? value : null);
 
 export async function readActivity(client: MongoClient): Promise<Activity> {
-  const status = await client.db('admin').command({ serverStatus: 1, ...EXCLUDED });
-  const latency = (kind: string): Latency => {
-    const { latency: micros, ops } = status['opLatencies']?.[kind] ?? {};
-    return { micros: Number(micros), count: Number(ops) };
-  };
-  const { user_time_us: user, system_time_us: system } = status['extra_info'] ?? {};
-  const cache = status['wiredTiger']?.cache;
+  const status = await readServerStatus(client);
+  const number = (path: string): number => Number(status(path));
+  const latency = (kind: string): Latency => ({
+    micros: number(`opLatencies.${kind}.latency`),
+    count: number(`opLatencies.${kind}.ops`),
+  });
+  const server = serverMetrics(status);
   return {
     reads: latency('reads'),
     writes: latency('writes'),
-    cpuMicros: Number(user) + Number(system),
-    memoryBytes: finite(Number(status['mem']?.resident) * MIB),
-    cacheBytes: finite(Number(cache?.['bytes currently in the cache'])),
-    cacheLimitBytes: finite(Number(cache?.['maximum bytes configured'])),
-    server: serverMetrics(status),
-    pid: Number(status['pid']),
-    uptimeMillis: Number(status['uptimeMillis']),
-    self: status['repl']?.me ?? null,
-    operations: finite(OPERATIONS.reduce((sum, name) => sum + Number(status['opcounters']?.[name]), 0)),
-    connections: finite(Number(status['connections']?.current)),
+    cpuMicros: number('extra_info.user_time_us') + number('extra_info.system_time_us'),
+    memoryBytes: server.memory_bytes ?? null,
+    cacheBytes: server.cache_bytes ?? null,
+    cacheLimitBytes: server.cache_limit_bytes ?? null,
+    server,
+    pid: number('pid'),
+    uptimeMillis: number('uptimeMillis'),
+    self: (status('repl.me') as string | undefined) ?? null,
+    operations: finite(OPERATIONS.reduce((sum, name) => sum + number(`opcounters.${name}`), 0)),
+    connections: finite(number('connections.current')),
   };
 }
 

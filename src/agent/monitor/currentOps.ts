@@ -21,6 +21,12 @@ const INTERNAL_ALLOWANCE = 300;
 /** In place of the operation id, which an idle transaction lacks. */
 const TRANSACTION = 'txn';
 const IN_TRANSACTION = { 'transaction.parameters.autocommit': false };
+/** Spares the agent the usual internal operations. Every connected driver keeps a `hello` open, without logging in. */
+const OF_APPLICATIONS = {
+  'effectiveUsers.0': { $exists: true },
+  appName: { $ne: 'belay-agent' },
+  $nor: [{ ns: 'local.oplog.rs', 'effectiveUsers.user': '__system' }],
+};
 const END_POLL: Millis = 100;
 
 export interface Server {
@@ -142,8 +148,7 @@ async function sessionUsers(
 
 /** The longest ones. */
 export async function readCurrentOps(server: Server, internal: boolean): Promise<readonly CurrentOp[]> {
-  // Every connected driver keeps a `hello` open, without logging in.
-  const wanted = internal ? {} : { 'effectiveUsers.0': { $exists: true } };
+  const wanted = internal ? {} : OF_APPLICATIONS;
   const found: CurrentOp[] = [];
   const idle: Document[] = [];
   // Commands can be large, so each is reduced as it arrives.

@@ -1,17 +1,28 @@
-/** Picks the metrics from a serverStatus reply. */
-import type { Document } from 'mongodb';
+/** Reads values from `serverStatus`. */
+import { BSON, type Document, type MongoClient } from 'mongodb';
 import { MIB } from '../base/units.ts';
 import type { ServerMetric } from '../protocol/serverMetrics.ts';
 
+/** Large sections that are not needed. Leaving out `metrics` would also leave out `mem`. */
+const EXCLUDED = { tcmalloc: 0, locks: 0, shardingStatistics: 0, transactions: 0 };
+
+/** The value at a dotted path; undefined if the server does not report it. */
+export type ServerStatus = (path: string) => unknown;
+
+/** The reply has some 3,000 values, so a section is decoded only when it is read. */
+export async function readServerStatus(client: MongoClient): Promise<ServerStatus> {
+  const reply = await client.db('admin').command({ serverStatus: 1, ...EXCLUDED }, { raw: true });
+  const field = (section: Document | undefined, name: string): Document | undefined => {
+    if (section?.[name] instanceof Uint8Array) section[name] = BSON.deserialize(section[name], { raw: true });
+    return section?.[name];
+  };
+  return (path) => path.split('.').reduce(field, reply);
+}
+
 /** Leaves out what the server does not report; a router has no storage engine. */
-export function serverMetrics(status: Document): Readonly<Partial<Record<ServerMetric, number>>> {
-  /** A later path is that of an earlier release. */
-  const at = (...paths: readonly string[]): number =>
-    Number(
-      paths
-        .map((path) => path.split('.').reduce<Document | undefined>((inner, key) => inner?.[key], status))
-        .find((value) => value !== undefined),
-    );
+export function serverMetrics(status: ServerStatus): Readonly<Partial<Record<ServerMetric, number>>> {
+  const at = (path: string, ofEarlierReleases = path): number =>
+    Number(status(path) ?? status(ofEarlierReleases));
   const tickets = (path: string): number =>
     at(`queues.execution.${path}`, `wiredTiger.concurrentTransactions.${path}`);
   const values: Record<ServerMetric, number> = {
