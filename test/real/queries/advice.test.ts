@@ -43,7 +43,7 @@ async function run(command: Document): Promise<void> {
 }
 
 async function logged(commands: readonly Document[]): Promise<void> {
-  await shop.command({ profile: 0, slowms: 0 });
+  await shop.command({ profile: -1, slowms: 0 });
   for (const command of commands) await run(command);
   await shop.command({ profile: 0, slowms: 100_000 });
 }
