@@ -134,7 +134,7 @@ export const operationText = ({ operation, namespace }: CurrentOp): string =>
   namespace === '' ? operation : `${operation} on ${namespace}`;
 
 export const estimateText = ({ before, after }: NonNullable<SlowQuery['estimate']>): string =>
-  `${before} documents examined, at most about ${after} with the index`;
+  `${before} documents examined; with the index, an estimated ${Math.max(1, after)} at most`;
 
 /** For a statement of a transaction, which may hold locks from its earlier statements. */
 export const transactionText = ({ transaction }: CurrentOp): string =>
