@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { parse } from 'yaml';
 import { type Loose, listAt, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
-import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { adapted, manifestOf, operate, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
