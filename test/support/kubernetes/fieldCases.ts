@@ -56,6 +56,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^backup\.enabled$/, false],
   [/^backup\.schedules$/, [{ name: 'daily', cron: '0 2 * * *' }]],
   [/^backup\.compression$/, 'zstd'],
+  [/^backup\.maxWriteStall$/, '5s'],
   [/^backup\.pitr$/, { enabled: true }],
   [/^backup\.drill$/, { cron: '0 4 * * 0' }],
   [/^backup\.replacePbmConfig$/, true],
@@ -80,6 +81,7 @@ const SAMPLES: readonly (readonly [RegExp, unknown])[] = [
   [/^resources$/, { cpu: '1', memory: '2Gi' }],
   [/^dataSource$/, { backup: 'nightly' }],
   [/^adoption$/, { seeds: ['old-0.old:27017'], keyFileSecretRef: { name: 'old-key' } }],
+  [/^replicaSetName$/, 'rs0'],
   [/^dataAccess$/, { enabled: true }],
 ];
 
