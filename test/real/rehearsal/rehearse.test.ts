@@ -194,17 +194,26 @@ describe('with a snapshot', () => {
   });
 
   test('a snapshot during the sampling is not held up and has no samples', async () => {
-    await underQueries(shop, async () => {
-      await start('long', '30m');
-      await untilSampling();
-      await eventually(async () => {
-        await db.commandOnEach({ fsync: 1 });
-        return filesWithCanary(`${stack.dir}/agent-*/volumes/*/data/shop/*`);
-      }).toHaveLength(3);
-      await new Backups(db).take('during', SNAPSHOT);
-    });
-    expect(await rehearsalStatus(stack, 'long')).toMatchObject({ state: 'Running', stage: 'Sampling' });
-    expect(await stack.run('cancel', 'rehearsals/long')).toContain('Cancelled');
+    // A secondary that has sampled reads of its own can keep parts of them in its file's free space.
+    const status = await underQueries(
+      shop,
+      async () => {
+        await start('long', '30m');
+        try {
+          await untilSampling();
+          await eventually(async () => {
+            await db.commandOnEach({ fsync: 1 });
+            return filesWithCanary(`${stack.dir}/agent-*/volumes/*/data/shop/*`);
+          }).not.toEqual([]);
+          await new Backups(db).take('during', SNAPSHOT);
+          return await rehearsalStatus(stack, 'long');
+        } finally {
+          expect(await stack.run('cancel', 'rehearsals/long')).toContain('Cancelled');
+        }
+      },
+      'primary',
+    );
+    expect(status).toMatchObject({ state: 'Running', stage: 'Sampling' });
     const [repository = ''] = globSync(`${stack.dir}/backups/**/restic`);
     const files = execFileSync(
       (await resticBuild()).executable,
