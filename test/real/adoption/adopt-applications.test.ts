@@ -97,7 +97,7 @@ test('the plan shows the wait, the direct client, and that a finish would be ref
   expect.soft(text).toMatch(new RegExp(`: reports at [\\d.]+ \\(${set.member(0).host}\\);`));
   expect
     .soft(text)
-    .toMatch(/finishing the adoption will be refused: .* writes would stall while orders-0 restarts/);
+    .toMatch(/the adoption cannot be finished with this spec: .* writes would stall while orders-0 restarts/);
   expect.soft(text).not.toContain('cannot resume');
   expect.soft(await plan()).toContain('change streams cannot resume from an earlier time');
 });

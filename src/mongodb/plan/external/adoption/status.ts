@@ -76,7 +76,7 @@ export function finishWarnings(input: PlannerInput): readonly Notice[] {
   return [
     warning(
       'FinishInterrupts',
-      `finishing the adoption will be refused: ${block.detail}`,
+      `the adoption cannot be finished with this spec: ${block.detail}`,
       ...ownRemedies(block),
     ),
   ];

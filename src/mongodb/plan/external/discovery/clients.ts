@@ -21,5 +21,5 @@ export function directClientsText(
   }
   if (clients.length === 0) return null;
   const list = clients.map((client) => `${name(client)} (${client.member})`).join(', ');
-  return `these clients are connected to only one member, as with directConnection, and would ${effect}: ${list}`;
+  return `these clients are connected to only one member, as with directConnection, and may ${effect}: ${list}`;
 }
