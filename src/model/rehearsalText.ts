@@ -1,7 +1,7 @@
 /** The wording of a rehearsal, which the API, the CLI and the console share. */
 import { formatBytes, formatCount, formatDuration, SECOND } from '../base/units.ts';
 import type { MeasuredIndex, RehearsalSpec, RehearsalStatus } from './kinds/rehearsal.ts';
-import type { Measurement } from './kinds/rehearsalReport.ts';
+import { FINDING_TEXT, type Finding, type Measurement } from './kinds/rehearsalReport.ts';
 
 type Status = Partial<RehearsalStatus> | null | undefined;
 
@@ -25,6 +25,13 @@ export function outcomeOf(status: Status): string {
   if (status?.state !== 'Succeeded') return status?.state ?? 'Waiting';
   return status.report?.verdict === 'Regressions' ? 'Regressions' : 'No regressions';
 }
+
+/** Equal counts would otherwise look like no difference, because a report has no values. */
+export const findingText = ({ kind, before, after }: Finding): string =>
+  FINDING_TEXT[kind] +
+  (kind === 'ResultChanged' && before.documents === after.documents
+    ? ' with the same number of documents'
+    : '');
 
 export function measurementText({ error, documents, docsExamined, keysExamined, plan }: Measurement): string {
   if (error !== undefined) return `error ${error.code} (${error.codeName})`;

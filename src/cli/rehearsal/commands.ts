@@ -88,7 +88,10 @@ export async function rehearse(context: Context, word: string, options: Options)
     sampling: { duration, perSecond, limit },
     host,
   });
-  if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
+  const plan = await planOf(context, document);
+  if (flag(options, 'plan')) return showPlans(context, [plan]);
+  if (!context.quiet)
+    for (const { path, message } of plan.warnings) context.terminal.err(`warning: ${path} ${message}`);
   const created = await create(context, document);
   if (!flag(options, 'wait')) return show(context, created, 'created');
   const ended = (await followJob(context, created, options['timeout'] as Millis)) as ApiObject<'Rehearsal'>;

@@ -1,13 +1,8 @@
 /** The report of a rehearsal as text. */
 
 import { formatCount } from '../../base/units.ts';
-import {
-  FINDING_TEXT,
-  type Finding,
-  type RehearsalReport,
-  UNCOMPARED_TEXT,
-} from '../../model/kinds/rehearsalReport.ts';
-import { measurementText, rehearsalFacts } from '../../model/rehearsalText.ts';
+import { type Finding, type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
+import { findingText, measurementText, rehearsalFacts } from '../../model/rehearsalText.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { inLine } from '../display/output.ts';
 
@@ -19,7 +14,7 @@ const shapeLine = ({
 
 const findingLines = (finding: Finding): readonly string[] => [
   shapeLine(finding),
-  `    ${FINDING_TEXT[finding.kind]}: ${finding.affected} of ${formatCount(finding.samples, 'sample')}, ${finding.stages.join(' and ')}`,
+  `    ${findingText(finding)}: ${finding.affected} of ${formatCount(finding.samples, 'sample')}, ${finding.stages.join(' and ')}`,
   `    before  ${measurementText(finding.before)}`,
   `    after   ${measurementText(finding.after)}`,
 ];

@@ -58,8 +58,10 @@ export async function planDocument(
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
   if (isKind(object, 'Restore') && current === null)
     return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
-  if (isKind(object, 'Rehearsal') && current === null)
-    return { ...base, generation: { from, to }, ...(await planRehearsal(deps, object)) };
+  if (isKind(object, 'Rehearsal') && current === null) {
+    const { warnings, ...steps } = await planRehearsal(deps, object);
+    return { ...base, warnings: [...base.warnings, ...warnings], generation: { from, to }, ...steps };
+  }
   if (!isKind(object, 'MongoDB') || isWatched(object)) {
     const step = {
       number: 1,

@@ -7,7 +7,7 @@ import { changeText } from '../../model/rehearsalText.ts';
 import { seriesOf, upgradeStep } from '../../model/series.ts';
 import { isRehearsalOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { previewRehearsal } from '../../mongodb/plan/protection/rehearsal/status.ts';
-import type { Plan, PlannedSteps } from '../../protocol/responses.ts';
+import type { Plan } from '../../protocol/responses.ts';
 import { getObject } from '../admission/objects.ts';
 import { rehearsalInput } from '../admission/rehearsals.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -15,7 +15,7 @@ import type { ApiDeps } from '../deps.ts';
 export async function planRehearsal(
   deps: ApiDeps,
   { metadata, spec }: StoredObject<'Rehearsal'>,
-): Promise<PlannedSteps> {
+): Promise<Omit<Plan, 'changes'>> {
   const { namespace, name } = metadata;
   const database = await getObject(deps, { kind: 'MongoDB', namespace, name: spec.mongodbResourceRef.name });
   return previewRehearsal(...(await rehearsalInput(deps, database, name, spec)));

@@ -82,11 +82,14 @@ export function RehearsalForm({
       <NativeSelect
         name="host"
         label="Member for the copy"
-        data={[{ value: '', label: 'A secondary' }, ...(status?.members ?? []).map(({ name }) => name)]}
+        data={[
+          { value: '', label: 'Automatic, a secondary if possible' },
+          ...(status?.members ?? []).map(({ name }) => name),
+        ]}
       />
       <div className="muted small">
         Belay turns on the profiler for this time, and runs the sampled commands on a temporary copy. The
-        database's data and indexes do not change.
+        database's data and indexes do not change, but <code>system.profile</code> is erased.
       </div>
     </FormDialog>
   );

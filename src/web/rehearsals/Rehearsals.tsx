@@ -1,8 +1,14 @@
 import { type ReactNode, useState } from 'react';
 import { formatCount } from '../../base/units.ts';
 import { isRehearsalOpen, type Rehearsal } from '../../model/kinds/rehearsal.ts';
-import { FINDING_TEXT, type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
-import { changeText, measurementText, outcomeOf, rehearsalFacts } from '../../model/rehearsalText.ts';
+import { type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
+import {
+  changeText,
+  findingText,
+  measurementText,
+  outcomeOf,
+  rehearsalFacts,
+} from '../../model/rehearsalText.ts';
 import { deleteObject, objectPath, request, useAction, useRelated } from '../api/client.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { Shape } from '../database/Shape.tsx';
@@ -142,11 +148,11 @@ const Report = ({ report }: { report: RehearsalReport }): ReactNode => (
           empty={null}
           columns={{
             Query: (row) => <Shape of={row} />,
-            Difference: ({ kind, regression, affected, samples, stages }) => (
+            Difference: (row) => (
               <>
-                {regression && <Pill tone="warn">Regression</Pill>} {capitalize(FINDING_TEXT[kind])}
+                {row.regression && <Pill tone="warn">Regression</Pill>} {capitalize(findingText(row))}
                 <div className="muted small">
-                  {affected} of {formatCount(samples, 'sample')}, {stages.join(' and ')}
+                  {row.affected} of {formatCount(row.samples, 'sample')}, {row.stages.join(' and ')}
                 </div>
               </>
             ),

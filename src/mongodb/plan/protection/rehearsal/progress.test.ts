@@ -3,7 +3,7 @@ import { ALL, RehearsalFixture as Fixture } from '../../../../../test/support/pl
 import { GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
 import type { RehearsalResult, RehearsalSpec } from '../../../../model/kinds/rehearsal.ts';
 import { withoutBackupSteps } from '../backup/plan.ts';
-import { rehearsalStatus } from './status.ts';
+import { previewRehearsal, rehearsalStatus } from './status.ts';
 
 const SWEEPS = ['endSampling 0', 'removeRehearsalJob 1', 'endSampling 2'];
 
@@ -132,4 +132,12 @@ test('it is not called cancelled while a pause keeps its job from being stopped'
   f.desired = { ...f.desired, paused: true };
   Object.assign(f.request, { cancelRequested: true });
   expect(f.status).toMatchObject({ state: 'Running', message: expect.stringContaining('paused') });
+});
+
+test("the plan warns that the database's own profiler entries are erased", () => {
+  const f = new Fixture();
+  const input = f.scene();
+  expect(previewRehearsal(input, f.request).warnings).toEqual([]);
+  const desired = { ...f.desired, mongodConfig: { operationProfiling: { mode: 'slowOp' } } };
+  expect(previewRehearsal({ ...input, desired }, f.request).warnings[0]?.message).toContain('system.profile');
 });

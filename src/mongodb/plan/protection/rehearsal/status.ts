@@ -1,9 +1,11 @@
 /** The status and the preview of a rehearsal. */
+
 import { formatBytes } from '../../../../base/units.ts';
 import type { RehearsalStatus } from '../../../../model/kinds/rehearsal.ts';
+import { textAt } from '../../../../model/paths.ts';
 import { changeText } from '../../../../model/rehearsalText.ts';
 import type { RecoveryStage } from '../../../../protocol/recovery.ts';
-import type { PlannedSteps } from '../../../../protocol/responses.ts';
+import type { Plan } from '../../../../protocol/responses.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
@@ -64,7 +66,14 @@ export function rehearsalStatus(input: PlannerInput, request: RehearsalRequest):
   };
 }
 
-export function previewRehearsal(input: PlannerInput, request: RehearsalRequest): PlannedSteps {
+/** A profiler that records everything is only read. */
+function profilerWarnings({ desired }: PlannerInput): Plan['warnings'] {
+  if (textAt(desired.mongodConfig, 'operationProfiling', 'mode') !== 'slowOp') return [];
+  const message = `erases the slow operations that the profiler of ${desired.name} has recorded in system.profile`;
+  return [{ path: 'spec.sampling', message }];
+}
+
+export function previewRehearsal(input: PlannerInput, request: RehearsalRequest): Omit<Plan, 'changes'> {
   const { spec } = request;
   const setup = setUp(input, request);
   const chosen = setup.ok ? setup.value : undefined;
@@ -86,7 +95,11 @@ export function previewRehearsal(input: PlannerInput, request: RehearsalRequest)
       targets,
       detail: `run the samples there before and after: ${changeText(spec, chosen)}`,
     },
-    { verb: 'cleanUp', targets, detail: 'delete the samples and the copy' },
+    {
+      verb: 'cleanUp',
+      targets,
+      detail: 'delete the samples and the copy, and erase system.profile in the sampled databases',
+    },
   ];
   return {
     steps: steps.map((step, index) => ({
@@ -97,6 +110,7 @@ export function previewRehearsal(input: PlannerInput, request: RehearsalRequest)
       reason: 'Rehearsing',
     })),
     refusals: [],
+    warnings: profilerWarnings(input),
     waits: setup.ok ? [] : [{ on: 'RehearsalQueued', detail: setup.error.message }],
     converges: true,
   };
