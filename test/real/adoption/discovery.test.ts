@@ -79,6 +79,13 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
       ...config,
       members: [first, { ...second, secondaryDelaySecs: 3600 }],
     }));
+    const lagMillis = async (): Promise<number> => {
+      await set.command({ appendOplogNote: 1, data: {}, writeConcern: { w: 1 } });
+      const [primary, delayed] = (await set.command({ replSetGetStatus: 1 }))['members'];
+      return primary.optimeDate - delayed.optimeDate;
+    };
+    // The member applies the delay only from its next batch on.
+    await expect.poll(lagMillis, { timeout: stack.patience, interval: 1000 }).toBeGreaterThan(5000);
     const watcher = { ...MONITOR, user: 'watcher' };
     await set.command({ createUser: watcher.user, pwd: watcher.pwd, roles: watcher.roles });
     const { code, out, err } = await adopt(stack, set.uri(watcher), 'delayed', '--watch');

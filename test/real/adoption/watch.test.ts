@@ -25,7 +25,7 @@ beforeAll(async () => {
     ExternalSet.start({
       setName: 'Prod_0',
       tlsMode: 'requireTLS',
-      args: ['--slowms', '250', '--setParameter', 'oplogFetcherUsesExhaust=true'],
+      args: ['--slowms', '250', '--setParameter', 'oplogFetcherUsesExhaust=false'],
       members: [
         { config: { _id: 7, priority: 2 } },
         { hostname: HOSTS[1], config: { _id: 3, tags: { zone: 'b' } } },
