@@ -6,7 +6,13 @@ import { LISTED_NAMES } from '../../model/kinds/databaseSettings.ts';
 import { flattenConfig, managedKey } from '../../model/managedKeys.ts';
 import { CACHE_SIZE, optionOfParameter, parameterDefault } from '../../model/runtimeSettings.ts';
 import { seriesOf } from '../../model/series.ts';
-import { ENGINE_CONFIG, MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/serverOptions.ts';
+import {
+  ENGINE_CONFIG,
+  JOURNAL_COMPRESSOR,
+  LAYOUT_OPTIONS,
+  MIN_OPLOG_RESIZE_MB,
+  OPLOG_SIZE,
+} from '../../model/serverOptions.ts';
 import type { EffectiveSettings, OptionValue } from '../../protocol/effectiveSettings.ts';
 import { readExistingPbm } from '../existingPbm.ts';
 import { clusterSettingsOf, describeValue, normalised, readClusterDocuments } from './cluster.ts';
@@ -17,6 +23,19 @@ const PROFILED_DATABASES = 100;
 const PROFILER_MODES = ['off', 'slowOp', 'all'];
 const SERVER_COLLECTIONS = /^(oplog\.|replset\.|system\.|startup_log$|temp_oplog_buffer$|me$)/;
 const ENGINE_RUNTIME_CONFIG = 'wiredTigerEngineRuntimeConfig';
+
+/** Configuration files often spell out these defaults. */
+const DEFAULTS: Readonly<Record<string, string>> = {
+  ...LAYOUT_OPTIONS,
+  [JOURNAL_COMPRESSOR]: 'snappy',
+  'net.wireObjectCheck': 'true',
+  'operationProfiling.mode': 'off',
+  'security.javascriptEnabled': 'true',
+  'storage.journal.enabled': 'true',
+  'storage.wiredTiger.collectionConfig.blockCompressor': 'snappy',
+  'storage.wiredTiger.indexConfig.prefixCompression': 'true',
+  'systemLog.timeStampFormat': 'iso8601-local',
+};
 
 /** An option and its value; undefined if the option is not needed. */
 type Override = readonly [name: string, value: unknown];
@@ -64,6 +83,7 @@ const recorded = (options: Iterable<Override>): Readonly<Record<string, OptionVa
   Object.fromEntries(
     [...options]
       .filter(([name, value]) => value !== undefined && managedKey(name) === undefined)
+      .filter(([name, value]) => String(value) !== DEFAULTS[name])
       .map(([name, value]) => [
         name,
         Array.isArray(value) && isHarmlessOption(name) ? value.map(String) : recordedValue(name, value),
