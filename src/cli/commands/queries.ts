@@ -73,6 +73,9 @@ export async function queries(
   const verify = (query: SlowQuery): string | undefined =>
     mayRehearse ? verifyCommand(context.namespace, bare(name), query) : undefined;
   const sections = [slowText(context, slow), adviceText(slow, shell, verify), unusedText(context, unused)];
+  // Otherwise a collection's name without its database would look like a clean result.
+  if (collection !== undefined)
+    terminal.out(inLine(`Only the ${collection.includes('.') ? 'collection' : 'database'} ${collection}:`));
   terminal.out(sections.filter((section) => section !== '').join('\n\n'));
 }
 

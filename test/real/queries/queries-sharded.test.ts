@@ -85,7 +85,7 @@ test('an idle transaction is listed and killed on its shard', async () => {
   session.startTransaction();
   await shop.collection('jobs').insertOne({}, { session });
   const { operations } = await completeReport<CurrentOpReport>(db, 'current-ops');
-  expect(operations).toMatchObject([{ user: 'app@admin', appName: 'shop', transaction: { idle: true } }]);
+  expect(operations).toMatchObject([{ appName: 'shop', internal: false, transaction: { idle: true } }]);
   expect(await stack.run('kill-op', 'orders', operations[0]?.id ?? '')).toContain('it has ended');
   await expect(session.commitTransaction()).rejects.toMatchObject({ codeName: 'NoSuchTransaction' });
   expect((await completeReport<CurrentOpReport>(db, 'current-ops')).operations).toEqual([]);
