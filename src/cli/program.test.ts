@@ -174,7 +174,7 @@ test('an unreachable control plane gives exit 1, its URL and how to start one', 
   const version = await belay(['version'], NOWHERE);
   expect(version).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/^belay [\d.]+ {3}node [\d.]+ {3}commit (unknown|[0-9a-f]{12,}(-dirty)?)\n$/),
+    out: expect.stringMatching(/^belay [\d.]+ {3}node [\d.]+\ncommit (unknown|[0-9a-f]{12,}(-dirty)?)\n$/),
     err: expect.stringContaining('no response from'),
   });
   expect(JSON.parse((await belay(['version', '-o', 'json'], NOWHERE)).out)).toMatchObject({ server: null });

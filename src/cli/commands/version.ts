@@ -19,9 +19,11 @@ export async function version(context: Context): Promise<void> {
     terminal.out(await asText(found, format));
     return;
   }
-  terminal.out(`belay ${found.belay}   node ${found.node}   commit ${found.commit ?? 'unknown'}`);
+  terminal.out(`belay ${found.belay}   node ${found.node}`);
   if (server.version !== null) terminal.out(`control plane ${server.version} at ${client.url}`);
   else terminal.err(server.why);
+  // Last, so that scripts find the other lines where they were.
+  terminal.out(`commit ${found.commit ?? 'unknown'}`);
 }
 
 async function serverVersion({
