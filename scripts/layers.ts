@@ -120,7 +120,7 @@ export const MODULES: readonly Module[] = [
   },
   {
     name: 'selftest',
-    purpose: 'the workload, writer and comparison of `belay selftest` and the tests',
+    purpose: 'a workload, a majority writer and a comparison of data, which the tests use',
     imports: [],
   },
   {

@@ -142,6 +142,7 @@ const ALLOWED: Readonly<Record<string, string>> = {
   'nowhere: they change nothing that a resource describes': `
     createToken revokeToken signIn signOut createSignInLink createJoinToken createApiKey revokeApiKey registerPodAgent
     rotateCertificateAuthority createBackupStorage
+    createRehearsal replaceRehearsal patchRehearsal deleteRehearsal cancelRehearsal
     setNotificationDestination deleteNotificationDestination testNotificationDestination
     createHost replaceHost patchHost deleteHost replaceHostByName patchHostByName deleteHostByName pushTopologyHealth
     createTopology replaceTopology patchTopology deleteTopology replaceTopologyByName patchTopologyByName deleteTopologyByName`,
