@@ -103,7 +103,9 @@ test('what the README shows of the demo is in its recording', () => {
 
 test('every page below docs is in its index', () => {
   const index = read('docs/README.md');
-  const pages = PAGES.filter((p) => /^docs\/(?!adr\/|README)/.test(p)).map((p) => p.slice('docs/'.length));
+  const pages = PAGES.filter((p) => /^docs\/(?!development\/adr\/|README)/.test(p)).map((p) =>
+    p.slice('docs/'.length),
+  );
   expect(pages.filter((page) => !index.includes(`(${page})`))).toEqual([]);
 });
 

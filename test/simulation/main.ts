@@ -1,4 +1,4 @@
-/** `npm run sim`: runs seeds of the deterministic simulation (docs/simulation.md). */
+/** `npm run sim`: runs seeds of the deterministic simulation (docs/development/simulation.md). */
 import { availableParallelism } from 'node:os';
 import { Command, InvalidArgumentError } from 'commander';
 import { HOUR, MINUTE, SECOND } from '../../src/base/units.ts';
