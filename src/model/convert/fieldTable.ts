@@ -134,7 +134,9 @@ const notSent = (reason: string) => row(noEffect(reason), noEffect(reason), NOT_
 
 const SECURITY: Table<NonNullable<MongodbComSpec['security']>> = {
   certsSecretPrefix: row(
-    applied('enables TLS with [supplied certificates](../tasks/supplied-certificates.md)'),
+    applied(
+      'enables TLS with [supplied certificates](../tasks/certificates.md#supply-your-own-certificates)',
+    ),
     applied('enables TLS with the Secrets `PREFIX-STATEFULSET-cert`'),
   ),
   tls: {
