@@ -189,9 +189,11 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
     const settings = await retrying(context, () => completeRestore(context, target, new Map(restored)));
     return { state: 'succeeded', message: '', ...(settings && { settings }) };
   } catch (error) {
-    return {
-      state: 'failed',
-      message: `the restored data does not match the source: ${asBelayError(error).message}`,
-    };
+    return { state: 'failed', message: checkFailure(error) };
   }
 }
+
+export const checkFailure = (error: unknown): string =>
+  error instanceof NotRestorable
+    ? `the restored data does not match the source: ${error.message}`
+    : `PBM restored the data, but Belay could not finish checking it: ${asBelayError(error).message}`;
