@@ -106,9 +106,13 @@ function managedRows({ state, desired }: SharedSet): readonly ConfigMember[] {
 
 /** One member syncs at a time, which bounds the load on the replica set. */
 function addMember(input: PlannerInput, set: SharedSet, incoming: readonly ConfigMember[]): Decision {
-  const syncing = incoming.find(({ host }) => rowOf(set, host) !== undefined && !isReady(set, host));
-  if (syncing !== undefined) return awaitMember(input, set, syncing.host);
   const missing = incoming.filter(({ host }) => rowOf(set, host) === undefined);
+  // The next initial sync need not wait until the heartbeats confirm the previous one.
+  const mayProceed = (host: string): boolean =>
+    isReady(set, host) ||
+    (missing.length > 0 && set.reports.get(host)?.state === 'SECONDARY' && !brokenLink(set, host)?.message);
+  const syncing = incoming.find(({ host }) => rowOf(set, host) !== undefined && !mayProceed(host));
+  if (syncing !== undefined) return awaitMember(input, set, syncing.host);
   const views = missing.flatMap(({ host }) => findView(set, nameOf(set, host)) ?? []);
   const starting = views.some((v) => !runsAssignedConfig(v) || pendingOf(set.state, v.member.name) !== null);
   const [next] = missing;
