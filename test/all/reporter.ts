@@ -1,0 +1,34 @@
+/** A Vitest reporter that records each file's result as soon as the file ends. */
+import path from 'node:path';
+import type { Reporter, SerializedError, TestModule } from 'vitest/node';
+import { currentCode, ROOT, saveResult } from './record.ts';
+
+export default class Recorder implements Reporter {
+  private readonly code = currentCode();
+
+  onTestModuleEnd(module: TestModule): void {
+    this.save(module, module.ok() ? 0 : 1);
+  }
+
+  /** Vitest reports unhandled errors last. One without a file counts against every file of the run. */
+  onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
+    for (const module of modules)
+      if (errors.some((error) => (error['VITEST_TEST_PATH'] ?? module.moduleId) === module.moduleId))
+        this.save(module, 1);
+  }
+
+  private save(module: TestModule, minimumFailed: number): void {
+    const count = (state: 'passed' | 'failed' | 'skipped' | 'pending'): number =>
+      [...module.children.allTests(state)].length;
+    const failed = Math.max(minimumFailed, count('failed'));
+    if (failed === 0 && count('pending') > 0) return;
+    saveResult({
+      file: path.relative(ROOT, module.moduleId),
+      code: this.code,
+      passed: count('passed'),
+      failed,
+      skipped: count('skipped'),
+      seconds: Math.round(module.diagnostic().duration / 1000),
+    });
+  }
+}
