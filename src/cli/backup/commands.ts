@@ -6,8 +6,8 @@ import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import { API_VERSION } from '../../model/meta.ts';
 import type { Loose } from '../../model/paths.ts';
-import { type Candidate, selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
-import { selectSnapshot } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
+import type { Candidate } from '../../mongodb/plan/protection/backup/selection.ts';
+import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { untilReady } from '../commands/apply.ts';
 import { print } from '../commands/get.ts';
@@ -80,14 +80,16 @@ async function chooseBackup(context: Context, database: string, options: Options
   const time = text(options, 'time');
   const backups = await listAll(context.client, 'backups', context.namespace);
   const source = await findDatabase(context, database);
-  const candidates = backups.map(({ metadata, status = {} }): Candidate => ({ name: metadata.name, status }));
+  const candidates = backups.map(
+    ({ metadata, spec, status = {} }): Candidate => ({ name: metadata.name, type: spec.type, status }),
+  );
   // The server looks for the files of a Missing backup again.
   const missing = candidates.find(
     ({ name, status }) =>
       name === options['backup'] && status.state === 'Missing' && status.source?.name === database,
   );
   if (missing !== undefined) return missing;
-  const chosen = (options['as'] === undefined ? selectBackup : selectSnapshot)(candidates, {
+  const chosen = selectorFor({ namespaces: options['collection'], restoreAs: options['as'] })(candidates, {
     database,
     uid: source?.metadata.uid,
     backup: text(options, 'backup'),

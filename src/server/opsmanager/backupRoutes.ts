@@ -10,11 +10,10 @@ import { isKind } from '../../engine/store.ts';
 import { someText, timestampText } from '../../model/fields.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
 import type { Loose } from '../../model/paths.ts';
-import { textAt } from '../../model/paths.ts';
+import { listAt, textAt } from '../../model/paths.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
-import { selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
-import { selectSnapshot } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
+import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { applyDocument, deleteObject } from '../admission/objects.ts';
 import { applySecret } from '../admission/secretDocuments.ts';
@@ -216,8 +215,15 @@ async function backupForTime(
       { path, message: 'must be a time such as 2026-11-29T10:00:00Z, or set spec.backup' },
     ]);
   const backups = await listAll(deps.store, 'Backup', { namespace: metadata.namespace });
-  const chosen = (textAt(spec, 'restoreAs') === undefined ? selectBackup : selectSnapshot)(
-    backups.map((backup) => ({ name: backup.metadata.name, status: backup.status ?? {} })),
+  const chosen = selectorFor({
+    namespaces: listAt(spec, 'namespaces'),
+    restoreAs: textAt(spec, 'restoreAs'),
+  })(
+    backups.map((backup) => ({
+      name: backup.metadata.name,
+      type: backup.spec.type,
+      status: backup.status ?? {},
+    })),
     { database: metadata.name, uid: metadata.uid, time: Date.parse(time) },
   );
   if (!chosen.ok) throw invalidRequest([{ path, message: chosen.error }]);

@@ -9,6 +9,7 @@ type Status = Partial<NonNullable<Backup['status']>>;
 
 export interface Candidate {
   readonly name: string;
+  readonly type?: Backup['spec']['type'];
   readonly status: Status;
 }
 
