@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Loose, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
-import { manifestOf, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
+import { manifestOf, operate, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
@@ -38,6 +38,36 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     await belay.upgrade({ operator: { vaultSecretBackend } });
   });
   afterAll(() => Promise.all([vault?.close(), s3?.stop(), belay?.remove()]));
+
+  test('a new pod with a vote loses its volume, in the takeover and before an abort', async () => {
+    const [expectNoLoss, settings, term] = [await startWriter(set), await set.settings(), await set.term()];
+    const entryOf = async (pod: string): Promise<Loose | undefined> =>
+      (await set.config())['members'].find(({ host }: Loose) => String(host).startsWith(`${pod}.`));
+    const loseVolume = (pod: string): Promise<string> =>
+      belay.kubectl('delete', `pvc/data-${pod}`, `pod/${pod}`);
+    await vault.put(inVault('old-key'), await belay.secret('shop-mongodb'));
+    await belay.apply(manifest({ adoption: { keyFileSecretRef: { name: 'old-key' }, minOplogWindow: '1h' } }));
+    await status(/of oplog for change streams/);
+    // After the first vote, the oplog window holds back only the step-down.
+    const { term: _, ...config } = await set.config();
+    config['members'][3].votes = 1;
+    await set.command({ replSetReconfig: { ...config, version: config['version'] + 1 } });
+    await follow(belay, 'orders', 'ResumeAdoption');
+    await until('the last vote', async () => (await entryOf('orders-2'))?.['votes'] === 1);
+
+    await loseVolume('orders-1');
+    await until('the vote to be removed', async () => (await entryOf('orders-1'))?.['votes'] !== 1);
+    await until('the member to vote again', async () => (await entryOf('orders-1'))?.['votes'] === 1);
+    expect(await status(/of oplog for change streams/)).toMatchObject({ adoption: { stage: 'Moving' } });
+
+    await loseVolume('orders-2');
+    await operate(belay, 'orders', 'AbortAdoption');
+    expect([await set.settings(), await set.term()]).toEqual([settings, term]);
+    await expectNoLoss();
+    await belay.kubectl('delete', 'mdb/orders', '--timeout=4m');
+    const own = ['get', 'pods,pvc', '-l', 'mongodb.com/v1.mongodbResourceOwner=orders', '-o', 'name'];
+    await until('the new pods and claims to be deleted', async () => (await belay.kubectl(...own)) === '');
+  });
 
   test('the arbiter is down, another tool changes the set, and a new pod is evicted', async () => {
     const expectNoLoss = await startWriter(set);

@@ -1,7 +1,7 @@
 /** Adoptions of one replica set that fail or are aborted. Each test but the last leaves the set as it was. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
+import { globSync, mkdirSync, rmSync } from 'node:fs';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Fields } from '../../support/database.ts';
@@ -13,7 +13,7 @@ import {
   startSite,
 } from '../../support/external/adoption.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
-import { killChild } from '../../support/hosts.ts';
+import { killChild, killHost } from '../../support/hosts.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { createNetwork, HOSTS, isolated, onHost } from '../../support/namespaces.ts';
 import type { Stack } from '../../support/stack.ts';
@@ -162,6 +162,35 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
       await crashUntil(async () => (await stack.object('mongodb', 'orders')) === null);
     });
     await expectOriginalSet(orders);
+  });
+
+  test('damage: a new member with a vote loses its data, and is resynced as advised', async () => {
+    const seeds = [set.member(0).host];
+    const keyFileSecretRef = { name: 'orders-old-key' };
+    const orders = adoption({ adoption: { seeds, keyFileSecretRef, minOplogWindow: '1h' } });
+    const allVote = (entries: readonly Document[]): boolean => entries.filter(({ votes }) => votes).length === 3;
+    await orders.underOldWriter(async () => {
+      await orders.apply({});
+      await stack.until(async () => /of oplog/.test((await orders.status()).message ?? ''), 'the window');
+      // After the first vote, the oplog window holds back only the step-down.
+      await set.reconfigure((config) => ({
+        ...config,
+        members: config['members'].map((row: Document, i: number) => (i === 3 ? { ...row, votes: 1 } : row)),
+      }));
+      await orders.blocked('ConfigurationConflict');
+      await stack.run('adopt', 'resume', 'orders');
+      await untilManaged(orders, allVote);
+
+      const { name } = await orders.member({ hostName: 'db2' });
+      await killHost(stack, 'db2');
+      for (const data of globSync(`${stack.agentDir('db2')}/volumes/*/data`)) rmSync(data, { recursive: true });
+      await restartAgent(stack, 'db2', 'db2');
+      expect(await orders.blocked('VolumeLost')).toContain(`belay resync orders ${name}`);
+      await orders.operate({ type: 'Resync', member: name });
+      await untilManaged(orders, allVote);
+      await orders.change({ adoption: { seeds, keyFileSecretRef, minOplogWindow: '0s' } });
+      await abort(orders);
+    });
   });
 
   test('death: the old primary dies midway; an abort needs a majority of the old members', async () => {

@@ -150,6 +150,48 @@ test.each([1, 4, 5, 7])('a new host is lost after %i changes of the configuratio
   await expectFinished(run, 3);
 });
 
+/** Wipes the first new member's volume. It has a vote from the fourth change on. */
+async function lostVolume(count: number, members = 3, adoption = {}) {
+  const run = await new AdoptionRun(8).setUp(plain(3));
+  const original = run.members;
+  await run.adopt({ members }, adoption);
+  await run.until(() => run.steps.filter((step) => step === 'changeMembers').length >= count);
+  run.wipe('orders-0');
+  await run.until(() => run.status?.remedies?.some(({ action }) => action === 'ResyncMember') === true);
+  return { run, original };
+}
+
+test.each([
+  [1, 3],
+  [3, 3],
+  [4, 3],
+  [7, 3],
+  [9, 3],
+  [2, 1],
+])('a volume that is lost after %i changes is resynced as advised, with %i members', async (count, members) => {
+  const { run } = await lostVolume(count, members);
+  await run.operate('Resync', { member: 'orders-0' });
+  expect(await run.result()).toBe('Succeeded: orders-0 was resynced');
+  await expectFinished(run, members);
+});
+
+test.each([1, 4, 7])('an abort needs no member whose volume is lost after %i changes', async (count) => {
+  const { run, original } = await lostVolume(count);
+  await run.operate('AbortAdoption');
+  await run.atStage('Aborted');
+  await expectOriginalSet(run, original);
+});
+
+test('the primary waits for the oplog window of a member that has synced again since the first vote', async () => {
+  const { run } = await lostVolume(4, 3, { minOplogWindow: '10m' });
+  await run.operate('Resync', { member: 'orders-0' });
+  await run.result();
+  await run.idle(8 * MINUTE);
+  expect(run.primary?.host).toMatch(/^old/);
+  expect(run.status?.conditions.map(({ reason }) => reason)).toContain('OplogWindow');
+  await expectFinished(run, 3);
+});
+
 test('locks are judged by the votes of old and new members, and the takeover respects them', async () => {
   const run = await new AdoptionRun(5).setUp(plain(3));
   await run.adopt({ members: 3 });

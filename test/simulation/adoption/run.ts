@@ -8,6 +8,7 @@ import { namedSecret } from '../../../src/mongodb/effects/core/names.ts';
 import type { ConfigMember } from '../../../src/protocol/facts.ts';
 import { taskOf } from '../../support/maintenance/tasks.ts';
 import { watchStatus } from '../checkers/status/index.ts';
+import { inflict } from '../damage/inflict.ts';
 import { DataDirectory } from '../data.ts';
 import { FaultInjector } from '../faultInjector.ts';
 import { drawRates } from '../faults.ts';
@@ -176,11 +177,17 @@ export class AdoptionRun {
     });
   }
 
-  operate(type: string): Promise<void> {
+  operate(type: string, fields: Fields = {}): Promise<void> {
     return this.#create('Operation', `operation-${++this.#operations}`, {
       type,
       mongodbResourceRef: { name: 'orders' },
+      ...fields,
     });
+  }
+
+  wipe(member: string): void {
+    const uid = clusterNamed(this.sim, 'orders')?.metadata.uid ?? '';
+    inflict(this.sim, uid, { kind: 'volumeWiped', extent: 'all', first: 0 }, [member]);
   }
 
   /** Waits for the end of the last operation. */

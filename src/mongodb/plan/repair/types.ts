@@ -36,4 +36,6 @@ export interface Resync {
   readonly discardData: boolean;
   /** The operator deletes the member's pod and claim, so its agent resets nothing. */
   readonly newVolume?: true;
+  /** A takeover has taken the member's vote, and then removed it from the replica set. */
+  readonly removed?: true;
 }

@@ -19,6 +19,10 @@ export const isAdoptionAt = (
   ...stages: AdoptionState['stage'][]
 ): boolean => adoption !== undefined && stages.includes(adoption.stage);
 
+/** The takeover decides who is in the replica set, whose primary may be external. */
+export const isTakingOver = (state: Pick<State, 'adoption'>): boolean =>
+  isAdoptionAt(state, 'Checking', 'Moving');
+
 export const isAdopting = (state: Pick<State, 'adoption'>): boolean =>
   state.adoption !== undefined && !isAdoptionAt(state, 'Finished');
 

@@ -35,6 +35,8 @@ export interface Direction {
   readonly votes: number;
   /** The incoming members can carry the replica set, so working members may give up their votes. */
   readonly ready: boolean;
+  /** Outgoing members that give up their votes even before that, because they must leave to be rebuilt. */
+  readonly broken?: readonly ConfigMember[];
 }
 
 export const isReady = (set: SharedSet, host: string): boolean =>
@@ -42,7 +44,7 @@ export const isReady = (set: SharedSet, host: string): boolean =>
 
 /** The next reconfiguration of votes or priorities that leaves the replica set available; null if there is none. */
 export function nextVoteChange(set: SharedSet, direction: Direction): Reconfiguration | null {
-  const { incoming, outgoing, ready } = direction;
+  const { incoming, outgoing, ready, broken = [] } = direction;
   const pending = withCappedPriorities(set, incoming).filter((row) => isPending(set, row));
   const canVote = (row: ConfigMember): boolean =>
     row.arbiterOnly ? set.reports.has(row.host) : isReady(set, row.host);
@@ -65,6 +67,7 @@ export function nextVoteChange(set: SharedSet, direction: Direction): Reconfigur
     ...promotions,
     ...(ready ? down : []),
     ...absent,
+    ...leaving.filter((row) => broken.includes(row)).map((row) => demotion(set, row)),
   ];
   return firstSafe(
     set,

@@ -4,12 +4,11 @@ import { valueAt } from '../../../../model/paths.ts';
 import { parseDuration } from '../../../../model/quantity.ts';
 import { editSpec } from '../../../../model/remedy.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/serverOptions.ts';
-import type { OplogFacts } from '../../../../protocol/external.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { about, blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import type { Desired } from '../../core/types.ts';
 import { ABORT } from './checks.ts';
-import { nameOf, type SharedSet } from './sharedSet.ts';
+import { nameOf, oplogOf, type SharedSet } from './sharedSet.ts';
 
 export const WINDOW_FIELD = 'spec.adoption.minOplogWindow';
 /** MongoDB truncates a full oplog by up to a tenth of its size at a time. */
@@ -27,11 +26,9 @@ export function awaitOplogWindow(
   hosts: readonly string[],
 ): Decision | null {
   const window = minOplogWindow(set.desired);
-  const oplogOf = (host: string): OplogFacts | undefined =>
-    set.observed.adoption?.members.find((member) => member.host === host)?.oplog;
-  const now = oplogOf(set.primary)?.readAt ?? input.now;
+  const now = oplogOf(set, set.primary)?.readAt ?? input.now;
   const short = hosts
-    .map((host) => ({ name: nameOf(set, host), startsAt: now, usedRatio: 0, ...oplogOf(host) }))
+    .map((host) => ({ name: nameOf(set, host), startsAt: now, usedRatio: 0, ...oplogOf(set, host) }))
     .filter(({ startsAt }) => window > 0 && now - startsAt < window);
   if (short.length === 0) return null;
   const retention =
@@ -47,7 +44,7 @@ export function awaitOplogWindow(
     );
   const last = Math.max(...short.map(({ startsAt }) => startsAt));
   // A plan does not know when the members will have synced.
-  const end = hosts.every(oplogOf)
+  const end = hosts.every((host) => oplogOf(set, host))
     ? `at ${formatMoment(last + window)}`
     : `${formatLimit(window)} after the last initial sync began`;
   const detail = `the old members keep serving until the new ones have ${formatLimit(window)} of oplog for change streams to resume from, which is ${end} (${WINDOW_FIELD})`;

@@ -2,6 +2,7 @@
 import { hash } from '../../../../base/rng.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
+import type { OplogFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember, DatabaseFacts, PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { type Availability, checkAvailability } from '../../core/availability/check.ts';
 import { observedReplicaSet } from '../../core/availability/observed.ts';
@@ -82,6 +83,9 @@ export const hasManagedVoter = (set: SharedSet): boolean =>
 
 export const heartbeatOf = (set: SharedSet, host: string): PeerFacts | undefined =>
   set.database.peers.find((peer) => peer.host === host);
+
+export const oplogOf = ({ observed }: SharedSet, host: string): OplogFacts | undefined =>
+  observed.adoption?.members.find((member) => member.host === host)?.oplog;
 
 /** The primary reports that the member neither votes nor replicates. */
 export function isDown(set: SharedSet, host: string): boolean {

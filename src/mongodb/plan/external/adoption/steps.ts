@@ -30,6 +30,7 @@ import {
   heartbeatOf,
   isDown,
   nameOf,
+  oplogOf,
   rowOf,
   sharedSetOf,
 } from './sharedSet.ts';
@@ -91,7 +92,10 @@ export const ADOPTION_STEPS: StepTable<AdoptionStep> = {
     ...COMMON,
     onIntent: (state, step) => {
       const sent = new Set([...(state.adoption?.sent ?? []), fingerprintOf(step.config.members)]);
-      return withChangeSent(state, step, { sent: [...sent] });
+      const arbiterRemoved = state.adoption?.original.some(
+        ({ host, arbiterOnly }) => arbiterOnly && !step.config.members.some((row) => row.host === host),
+      );
+      return withChangeSent(state, step, { sent: [...sent], ...(arbiterRemoved && { arbiterRemoved }) });
     },
     disruptions: ({ config }, cluster) => {
       const [before, after] = [sharedSetOf(cluster)?.config, config].map((one) =>
@@ -176,10 +180,11 @@ function predictSet(
     writablePrimary: host === shared.primary,
   });
   const hosts = new Set([...set.reports.keys(), ...config.members.map(({ host }) => host).filter(responds)]);
-  const members = [...hosts].map((host) => ({
-    host,
-    database: reportOf(host, set.reports.get(host)?.binaryVersion ?? model.desired.version),
-  }));
+  const members = [...hosts].map((host) => {
+    const oplog = oplogOf(set, host);
+    const version = set.reports.get(host)?.binaryVersion ?? model.desired.version;
+    return { host, database: reportOf(host, version), ...(oplog && { oplog }) };
+  });
   const joined = model.state.members.filter((member) => hosts.has(memberHost(member) ?? ''));
   const next = withObserved(withSetConfig(model, config), {
     adoption: { ...model.observed.adoption, members },

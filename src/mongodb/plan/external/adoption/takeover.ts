@@ -33,11 +33,13 @@ import {
   nextVoteChange,
 } from './moves.ts';
 import { awaitOplogWindow } from './oplogWindow.ts';
+import { leavesToResync } from './resyncs.ts';
 import {
   availabilityWith,
   brokenLink,
   externalRows,
   hasManagedVoter,
+  isDown,
   isUp,
   nameOf,
   rowOf,
@@ -77,11 +79,17 @@ function takeOver(input: PlannerInput, set: SharedSet): Next {
   const late = incoming.find(({ host }) => !isReady(set, host));
   const ready = late === undefined && incoming.length === desired.members.length;
   const votes = Math.max(votersOf(incoming).length, votersOf(state.adoption?.original ?? []).length);
-  const direction = { incoming, outgoing, votes, ready };
+  const broken = outgoing.filter(({ host }) => {
+    const member = set.managed.get(host);
+    return member && !isBeingReplaced(state, member) && (isDown(set, host) || leavesToResync(set, member));
+  });
+  const direction = { incoming, outgoing, votes, ready, broken };
   // The first vote moves when every new member has the data. After that, a failure must not stop the others.
   const begun = hasManagedVoter(set);
   const hosts = incoming.map(({ host }) => host);
-  const history = ready && !begun ? awaitOplogWindow(input, set, hosts) : null;
+  // A member that has synced again since the first vote has a short oplog too, so the step-down waits for it.
+  const isDue = begun ? nextVoteChange(set, direction) === null && mayMovePrimary(set, direction) : ready;
+  const history = isDue ? awaitOplogWindow(input, set, hosts) : null;
   // An abort that was resumed may have dropped the users.
   const move =
     begun || ready ? (addUsers(input, set) ?? history ?? moveVotes(input, set, direction, begun)) : null;
@@ -96,10 +104,11 @@ function takeOver(input: PlannerInput, set: SharedSet): Next {
 }
 
 /** The final entries of the managed members that have an address. */
-function managedRows({ state, desired }: SharedSet): readonly ConfigMember[] {
+function managedRows(set: SharedSet): readonly ConfigMember[] {
+  const { state, desired } = set;
   return state.members.flatMap((member) => {
     const [host, wanted] = [memberHost(member), wantedMember(state, desired, member)];
-    const stays = !member.lost && !isBeingReplaced(state, member);
+    const stays = !member.lost && !isBeingReplaced(state, member) && !leavesToResync(set, member);
     return host === null || wanted === null || !stays ? [] : [configRow(member, wanted, host)];
   });
 }

@@ -14,6 +14,8 @@ export interface AdoptionState {
   readonly known?: { readonly version: number; readonly fingerprint: number } | undefined;
   /** Fingerprints of the configurations sent since. */
   readonly sent: readonly number[];
+  /** Belay has sent a configuration without an original arbiter. The member that got its vote may have failed since. */
+  readonly arbiterRemoved?: true;
   readonly dataBytes?: Bytes;
   /** Of the primary, before the first change. Absent if an earlier release or an older agent inspected it. */
   readonly record?: EffectiveSettings;

@@ -3,7 +3,7 @@ import { equalValues } from '../../../../base/equal.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { releaseImportedKey } from '../../changes/keyfile/keyfile.ts';
-import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import { views } from '../../core/interpret.ts';
 import { withReplicaSet } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
@@ -11,6 +11,7 @@ import type { Desired, Observed, State } from '../../core/types.ts';
 import { settingsOf } from '../../lifecycle/membership/reconfiguration.ts';
 import { withMembersRecreated } from '../../lifecycle/membership/substitutes.ts';
 import { implicitWriteConcern } from './moves.ts';
+import { updateResyncs } from './resyncs.ts';
 import {
   externalRows,
   fingerprintOf,
@@ -35,6 +36,7 @@ export function updateAdoption(before: State, desired: Desired, observed: Observ
   const { replicaSetId } = set.database;
   if (adoption.stage === 'Checking' && state.replicaSets[0]?.replicaSetId !== replicaSetId)
     state = withReplicaSet(state, set.config._id, { replicaSetId });
+  if (isTakingOver(state)) state = updateResyncs(set, state);
   const lost = state.members.filter((m) => m.lost && rowOf(set, memberHost(m) ?? '') === undefined);
   if (adoption.stage === 'Moving' && lost.length > 0) return withMembersRecreated(state, lost);
   if (nextOfAdoption({ state, desired, observed, now, all: views(state, observed) }) !== 'done') return state;
@@ -74,11 +76,11 @@ function tracked(set: SharedSet, adoption: AdoptionState): AdoptionState {
 }
 
 /** What a user or another tool did to the external members becomes part of what an abort restores. */
-function withForeignChanges(set: SharedSet, { original }: AdoptionState): readonly ConfigMember[] {
+function withForeignChanges(set: SharedSet, { original, arbiterRemoved }: AdoptionState): readonly ConfigMember[] {
   const moved = hasManagedVoter(set);
   const kept = original.flatMap((was) => {
     const row = rowOf(set, was.host);
-    if (row === undefined) return moved ? [was] : [];
+    if (row === undefined) return moved || (arbiterRemoved && was.arbiterOnly) ? [was] : [];
     return settingsOf(row) === settingsOf(withoutVote(was)) || moved ? [was] : [row];
   });
   return [...kept, ...externalRows(set).filter(({ host }) => !original.some((was) => was.host === host))];

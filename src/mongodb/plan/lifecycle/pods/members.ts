@@ -2,16 +2,8 @@
 import type { Millis } from '../../../../base/units.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
-import {
-  initialState,
-  pendingOf,
-  retryOf,
-  withListedMembers,
-  withMember,
-  withoutPending,
-  withoutRetry,
-} from '../../core/state.ts';
-import { type Group, isBeforeInitiate, isRouter, memberHost, processOf } from '../../core/topology.ts';
+import { initialState, pendingOf, retryOf, withListedMembers, withMember, withoutPending } from '../../core/state.ts';
+import { type Group, isBeforeInitiate, isRouter, processOf } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { withoutRuntime } from '../provisioning/runtimes.ts';
 
@@ -46,8 +38,8 @@ const isConnected = ({ hosts }: Observed, { host }: MemberState): boolean =>
   hosts.some(({ name, connected }) => name === host && connected);
 
 /** The agent has refused to provision the member without its volume, and still does not list it. */
-const hasLostVolume = (state: State, observed: Observed, member: MemberState): boolean =>
-  member.stage === 'planned' &&
+export const hasLostVolume = (state: State, observed: Observed, member: MemberState): boolean =>
+  member.serviceId === null &&
   retryOf(state, 'import', member.name)?.code === 'VolumeNotFound' &&
   pendingOf(state, member.name) === null &&
   isConnected(observed, member) &&
@@ -55,29 +47,12 @@ const hasLostVolume = (state: State, observed: Observed, member: MemberState): b
 
 export function updatePods(state: State, desired: Desired, observed: Observed, now: Millis): State {
   if (desired.kubernetes === undefined) return state;
-  const present = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
-  const next = restartAdoptionSyncs(present, observed);
+  const next = releaseAbsentPods(trackRetention(state, desired, observed), desired, observed);
   if (!startsEmpty(next, desired, observed)) return next;
   const fresh = initialState(desired);
   // The new oplog must not continue the backups of the old data.
   const backupPrefix = `${fresh.backupPrefix}-${Math.trunc(now).toString(36)}`;
   return { ...fresh, backupPrefix, configVersion: next.configVersion + 1, ended: next.ended };
-}
-
-/** Until it votes, a new member of an adoption has acknowledged nothing, so it can sync again on an empty volume. */
-function restartAdoptionSyncs(state: State, observed: Observed): State {
-  if (!isAdoptionAt(state, 'Checking', 'Moving')) return state;
-  const rows = (observed.adoption?.members ?? []).flatMap(({ database }) =>
-    database.kind === 'reachable' ? (database.config?.members ?? []) : [],
-  );
-  const mayVote = (member: MemberState): boolean =>
-    rows.length === 0 || rows.some(({ host, votes }) => host === memberHost(member) && votes > 0);
-  return state.members
-    .filter((member) => hasLostVolume(state, observed, member) && !mayVote(member))
-    .reduce(
-      (next, { name }) => withoutRetry(withMember(next, name, { volumeId: null }), 'import', name),
-      state,
-    );
 }
 
 function trackRetention(state: State, desired: Desired, observed: Observed): State {
@@ -108,6 +83,8 @@ function releaseAbsentPods(state: State, desired: Desired, observed: Observed): 
 /** Every volume is empty, as the user intended: the data was ephemeral, or was deleted with the resource. */
 function startsEmpty(state: State, desired: Desired, observed: Observed): boolean {
   if (desired.kubernetes?.persistent && !state.retained) return false;
+  // The external members have the data, and an abort needs the state.
+  if (isAdoptionAt(state, 'Checking', 'Moving', 'AwaitingFinish', 'Aborting')) return false;
   if (desired.deleting !== null || desired.suspend || desired.paused || state.pending.length > 0)
     return false;
   const stored = state.members.filter((m) => !isRouter(m) && m.volumeId !== null);

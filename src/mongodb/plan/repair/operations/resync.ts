@@ -1,5 +1,6 @@
 import { formatBytes } from '../../../../base/units.ts';
 import { lacks } from '../../../../protocol/features.ts';
+import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import { findView } from '../../core/cluster.ts';
 import { isDamaged, setMembers } from '../../core/damage.ts';
 import {
@@ -33,7 +34,9 @@ export const RESYNC: OperationRule = {
   },
   waitFor: (input, request) => {
     const view = findView(input, nameOf(request));
-    return view === undefined ? null : removalObstacle(input, view.member);
+    if (view === undefined) return null;
+    // A takeover removes the member when that is safe.
+    return isTakingOver(input.state) && isDamaged(input, view) ? null : removalObstacle(input, view.member);
   },
   isRepair: (input, request) => {
     const view = findView(input, nameOf(request));
@@ -78,6 +81,9 @@ export function rebuildRefusal(input: PlannerInput, view: MemberView): string | 
   const { name } = member;
   if (isRouter(member)) return `${name} is a router and has no data`;
   if (isLeaving(input, view)) return `${name} is being replaced or removed`;
+  if (isAdoptionAt(input.state, 'Aborting', 'Aborted'))
+    return `${name} is not needed, because the adoption is aborted`;
+  if (isTakingOver(input.state) && isDamaged(input, view)) return null;
   const members = setMembers(input, member);
   if (members.length === 1)
     return `${name} is the only member, so there is nothing to copy from; restore a backup`;

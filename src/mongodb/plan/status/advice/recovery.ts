@@ -3,10 +3,11 @@
 import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
 import { capabilitiesOf } from '../../../../model/platforms.ts';
 import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { hasExpired } from '../../core/certificates/need.ts';
 import { findView, viewsOfSet } from '../../core/cluster.ts';
-import { isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
+import { isDamaged, isOnLostHost, lacksVolume, peerInContact } from '../../core/damage.ts';
 import { isHealthy, type MemberView, primaryOf } from '../../core/interpret.ts';
 import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
 import { runningWork } from '../../core/operations/running.ts';
@@ -14,6 +15,7 @@ import { type PlannerInput, startAgent } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
 import type { MemberFailure, MemberState } from '../../core/types.ts';
 import { FORCE_MANUALLY } from '../../external/adoption/checks.ts';
+import { sharedSetOf } from '../../external/adoption/sharedSet.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
 import { backupsOf, goodBackups, storedBackups, timeOf } from '../../protection/backup/catalog.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
@@ -49,9 +51,10 @@ const blamesData = ({ cause, code, exitCode, rejectsConfig }: MemberFailure): bo
 export function memberRecovery(input: PlannerInput, name: string): readonly Remedy[] {
   const { state, desired } = input;
   const view = findView(input, name);
-  if (view === undefined || isDeletingOrRestoring(input)) return [];
+  if (view === undefined || isDeletingOrRestoring(input) || isAdoptionAt(state, 'Aborting')) return [];
   const { member } = view;
-  const primary = primaryOf(viewsOfSet(input, member.replicaSet));
+  const takingOver = isTakingOver(state);
+  const primary = takingOver ? sharedSetOf(input) : primaryOf(viewsOfSet(input, member.replicaSet));
   if (!isRouter(member) && primary === null) return setRecovery(input, member.replicaSet);
   const inPods = capabilitiesOf(desired).externalRuntimes;
   // A resync cannot finish without the member's pod.
@@ -62,6 +65,7 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
     isBeingReplaced(state, member);
   if (
     underRepair ||
+    (takingOver && !isDamaged(input, view)) ||
     isHealthy(view, input.all) ||
     (peerInContact(input, member) !== undefined && copyOf(input, view) === 'unknown')
   )
@@ -72,13 +76,15 @@ export function memberRecovery(input: PlannerInput, name: string): readonly Reme
     description: `if ${name} cannot recover, replace it${inPods ? ' and delete its volume' : ''}`,
   };
   if (isRouter(member)) return inPods ? [] : [replace];
-  if (copyOf(input, view) === 'unknown') return [replace];
+  // On hosts, a replacement waits for the end of the takeover.
+  const replacements = takingOver && !inPods ? [] : [replace];
+  if (copyOf(input, view) === 'unknown') return replacements;
   const resync: Remedy = {
     action: 'ResyncMember',
     member: name,
     description: `if the data of ${name} is damaged, copy it again from the other members`,
   };
-  return [resync, replace];
+  return [resync, ...replacements];
 }
 
 /** Nothing is discarded while a member that may hold the latest writes can still return. */
