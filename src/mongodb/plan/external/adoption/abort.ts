@@ -2,6 +2,7 @@
 import { formatList } from '../../../../base/units.ts';
 import { isDataAccessUser } from '../../changes/users/dataAccess.ts';
 import type { Cluster } from '../../core/cluster.ts';
+import { ownsPbm } from '../../protection/backup/existingPbm.ts';
 import type { SharedSet } from './sharedSet.ts';
 
 /** The `w` to set again; null unless the default is still one that Belay has changed. */
@@ -17,11 +18,13 @@ export function formerWriteConcern({ state, database }: SharedSet): string | num
 
 /** How the replica set differs from before the adoption once it has been given back. */
 export function abortNotes({ state, desired }: Cluster): readonly string[] {
-  const { writeConcern, pbm, record } = state.adoption ?? {};
+  if (state.adoption === undefined) return [];
+  const { writeConcern, pbm, record, original } = state.adoption;
+  const setsConcern = desired.adoption?.defaultWriteConcern !== undefined || original.some((row) => row.arbiterOnly);
   // Applications may log in with them by now.
   const accounts = [
     ...state.users
-      .filter((user) => !isDataAccessUser(user))
+      .filter((user) => !isDataAccessUser(user) && !user.unproven?.other)
       .map(({ db, username }) => `user ${db}.${username}`),
     ...(state.replicaSets[0]?.usersHash ? desired.roles.map(({ db, role }) => `role ${db}.${role}`) : []),
   ];
@@ -29,7 +32,15 @@ export function abortNotes({ state, desired }: Cluster): readonly string[] {
     writeConcern?.implicit &&
       writeConcern.set !== undefined &&
       `the default write concern w: ${writeConcern.original} stays explicit, because MongoDB cannot unset it`,
-    accounts.length > 0 && `the accounts that you declared stay as they are: ${formatList(accounts)}`,
+    writeConcern === undefined &&
+      setsConcern &&
+      original.length > 0 &&
+      'a default write concern that Belay has set stays, because the release that began the adoption did not record the former one',
+    accounts.length > 0 &&
+      `the users and roles that you declared are kept, with the passwords and privileges that Belay gave them: ${formatList(accounts)}`,
+    pbm === undefined &&
+      ownsPbm(state) &&
+      "PBM keeps Belay's configuration, which an earlier release or an older agent set without saving the former one; if you had your own, set it again with pbm config",
     record?.pbm !== undefined &&
       (pbm === undefined
         ? "PBM's configuration is unchanged; restart your pbm-agents, and check pbm status"
