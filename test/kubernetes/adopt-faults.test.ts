@@ -46,7 +46,9 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     const loseVolume = (pod: string): Promise<string> =>
       belay.kubectl('delete', `pvc/data-${pod}`, `pod/${pod}`);
     await vault.put(inVault('old-key'), await belay.secret('shop-mongodb'));
-    await belay.apply(manifest({ adoption: { keyFileSecretRef: { name: 'old-key' }, minOplogWindow: '1h' } }));
+    await belay.apply(
+      manifest({ adoption: { keyFileSecretRef: { name: 'old-key' }, minOplogWindow: '1h' } }),
+    );
     await status(/of oplog for change streams/);
     // After the first vote, the oplog window holds back only the step-down.
     const { term: _, ...config } = await set.config();

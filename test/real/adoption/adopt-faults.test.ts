@@ -168,7 +168,8 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
     const seeds = [set.member(0).host];
     const keyFileSecretRef = { name: 'orders-old-key' };
     const orders = adoption({ adoption: { seeds, keyFileSecretRef, minOplogWindow: '1h' } });
-    const allVote = (entries: readonly Document[]): boolean => entries.filter(({ votes }) => votes).length === 3;
+    const allVote = (entries: readonly Document[]): boolean =>
+      entries.filter(({ votes }) => votes).length === 3;
     await orders.underOldWriter(async () => {
       await orders.apply({});
       await stack.until(async () => /of oplog/.test((await orders.status()).message ?? ''), 'the window');
@@ -183,7 +184,8 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
 
       const { name } = await orders.member({ hostName: 'db2' });
       await killHost(stack, 'db2');
-      for (const data of globSync(`${stack.agentDir('db2')}/volumes/*/data`)) rmSync(data, { recursive: true });
+      for (const data of globSync(`${stack.agentDir('db2')}/volumes/*/data`))
+        rmSync(data, { recursive: true });
       await restartAgent(stack, 'db2', 'db2');
       expect(await orders.blocked('VolumeLost')).toContain(`belay resync orders ${name}`);
       await orders.operate({ type: 'Resync', member: name });

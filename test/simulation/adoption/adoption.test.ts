@@ -168,12 +168,15 @@ test.each([
   [7, 3],
   [9, 3],
   [2, 1],
-])('a volume that is lost after %i changes is resynced as advised, with %i members', async (count, members) => {
-  const { run } = await lostVolume(count, members);
-  await run.operate('Resync', { member: 'orders-0' });
-  expect(await run.result()).toBe('Succeeded: orders-0 was resynced');
-  await expectFinished(run, members);
-});
+])(
+  'a volume that is lost after %i changes is resynced as advised, with %i members',
+  async (count, members) => {
+    const { run } = await lostVolume(count, members);
+    await run.operate('Resync', { member: 'orders-0' });
+    expect(await run.result()).toBe('Succeeded: orders-0 was resynced');
+    await expectFinished(run, members);
+  },
+);
 
 test.each([1, 4, 7])('an abort needs no member whose volume is lost after %i changes', async (count) => {
   const { run, original } = await lostVolume(count);

@@ -7,7 +7,12 @@ import type { AdoptionState } from './types.ts';
 
 const ARBITER = { _id: 0, host: 'old:27017', votes: 1, priority: 0, arbiterOnly: true } as const;
 /** As an earlier release stored it. */
-const UNRECORDED: AdoptionState = { stage: 'AwaitingFinish', original: [ARBITER], users: 'created', sent: [] };
+const UNRECORDED: AdoptionState = {
+  stage: 'AwaitingFinish',
+  original: [ARBITER],
+  users: 'created',
+  sent: [],
+};
 const RECORDED: AdoptionState = { ...UNRECORDED, writeConcern: { original: 1, implicit: false } };
 
 const want = desired();
@@ -17,7 +22,7 @@ const notesOf = (state: State, spec = want): readonly string[] =>
 test('an abort names the users and roles that it keeps, but no user that Belay has left alone', () => {
   const user = (username: string) => ({ uid: username, username, db: 'shop', hash: '' });
   const users = [user('app'), { ...user('own'), unproven: { passwordRef: null, other: true as const } }];
-  const roles = [{ role: 'reporter', db: 'shop', privileges: [], roles: [] }];
+  const roles = [{ role: 'reporter', db: 'shop', privileges: [], roles: [], authenticationRestrictions: [] }];
   expect(notesOf({ ...running(want), adoption: RECORDED, users }, desired({ roles }))).toEqual([
     expect.stringMatching(/are kept, with the passwords .*: user shop.app and role shop.reporter$/),
   ]);

@@ -20,7 +20,8 @@ export function formerWriteConcern({ state, database }: SharedSet): string | num
 export function abortNotes({ state, desired }: Cluster): readonly string[] {
   if (state.adoption === undefined) return [];
   const { writeConcern, pbm, record, original } = state.adoption;
-  const setsConcern = desired.adoption?.defaultWriteConcern !== undefined || original.some((row) => row.arbiterOnly);
+  const setsConcern =
+    desired.adoption?.defaultWriteConcern !== undefined || original.some((row) => row.arbiterOnly);
   // Applications may log in with them by now.
   const accounts = [
     ...state.users

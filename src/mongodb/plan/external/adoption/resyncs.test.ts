@@ -23,7 +23,12 @@ const LOST = voter('db1', 0);
 
 function inPods(count: number, persistent = true): Desired {
   const processes = Array.from({ length: count }, (_, i) => ({ hostname: `db${i + 1}`, port: 27017 }));
-  const kubernetes = { project: 'p', groups: [{ replicaSet: 'orders', processes }], persistent, retained: false };
+  const kubernetes = {
+    project: 'p',
+    groups: [{ replicaSet: 'orders', processes }],
+    persistent,
+    retained: false,
+  };
   return desired({ platform: 'kubernetes', kubernetes, adoption: { seeds: [PRIMARY.host] } }, count);
 }
 
@@ -54,7 +59,8 @@ function inspected(state: State, members: readonly ConfigMember[], down = [LOST.
     .filter(({ healthy }) => healthy)
     .map(({ host, state: role }) => ({
       host,
-      database: facts(state.members[0]!, { ...shared, state: role, writablePrimary: role === 'PRIMARY' }).database!,
+      database: facts(state.members[0]!, { ...shared, state: role, writablePrimary: role === 'PRIMARY' })
+        .database!,
     }));
   return observed({ adoption: { via: 'db1', members: reports } });
 }
@@ -67,11 +73,12 @@ function play(want: Desired, rows: readonly ConfigMember[], down?: string[]) {
     const seen = inspected(state, members, down);
     state = advance(state, want, seen, 0);
     const next = nextOfAdoption({ state, desired: want, observed: seen, now: 0, all: views(state, seen) });
-    const step = next !== 'done' && next.kind === 'act' ? next.steps[0] : undefined;
-    if (next === 'done' || step?.kind !== 'changeMembers') return { state, members, changes };
+    if (next === 'done' || next.kind !== 'act') return { state, members, changes };
+    const [step] = next.steps;
+    if (step?.kind !== 'changeMembers') throw new Error(next.detail);
     expect(state.members[0]?.volumeId).toBe('v-orders-0');
     changes.push(next.detail.replace(/:.*/, ''));
-    state = ADOPTION_STEPS.changeMembers.onIntent(state, step);
+    state = ADOPTION_STEPS.changeMembers.onIntent(state, step, { stepId: 'step', now: 0 });
     members = step.config.members;
   }
 }

@@ -76,7 +76,10 @@ function tracked(set: SharedSet, adoption: AdoptionState): AdoptionState {
 }
 
 /** What a user or another tool did to the external members becomes part of what an abort restores. */
-function withForeignChanges(set: SharedSet, { original, arbiterRemoved }: AdoptionState): readonly ConfigMember[] {
+function withForeignChanges(
+  set: SharedSet,
+  { original, arbiterRemoved }: AdoptionState,
+): readonly ConfigMember[] {
   const moved = hasManagedVoter(set);
   const kept = original.flatMap((was) => {
     const row = rowOf(set, was.host);

@@ -98,7 +98,8 @@ function pbmFindings({ state, desired }: Cluster): readonly Finding[] {
 const NOT_RECORDED: Finding = {
   level: 'warning',
   code: 'SettingsUnknown',
-  message: "the old primary's settings were not recorded, so they are not compared with the new members', and a PBM installation, whose backups stop when the primary moves, is not noticed",
+  message:
+    "the old primary's settings were not recorded, so they are not compared with the new members', and a PBM installation, whose backups stop when the primary moves, is not noticed",
   fix: 'check for PBM, and compare getParameter and the size of the oplog before you finish; agents older than 0.3.0 record nothing',
 };
 

@@ -2,7 +2,14 @@
 import type { Millis } from '../../../../base/units.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
-import { initialState, pendingOf, retryOf, withListedMembers, withMember, withoutPending } from '../../core/state.ts';
+import {
+  initialState,
+  pendingOf,
+  retryOf,
+  withListedMembers,
+  withMember,
+  withoutPending,
+} from '../../core/state.ts';
 import { type Group, isBeforeInitiate, isRouter, processOf } from '../../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { withoutRuntime } from '../provisioning/runtimes.ts';
