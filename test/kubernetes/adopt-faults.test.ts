@@ -2,7 +2,13 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Loose, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
-import { manifestOf, operate, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
+import {
+  manifestOf,
+  operate,
+  startWriter,
+  untilPodsDeleted,
+  untilStatus,
+} from '../support/kubernetes/adoption.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
@@ -67,8 +73,7 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     expect([await set.settings(), await set.term()]).toEqual([settings, term]);
     await expectNoLoss();
     await belay.kubectl('delete', 'mdb/orders', '--timeout=4m');
-    const own = ['get', 'pods,pvc', '-l', 'mongodb.com/v1.mongodbResourceOwner=orders', '-o', 'name'];
-    await until('the new pods and claims to be deleted', async () => (await belay.kubectl(...own)) === '');
+    await untilPodsDeleted(belay, 'orders');
   });
 
   test('the arbiter is down, another tool changes the set, and a new pod is evicted', async () => {

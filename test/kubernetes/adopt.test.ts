@@ -5,7 +5,14 @@ import { parse } from 'yaml';
 import { type Loose, listAt, textAt } from '../../src/model/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
-import { adapted, manifestOf, operate, startWriter, untilStatus } from '../support/kubernetes/adoption.ts';
+import {
+  adapted,
+  manifestOf,
+  operate,
+  startWriter,
+  untilPodsDeleted,
+  untilStatus,
+} from '../support/kubernetes/adoption.ts';
 import { Installation } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { bitnamiSet, communitySet, type OldSet, x509Set } from '../support/kubernetes/oldSets.ts';
@@ -49,8 +56,7 @@ describe.each([
     await work();
     expect(await set.settings()).toEqual(settings);
     await expectNoLoss();
-    const own = ['get', 'pods,pvc', '-l', `mongodb.com/v1.mongodbResourceOwner=${name}`, '-o', 'name'];
-    await until('the new pods and claims to be deleted', async () => (await belay.kubectl(...own)) === '');
+    await untilPodsDeleted(belay, name);
     expect(await set.objects()).toEqual(objects);
   }
 

@@ -33,6 +33,11 @@ export async function untilStatus(belay: Installation, name: string, pattern: Re
   });
 }
 
+export async function untilPodsDeleted(belay: Installation, name: string): Promise<void> {
+  const own = ['get', 'pods,pvc', '-l', `mongodb.com/v1.mongodbResourceOwner=${name}`, '-o', 'name'];
+  await until('the new pods and claims to be deleted', async () => (await belay.kubectl(...own)) === '');
+}
+
 export async function operate(belay: Installation, name: string, type: string): Promise<void> {
   const operation = `${name}-${Date.now()}`;
   await belay.apply(resource('Operation', operation, { type, mongodbResourceRef: { name } }));

@@ -8,7 +8,7 @@ import { sharedHosts } from '../../../../channel/dedicatedHosts.ts';
 import type { ExternalAccess, ExternalMemberFacts, InspectRequest } from '../../../../protocol/external.ts';
 import type { DatabaseFacts } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';
-import { isAdoptionAt } from '../../../plan/core/activity/adoption.ts';
+import { isAdoptionAt, isTakingOver } from '../../../plan/core/activity/adoption.ts';
 import { configOf, view } from '../../../plan/core/interpret.ts';
 import { minOplogWindow } from '../../../plan/external/adoption/oplogWindow.ts';
 import { externalHosts } from '../../../plan/external/adoption/status.ts';
@@ -126,7 +126,7 @@ async function inspect(deps: Deps, cluster: Cluster, access: ExternalAccess): Pr
   const managed = checking ? [] : state.members.flatMap((member) => memberHost(member) ?? []);
   const original = (state.adoption?.original ?? []).map(({ host }) => host);
   const hosts = [...new Set([...(desired.adoption?.seeds ?? []), ...(checking ? [] : original), ...managed])];
-  const takingOver = isAdoptionAt(state, 'Checking', 'Moving') && desired.deleting === null;
+  const takingOver = isTakingOver(state) && desired.deleting === null;
   const request: InspectRequest = {
     ...access,
     hosts,
@@ -164,7 +164,7 @@ async function unreachableFromNewMembers(
   access: ExternalAccess,
   { via, members }: ObservedAdoption,
 ): Promise<NonNullable<ObservedAdoption['unreachable']>> {
-  if (!isAdoptionAt(state, 'Checking', 'Moving')) return {};
+  if (!isTakingOver(state)) return {};
   const hosts = members
     .filter(({ database }) => database.kind === 'reachable' && database.config !== null)
     .map(({ host }) => host);

@@ -3,6 +3,7 @@ import { type Millis, SECOND } from '../../../../base/units.ts';
 import { manual } from '../../../../model/remedy.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { majority } from '../../core/availability/check.ts';
 import { findView } from '../../core/cluster.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { runsAssignedConfig } from '../../core/interpret.ts';
@@ -263,7 +264,7 @@ export function abortObstacle(set: SharedSet): string | null {
   const original = set.state.adoption?.original ?? [];
   const voters = votersOf(original);
   const back = voters.filter((row) => canReturn(set, row));
-  const needed = Math.floor(voters.length / 2) + 1;
+  const needed = majority(voters.length);
   const bearing = (rows: readonly ConfigMember[]): number => rows.filter((row) => !row.arbiterOnly).length;
   const works =
     back.length >= needed &&

@@ -7,7 +7,7 @@ import { editSpec, manual } from '../../../../model/remedy.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/serverOptions.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
-import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { type Notice, warning } from '../../core/notices.ts';
 import { ownsPbm } from '../../protection/backup/existingPbm.ts';
@@ -86,7 +86,7 @@ function pbmFindings({ state, desired }: Cluster): readonly Finding[] {
   const pbm = state.adoption?.record?.pbm;
   if (pbm === undefined || desired.adoption === undefined || isAdoptionAt(state, 'Aborting', 'Aborted'))
     return [];
-  if (!ownsPbm(state)) return [pbmFinding(pbm, desired.backup, !isAdoptionAt(state, 'Checking', 'Moving'))];
+  if (!ownsPbm(state)) return [pbmFinding(pbm, desired.backup, !isTakingOver(state))];
   if (desired.backup !== undefined && (desired.backup.pitr || !pbm.pitr)) return [];
   const [lost, field] = desired.backup
     ? ['saves no oplog', 'spec.backup.pitr.enabled']
@@ -117,7 +117,7 @@ export function adoptionFindings(cluster: Cluster): readonly Finding[] {
     cacheGb: desired.kubernetes ? null : cacheGb(desired),
   };
   return [
-    ...(isAdoptionAt(state, 'Checking', 'Moving') ? settingsFindings(record, members) : []),
+    ...(isTakingOver(state) ? settingsFindings(record, members) : []),
     ...(isAdoptionAt(state, 'AwaitingFinish')
       ? uncopiedFindings(record).filter(({ code }) => code === 'LocalNotCopied')
       : []),

@@ -9,7 +9,7 @@ import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { certificateSecret } from '../../core/certificates/supplied.ts';
 import { applicationWarnings, minOplogWindowOf } from './applications.ts';
 import { carriedOptions } from './options.ts';
-import { type MemberDetails, type Survey, warning } from './types.ts';
+import { type MemberDetails, type Survey, warnings } from './types.ts';
 
 const CERTIFICATE_PREFIX = 'adopted';
 const DEFAULT_VOLUME_GIB = 10;
@@ -127,10 +127,6 @@ function securityOf(reference: MemberDetails): Loose {
     },
   };
 }
-
-type Check = readonly [applies: boolean, code: string, message: string, fix: string];
-const warnings = (checks: readonly Check[]): readonly Finding[] =>
-  checks.flatMap(([applies, ...finding]) => (applies ? warning(...finding) : []));
 
 const srvWarnings = ({ srvHost }: Survey): readonly Finding[] =>
   warnings([

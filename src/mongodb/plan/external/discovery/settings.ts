@@ -7,7 +7,7 @@ import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/s
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings, ExistingPbm } from '../../../../protocol/effectiveSettings.ts';
 import { REPLACE_FIELD } from '../../protection/backup/existingPbm.ts';
-import { warning } from './types.ts';
+import { warning, warnings } from './types.ts';
 
 export const OPTIONS_FIELD = 'spec.additionalMongodConfig';
 export const ALLOWLIST = /^security\.clusterIpSource/;
@@ -41,7 +41,7 @@ const EFFECTS: readonly (readonly [options: RegExp, effect: string])[] = [
   [/^storage\.wiredTiger\./, "the new members store the data with WiredTiger's default"],
 ];
 
-export const shown = (name: string, value: unknown): string =>
+const shown = (name: string, value: unknown): string =>
   value === undefined || value === VALUE_NOT_RECORDED ? name : `${name}: ${JSON.stringify(value)}`;
 
 /** Without `value`, it may be a secret. */
@@ -112,7 +112,7 @@ export function uncopiedFindings({
   hasPreImages,
 }: EffectiveSettings): readonly Finding[] {
   const profiled = Object.entries(profilers).map(([database, setting]) => `${database} (${setting})`);
-  const checks: readonly (readonly [boolean, code: string, message: string, fix: string])[] = [
+  return warnings([
     [
       profiled.length > 0,
       'ProfilerNotCarried',
@@ -131,8 +131,7 @@ export function uncopiedFindings({
       'the new members have only the pre-images of changes made after their initial sync, so change streams cannot read older ones',
       'let the consumers of change streams catch up before the primary moves',
     ],
-  ];
-  return checks.flatMap(([applies, ...finding]) => (applies ? warning(...finding) : []));
+  ]);
 }
 
 export const settingsFindings = (record: EffectiveSettings, members: NewMembers): readonly Finding[] => [

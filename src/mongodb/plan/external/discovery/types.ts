@@ -92,3 +92,8 @@ export const warning = (code: string, message: string, fix: string): Finding => 
   ...blocker(code, message, fix),
   level: 'warning',
 });
+
+type Check = readonly [applies: boolean, code: string, message: string, fix: string];
+
+export const warnings = (checks: readonly Check[]): readonly Finding[] =>
+  checks.flatMap(([applies, ...finding]) => (applies ? warning(...finding) : []));
