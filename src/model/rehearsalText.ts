@@ -69,7 +69,7 @@ export function rehearsalFacts({
       `on ${member}, from snapshot ${backup}${dataAsOf ? `, with the writes until ${dataAsOf}` : ''}`,
     Sampled:
       sampling &&
-      `${formatCount(sampling.samples, 'command')} in ${formatDuration(sampling.seconds * SECOND)}`,
+      `${formatCount(sampling.samples, 'command')} in ${formatDuration(sampling.seconds * SECOND)}, on ${spec.sampling.secondaries ? 'all members' : 'the primary'}`,
     Compared:
       coverage &&
       `${coverage.comparedShapes} of ${formatCount(coverage.shapes, 'query shape')}; ${formatCount(coverage.comparedSamples, 'sample')}${empty}`,

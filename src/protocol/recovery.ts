@@ -98,7 +98,7 @@ const recoveryJob = union('kind', {
   rehearsal: {
     ...jobFields,
     members: list(object({ name: text, address: text }), 50),
-    sampling: object({ durationMillis: number, perSecond: number, maxSamples: number }),
+    sampling: object({ durationMillis: number, perSecond: number, maxSamples: number, primaryOnly: flag }),
     /** The build and then the FCV that the copy is upgraded to. */
     version: text.exactOptional(),
     fcv: text.exactOptional(),

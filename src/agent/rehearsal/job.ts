@@ -55,9 +55,8 @@ async function sample(
       const refusal = errors.find((error) => error instanceof RecoveryFailure);
       if (refusal !== undefined) throw refusal;
     });
-  const { durationMillis, perSecond, maxSamples } = sampling;
   const databases = index && { databases: [splitNamespace(index.collection)[0]] };
-  return sampleWorkload({ members, directory, signal, durationMillis, perSecond, maxSamples, ...databases });
+  return sampleWorkload({ members, directory, signal, ...sampling, ...databases });
 }
 
 async function rehearse(

@@ -82,10 +82,10 @@ async function changeOf(context: Context, database: string, options: Options): P
 
 export async function rehearse(context: Context, word: string, options: Options): Promise<void> {
   const database = word.replace(/^(mongodb|mdb)\//i, '');
-  const { sampleFor: duration, rate: perSecond, limit, host } = options;
+  const { sampleFor: duration, rate: perSecond, limit, secondaries, host } = options;
   const document = jobDocument(context, 'Rehearsal', database, options, {
     ...(await changeOf(context, database, options)),
-    sampling: { duration, perSecond, limit },
+    sampling: { duration, perSecond, limit, secondaries },
     host,
   });
   const plan = await planOf(context, document);

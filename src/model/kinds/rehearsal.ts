@@ -106,8 +106,12 @@ const rehearsalSpec = z
           .describe('How long to sample, from 1s to 30m.'),
         perSecond: wholeNumber(1, 1000)
           .default(20)
-          .describe('The cost limit: how many commands each member records per second.'),
+          .describe('The cost limit: how many commands each sampled member records per second.'),
         limit: wholeNumber(1, 20_000).default(5000).describe('How many samples to keep.'),
+        secondaries: z
+          .boolean()
+          .default(false)
+          .describe('Whether to sample the secondaries too. Parts of their reads can then reach a snapshot.'),
       })
       .prefault({})
       .describe('Limits of the sampling on the live database.'),

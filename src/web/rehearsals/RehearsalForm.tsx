@@ -42,7 +42,7 @@ export function RehearsalForm({
   const start = async (values: Values): Promise<void> => {
     const spec = {
       ...(indexes ? { indexes } : changeOf(action, values)),
-      sampling: { duration: values['duration'] },
+      sampling: { duration: values['duration'], secondaries: values['secondaries'] !== undefined },
       host: values['host'] || undefined,
     };
     await request(
@@ -78,6 +78,11 @@ export function RehearsalForm({
         description="Up to 30m, at a time of typical load."
         defaultValue="1m"
         required
+      />
+      <Checkbox
+        name="secondaries"
+        label="Sample the secondaries too"
+        description="Parts of their reads can remain in their data files, and so reach a snapshot."
       />
       <NativeSelect
         name="host"

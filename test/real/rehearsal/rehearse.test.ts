@@ -76,6 +76,7 @@ const start = (name: string, duration: string): Promise<string> =>
     duration,
     '--host',
     host,
+    '--secondaries',
     '--no-wait',
   );
 const untilSampling = (): Promise<void> =>
@@ -121,7 +122,8 @@ describe('with a snapshot', () => {
     const { report, warnings } = await rehearsalStatus(stack, 'upgrade');
     expect(warnings).toEqual([]);
     expect(report).toMatchObject({
-      coverage: { shapes: 4, comparedShapes: 4 },
+      // The fourth query goes to the secondaries.
+      coverage: { shapes: 3, comparedShapes: 3 },
       findings: [
         { operation: 'aggregate', kind: 'ResultChanged', stages: [MONGODB_8, `${MONGODB_8} with FCV 8.0`] },
       ],
@@ -131,6 +133,10 @@ describe('with a snapshot', () => {
     expect(await planUpgrade()).toMatch(/Rehearsed .* ago \(upgrade from 7.*\n.*describe rehearsal upgrade/);
     expect(await stack.run('describe', 'rehearsal', 'upgrade')).toContain('has a different result');
     expect(await stack.run('logs', 'orders', '--tail', '1000')).not.toContain(CANARY);
+    await eventually(async () => {
+      await db.commandOnEach({ fsync: 1 });
+      return filesWithCanary(`${stack.dir}/agent-*/volumes/*/data/shop/*`);
+    }).toEqual([]);
   });
 
   test('requests that cannot work are refused or fail before any sampling', async () => {
@@ -184,7 +190,11 @@ describe('with a snapshot', () => {
         'drop',
         '--no-wait',
       );
-      await untilSampling();
+      await eventually(async () => (await profilers(db)).toSorted()).toEqual([
+        '0',
+        '0',
+        expect.stringMatching(/^1 filter/),
+      ]);
       await crashControlPlane(stack);
       expect(await ended('drop')).toMatchObject({
         report: { findings: [{ kind: 'MoreWork', after: { docsExamined: 5000 } }] },
@@ -290,7 +300,7 @@ describe('with a snapshot', () => {
     await db.ready();
     expect(await planUpgrade()).toMatch(/A rehearsal failed .* ago .*restore back/);
     // The members' oplog no longer continues the snapshot.
-    const { code, out, err } = await rehearse(...ORDERS, '--hide-index', 'status_1');
+    const { code, out, err } = await rehearse(...ORDERS, '--hide-index', 'status_1', '--secondaries');
     expect(code, out + err).toBe(10);
     expect(out).toContain('no oplog leads from there');
   });

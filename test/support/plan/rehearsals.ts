@@ -24,7 +24,7 @@ export class RehearsalFixture extends BackupFixture {
       replicaSets: this.state.replicaSets.map((set) => ({ ...set, fcv: '8.0' })),
     };
     this.snapshot();
-    const sampling = { duration: '1m', perSecond: 20, limit: 100 };
+    const sampling = { duration: '1m', perSecond: 20, limit: 100, secondaries: false };
     this.request = {
       uid: 'r',
       name: 'try',

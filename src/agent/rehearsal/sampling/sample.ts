@@ -44,6 +44,8 @@ export interface SamplingOptions {
   /** The cost limit: about this many fast commands are profiled each second, on each member. */
   readonly perSecond?: number;
   readonly maxSamples?: number;
+  /** Only the primary can drop `system.profile`. On a secondary, samples stay in its file's free space. */
+  readonly primaryOnly?: boolean;
   /** By default, all databases of applications. */
   readonly databases?: readonly string[];
   readonly signal: AbortSignal;
@@ -63,7 +65,7 @@ export async function sampleWorkload(options: SamplingOptions): Promise<Sampling
   writer.close();
   shared.signal.throwIfAborted();
   if (!samplers.some(({ hasStarted }) => hasStarted))
-    throw new Error(`no member could be sampled: ${[...warnings].join('; ')}`);
+    throw new Error(`no member could be sampled: ${[...warnings].join('; ') || 'there was no primary'}`);
   const full = writer.isFull ? [`sampling ended early, at its limit of ${writer.count} commands`] : [];
   return {
     seconds: Math.round((performance.now() - started) / SECOND),
@@ -174,13 +176,21 @@ class MemberSampler {
     if (load === null) return;
     const rate = nextRate(this.#rate, this.#perSecond, load);
     if (rate === this.#rate && performance.now() - this.#renewedAt < RENEW_EVERY) return;
-    const { databases, signal } = this.#options;
+    const { databases, primaryOnly, signal } = this.#options;
     const server = await serverState(this.#ask);
+    if (primaryOnly && !server.isPrimary) return this.#stopAfterStepDown();
     const names = (await userDatabases(this.#ask)).filter((name) => databases?.includes(name) ?? true);
     for (const name of names) if (!signal.aborted) await this.#hold(name, server, rate);
     this.#rate = rate;
     this.#renewedAt = performance.now();
     this.hasStarted = true;
+  }
+
+  async #stopAfterStepDown(): Promise<void> {
+    if (this.#databases.size === 0) return;
+    this.#warn(`stepped down while it was sampled, so its ${PROFILE} is overwritten and not dropped`);
+    await this.#release();
+    this.#databases.clear();
   }
 
   async #hold(name: string, server: ServerState, rate: number): Promise<void> {

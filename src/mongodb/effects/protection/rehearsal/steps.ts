@@ -17,7 +17,7 @@ async function jobOf(work: Work, { uid, source }: StepOf<'startRehearsal'>): Pro
   const setup = state.rehearsal?.active?.setup;
   const spec = reading.rehearsals?.find((request) => request.uid === uid)?.spec;
   check(setup !== undefined && spec !== undefined, 'rehearsal', 'this step needs an active rehearsal');
-  const { duration, perSecond, limit } = spec.sampling;
+  const { duration, perSecond, limit, secondaries } = spec.sampling;
   const savedUntil = source.restorableUntil ?? 0;
   return {
     kind: 'rehearsal',
@@ -27,7 +27,7 @@ async function jobOf(work: Work, { uid, source }: StepOf<'startRehearsal'>): Pro
       const address = memberHost(member);
       return address === null ? [] : { name: member.name, address };
     }),
-    sampling: { durationMillis: millisOf(duration), perSecond, maxSamples: limit },
+    sampling: { durationMillis: millisOf(duration), perSecond, maxSamples: limit, primaryOnly: !secondaries },
     ...(setup.toVersion !== undefined && { version: setup.toVersion }),
     ...(setup.toFCV !== undefined && { fcv: setup.toFCV }),
     ...(spec.indexes && { indexes: spec.indexes }),

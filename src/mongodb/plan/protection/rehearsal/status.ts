@@ -73,17 +73,22 @@ function profilerWarnings({ desired }: PlannerInput): Plan['warnings'] {
   return [{ path: 'spec.sampling', message }];
 }
 
+const SECONDARIES_WARNING = {
+  path: 'spec.sampling.secondaries',
+  message: "can leave parts of sampled reads in a secondary's data files, and so in its snapshots",
+};
+
 export function previewRehearsal(input: PlannerInput, request: RehearsalRequest): Omit<Plan, 'changes'> {
   const { spec } = request;
   const setup = setUp(input, request);
   const chosen = setup.ok ? setup.value : undefined;
-  const { duration, perSecond, limit } = spec.sampling;
+  const { duration, perSecond, limit, secondaries } = spec.sampling;
   const targets = [chosen?.member ?? input.desired.name];
   const steps = [
     {
       verb: 'sample',
       targets: [input.desired.name],
-      detail: `profile about ${perSecond} commands per second on each member for ${duration}, and keep at most ${limit}`,
+      detail: `profile about ${perSecond} commands per second on ${secondaries ? 'each member' : 'the primary'} for ${duration}, and keep at most ${limit}`,
     },
     {
       verb: 'prepareCopy',
@@ -110,7 +115,7 @@ export function previewRehearsal(input: PlannerInput, request: RehearsalRequest)
       reason: 'Rehearsing',
     })),
     refusals: [],
-    warnings: profilerWarnings(input),
+    warnings: [...profilerWarnings(input), ...(secondaries ? [SECONDARIES_WARNING] : [])],
     waits: setup.ok ? [] : [{ on: 'RehearsalQueued', detail: setup.error.message }],
     converges: true,
   };
