@@ -140,13 +140,22 @@ export const estimateText = ({ before, after }: NonNullable<SlowQuery['estimate'
 export const transactionText = ({ transaction }: CurrentOp): string =>
   transaction?.idle === false ? ` (transaction open for ${formatDuration(transaction.openMillis)})` : '';
 
+export const defaultIndexName = (key: readonly (readonly unknown[])[]): string => key.flat().join('_');
+
+/** As JSON; undefined if there are none. The default name may belong to an index with other options. */
+export function newIndexOptions({ name, key, collation }: SuggestedIndex): string | undefined {
+  const isDefault = name === defaultIndexName(Object.entries(JSON.parse(key)));
+  return isDefault && !collation ? undefined : JSON.stringify({ ...(!isDefault && { name }), collation });
+}
+
 /** What a rehearsal changes to verify the suggestions. A query with `$or` needs all of them. */
 export const suggestedChanges = ({
   namespace: collection,
   indexes = [],
 }: SlowQuery): readonly IndexChange[] =>
-  indexes.map(({ name, key, collation, unhide }) =>
-    unhide
-      ? { action: 'Unhide', collection, name }
-      : { action: 'Create', collection, key, ...(collation && { options: JSON.stringify({ collation }) }) },
-  );
+  indexes.map((index) => {
+    const { name, key, unhide } = index;
+    if (unhide) return { action: 'Unhide', collection, name };
+    const options = newIndexOptions(index);
+    return { action: 'Create', collection, key, ...(options && { options }) };
+  });

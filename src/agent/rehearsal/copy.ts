@@ -83,7 +83,8 @@ async function becomePrimary(client: MongoClient, signal: AbortSignal): Promise<
 
 /** Runs `work` on the copy, with the binary of `context`. A standalone would have no transactions. */
 export function withCopy<T>(context: RecoveryContext, work: (client: MongoClient) => Promise<T>): Promise<T> {
-  return withMongod(context, { replicaSet: SET_NAME, inherits: QUERY_OPTIONS }, async (client) => {
+  const mode = { replicaSet: SET_NAME, inherits: QUERY_OPTIONS, confidential: true };
+  return withMongod(context, mode, async (client) => {
     await becomePrimary(client, context.signal);
     return work(client);
   });

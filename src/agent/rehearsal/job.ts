@@ -15,6 +15,7 @@ import { closeMembers, type LiveMember, openMembers } from './members.ts';
 import { replaySamples } from './replay/replay.ts';
 import { buildReport } from './replay/report.ts';
 import { sampleWorkload } from './sampling/sample.ts';
+import { unsampledUse, useOnSecondaries } from './sampling/secondaryUse.ts';
 
 const CHECK_LIMIT: Millis = 5 * SECOND;
 const BEFORE = 'before';
@@ -42,7 +43,7 @@ async function sample(
   context: RecoveryContext,
   job: RehearsalJob,
   members: readonly LiveMember[],
-): Promise<SamplingSummary> {
+): Promise<{ readonly sampling: SamplingSummary; readonly missed: readonly string[] }> {
   const { directory, signal } = context;
   const { indexes = [], sampling } = job;
   const [index] = indexes;
@@ -56,7 +57,11 @@ async function sample(
       if (refusal !== undefined) throw refusal;
     });
   const databases = index && { databases: [splitNamespace(index.collection)[0]] };
-  return sampleWorkload({ members, directory, signal, ...sampling, ...databases });
+  const readUse = (): ReturnType<typeof useOnSecondaries> =>
+    useOnSecondaries(sampling.primaryOnly ? members : [], indexes);
+  const before = await readUse();
+  const summary = await sampleWorkload({ members, directory, signal, ...sampling, ...databases });
+  return { sampling: summary, missed: unsampledUse(before, await readUse()) };
 }
 
 async function rehearse(
@@ -67,10 +72,19 @@ async function rehearse(
   const { directory, signal } = context;
   const { version, fcv, indexes = [] } = job;
   const [index] = indexes;
-  const sampling = await withMembers(host, job, (members) => sample(context, job, members));
+  // A build that cannot be installed ends the sampling at once.
+  const unavailable = new AbortController();
+  const installed = version === undefined ? Promise.resolve('') : host.install(version);
+  installed.catch((failure) => unavailable.abort(failure));
+  const { sampling, missed } = await withMembers(host, job, (members) =>
+    sample({ ...context, signal: AbortSignal.any([signal, unavailable.signal]) }, job, members),
+  );
   const runs: string[] = [];
-  const report = (): RehearsalResult['report'] =>
-    buildReport({ directory, sampling, runs, ...(index && { namespace: index.collection }) });
+  const report = (): RehearsalResult['report'] => {
+    const found = buildReport({ directory, sampling, runs, ...(index && { namespace: index.collection }) });
+    if (found.verdict !== 'Regressions') for (const warning of missed) context.warn(warning);
+    return found;
+  };
   if (sampling.samples === 0) return { report: report() };
   const replay = (client: MongoClient, run: string): Promise<void> => {
     const when = run === BEFORE ? 'before the change' : run === AFTER_INDEXES ? run : `on ${run}`;
@@ -80,7 +94,7 @@ async function rehearse(
   };
   if (version !== undefined)
     context.progress('files', 0, 0, `looking for MongoDB ${version}, and installing it if necessary`);
-  const upgraded = version && { ...context, version, mongod: await abortable(host.install(version), signal) };
+  const upgraded = version && { ...context, version, mongod: await abortable(installed, signal) };
   context.progress('files');
   const dataAsOf = formatMoment(
     await withMembers(host, job, (members) => restoreCopy(context, job, members)),

@@ -82,6 +82,8 @@ interface Mode {
   readonly parameters?: Readonly<Record<string, boolean>>;
   /** Matches further options of the member that apply. */
   readonly inherits?: RegExp;
+  /** The work sends commands whose values must not appear in an error. */
+  readonly confidential?: boolean;
 }
 
 export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
@@ -122,23 +124,30 @@ const accepts = (path: string): Promise<boolean> =>
     }).once('error', () => resolve(false));
   });
 
-/** Other attributes can hold documents. */
-function describeLogLine(line: string): string {
+/** Other attributes can hold documents. Only `msg` is a fixed text. */
+function describeLogLine(line: string, confidential: boolean): string {
   try {
     const { msg, attr: { error = '', message = '' } = {} } = JSON.parse(line);
-    return [msg, error.errmsg ?? error, message]
+    return [msg, ...(confidential ? [] : [error.errmsg ?? error, message])]
       .filter((part) => part && typeof part === 'string')
       .join(': ');
   } catch {
-    return line;
+    return confidential ? '' : line;
   }
 }
 
-function exitFailure(log: string, status: number | string | null): RecoveryFailure {
-  const text = readTail(log, MIB);
+/** `text` is the end of its log. */
+export function exitFailure(
+  text: string,
+  status: number | string | null,
+  confidential: boolean,
+): RecoveryFailure {
   const lines = text.split('\n').filter((line) => /^[^{]|"s":"[EF]"/.test(line));
   if (text.includes('No space left on device')) return new RecoveryFailure('member', 'the disk is full');
-  const cause = lines.slice(0, 2).map(describeLogLine).join('; ');
+  const cause = lines
+    .flatMap((line) => describeLogLine(line, confidential) || [])
+    .slice(0, 2)
+    .join('; ');
   return new RecoveryFailure(
     cause === '' ? 'transient' : 'member',
     `mongod exited on the restored files (${status})${cause && `: ${cause}`}`,
@@ -183,6 +192,7 @@ export async function withMongod<T>(
     retryReads: false,
     retryWrites: false,
   });
+  let confidential = false;
   try {
     // The job's watch should end it first. Otherwise, the kernel should prefer it to the member.
     await writeFile(`/proc/${child.pid}/oom_score_adj`, '1000').catch(() => {});
@@ -190,6 +200,7 @@ export async function withMongod<T>(
     const ended = AbortSignal.any([signal, gone.signal]);
     ended.throwIfAborted();
     await abortable(client.db('admin').command({ ping: 1 }), ended);
+    confidential = mode.confidential === true;
     const result = await abortable(work(client), ended);
     dropClient(client);
     child.kill('SIGTERM');
@@ -201,7 +212,7 @@ export async function withMongod<T>(
     // A crash closes the connections before the process has ended.
     if (running && /^Mongo(Network|ServerSelection)/.test((error as Error).name))
       await Promise.race([exited, sleep(100 * POLL)]);
-    throw running ? error : exitFailure(log, await exited);
+    throw running ? error : exitFailure(readTail(log, MIB), await exited, confidential);
   } finally {
     signal.removeEventListener('abort', kill);
     kill();

@@ -80,14 +80,14 @@ export async function queries(
 }
 
 /** Undefined without a suggestion. */
-function verifyCommand(namespace: string, database: string, query: SlowQuery): string | undefined {
+export function verifyCommand(namespace: string, database: string, query: SlowQuery): string | undefined {
   const changes = suggestedChanges(query);
-  const options = changes.find((change) => change.options !== undefined)?.options;
+  const options = changes.flatMap(({ key, options = '{}' }) => (key === undefined ? [] : options));
   const words = [
     ...changes.flatMap(({ key, name = '' }) =>
       key === undefined ? ['--unhide-index', name] : ['--create-index', key],
     ),
-    ...(options === undefined ? [] : ['--index-options', options]),
+    ...(options.every((each) => each === '{}') ? [] : options.flatMap((each) => ['--index-options', each])),
   ];
   return changes.length === 0
     ? undefined

@@ -46,22 +46,27 @@ async function versionIn(context: Context, database: string, file: string): Prom
   return version.replace(/-ent$/, '');
 }
 
-async function changeOf(context: Context, database: string, options: Options): Promise<Loose> {
-  const { collection, indexOptions } = options;
+export async function changeOf(context: Context, database: string, options: Options): Promise<Loose> {
+  const { collection } = options;
   const given = (name: string): readonly string[] => (options[name] as string[] | undefined) ?? [];
-  const [keys, file] = [given('createIndex'), text(options, 'filename')];
-  if (indexOptions !== undefined && keys.length === 0)
+  const [keys, indexOptions, file] = [given('createIndex'), given('indexOptions'), text(options, 'filename')];
+  if (indexOptions.length > 0 && keys.length === 0)
     throw usage('--index-options needs --create-index', 'add --create-index KEY');
+  if (indexOptions.length > 1 && indexOptions.length !== keys.length)
+    throw usage(
+      `${indexOptions.length} --index-options do not match ${keys.length} --create-index`,
+      "give them once for all new indexes, or for each in the same order, with '{}' for none",
+    );
   // Dropping comes first, so that a new index can replace one with the same key.
   const indexes = [
     ...['Drop', 'Hide', 'Unhide'].flatMap((action) =>
       given(`${action.toLowerCase()}Index`).map((name) => ({ action, collection, name })),
     ),
-    ...keys.map((key) => ({
+    ...keys.map((key, at) => ({
       action: 'Create',
       collection,
       key: withQuotedFields(key),
-      options: indexOptions,
+      options: indexOptions[at] ?? indexOptions[0],
     })),
   ];
   if (indexes.length === 0) {

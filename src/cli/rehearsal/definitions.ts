@@ -30,7 +30,9 @@ export function rehearseCommand(program: Command, add: AddSubcommand): void {
       .addOption(indexOption('--unhide-index <name>', 'rehearse unhiding this index'))
       .addOption(indexOption('--drop-index <name>', 'rehearse dropping this index'))
       .option('--collection <db.collection>', 'collection of the index')
-      .option('--index-options <json>', 'options of each new index, in Extended JSON')
+      .addOption(
+        indexOption('--index-options <json>', 'options in Extended JSON, once for all new indexes or for each'),
+      )
       .option('--sample-for <duration>', 'how long to sample, up to 30m (default: 1m)')
       .option('--rate <number>', 'commands that a member records per second (default: 20)', numberOrText)
       .option('--limit <number>', 'samples to keep (default: 5000)', numberOrText)

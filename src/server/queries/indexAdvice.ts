@@ -1,5 +1,5 @@
 /** Decides which indexes to suggest. */
-import type { SlowQuery, SuggestedIndex } from '../../protocol/queries.ts';
+import { defaultIndexName, newIndexOptions, type SlowQuery, type SuggestedIndex } from '../../protocol/queries.ts';
 import {
   type AccessPattern,
   type Collation,
@@ -190,13 +190,11 @@ export function adviseIndexes(candidates: readonly Candidate[]): ReadonlyMap<Que
   return advice;
 }
 
-function commandFor(namespace: string, { name, key, collation, unhide }: SuggestedIndex): string {
-  if (unhide) return `${collectionText(namespace)}.unhideIndex(${quote(name)})`;
-  const options = { ...(name !== defaultName(Object.entries(JSON.parse(key))) && { name }), collation };
-  return `${collectionText(namespace)}.createIndex(${key}${quote(options) === '{}' ? '' : `, ${quote(options)}`})`;
+function commandFor(namespace: string, index: SuggestedIndex): string {
+  if (index.unhide) return `${collectionText(namespace)}.unhideIndex(${quote(index.name)})`;
+  const options = newIndexOptions(index);
+  return `${collectionText(namespace)}.createIndex(${index.key}${options ? `, ${options}` : ''})`;
 }
-
-const defaultName = (key: IndexKey): string => key.flat().join('_');
 
 /** The default name may belong to an index with the same key and other options. */
 function freeName(
@@ -204,7 +202,7 @@ function freeName(
   collation: Collation | null,
   others: readonly { readonly name: string }[],
 ): string {
-  const base = collation === null ? defaultName(key) : `${defaultName(key)}_${collation['locale']}`;
+  const base = defaultIndexName(key) + (collation === null ? '' : `_${collation['locale']}`);
   let name = base;
   for (let n = 2; others.some((other) => other.name === name); n++) name = `${base}_${n}`;
   return name;

@@ -195,7 +195,12 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     expect(leaseOf(await status(agents[0]))).not.toBeNull();
     await setProfilingMode(run, 'slowOp');
     expect(await endSampling(agents[1])).toBe(true);
+    await app
+      .db('new')
+      .collection('c')
+      .insertOne({}, { writeConcern: { w: 2 } });
     await during(sleep(6_000, true));
+    expect((await status(agents[1], 'new'))['was']).toBe(0);
     expect(await canaries()).toEqual([0, 0, 0, 0, 0, 0]);
     cancel.abort();
     await sampling;

@@ -106,6 +106,8 @@ class MemberSampler {
   #counted: { readonly commands: number; readonly at: Millis } | null = null;
   #rate: number | null = null;
   #renewedAt: Millis = Number.NEGATIVE_INFINITY;
+  /** A snapshot may be running, so no further database is sampled. */
+  #wasEnded = false;
 
   constructor(member: SampledMember, options: SamplingOptions, writer: SampleWriter, warnings: Set<string>) {
     this.#member = member;
@@ -180,6 +182,8 @@ class MemberSampler {
     const server = await serverState(this.#ask);
     if (primaryOnly && !server.isPrimary) return this.#stopAfterStepDown();
     const names = (await userDatabases(this.#ask)).filter((name) => databases?.includes(name) ?? true);
+    // The known databases come first, because they show whether the sampling was ended.
+    names.sort((a, b) => Number(this.#databases.has(b)) - Number(this.#databases.has(a)));
     for (const name of names) if (!signal.aborted) await this.#hold(name, server, rate);
     this.#rate = rate;
     this.#renewedAt = performance.now();
@@ -195,12 +199,13 @@ class MemberSampler {
 
   async #hold(name: string, server: ServerState, rate: number): Promise<void> {
     const known = this.#databases.get(name);
-    if (known !== undefined && (known.lease === null || known.readUntil === null)) return;
+    if (known === undefined ? this.#wasEnded : known.lease === null || known.readUntil === null) return;
     if (known === undefined && this.#databases.size >= MAX_DATABASES)
       return this.#warn(`only the first ${MAX_DATABASES} databases were sampled`);
     const status = await this.#ask(name, { profile: -1 });
     if (known !== undefined && (leaseOf(status)?.owner !== this.#owner || status['was'] !== 1)) {
       known.readUntil = null;
+      this.#wasEnded = true;
       return this.#warn('sampling ended early, by a restart, a snapshot or a change of the profiler');
     }
     const followed = known ?? { lease: null, readUntil: new Date(server.now) };

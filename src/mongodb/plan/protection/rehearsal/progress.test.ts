@@ -3,6 +3,7 @@ import { ALL, RehearsalFixture as Fixture } from '../../../../../test/support/pl
 import { GIB, HOUR, MIB, MINUTE } from '../../../../base/units.ts';
 import type { RehearsalResult, RehearsalSpec } from '../../../../model/kinds/rehearsal.ts';
 import { withoutBackupSteps } from '../backup/plan.ts';
+import { setUp } from './checks.ts';
 import { previewRehearsal, rehearsalStatus } from './status.ts';
 
 const SWEEPS = ['endSampling 0', 'removeRehearsalJob 1', 'endSampling 2'];
@@ -100,6 +101,23 @@ test.each<[string, Partial<RehearsalSpec>, (f: Fixture) => unknown]>([
   change(f);
   expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringContaining(message) });
   expect(f.next()).toEqual([]);
+});
+
+test.each([
+  ['8.3', 'a build of series 8.3'],
+  ['8.3.7', 'MongoDB 8.3.7'],
+])('static containers whose image lacks %s are refused, and other pods install it', (version, build) => {
+  const statusWith = (installable: readonly string[]): unknown => {
+    const f = new Fixture({ version });
+    const builds = Object.keys(f.request.builds).map((host) => [host, { installed: ['8.0.1'], installable }]);
+    const input = { ...f.scene(), state: { ...f.state, rehearsal: { ended: [], sampled: [] } } };
+    const desired = { ...f.desired, kubernetes: {} as NonNullable<typeof f.desired.kubernetes> };
+    return setUp({ ...input, desired }, { ...f.request, builds: Object.fromEntries(builds) });
+  };
+  expect(statusWith([])).toMatchObject({
+    error: { field: 'version', message: expect.stringMatching(`do not have ${build} .* static containers`) },
+  });
+  expect(statusWith(['8.3.7'])).toMatchObject({ value: { toVersion: '8.3.7' } });
 });
 
 test('a sharded cluster is refused', () => {
