@@ -8,7 +8,6 @@
  * Memory: the agent's heap after it has read a log of ever new query shapes, and after ten times as much.
  */
 import { appendFileSync, readFileSync } from 'node:fs';
-import type { Collection } from 'mongodb';
 import type { SlowQueryReport } from '../src/protocol/queries.ts';
 import { Database } from '../test/support/database.ts';
 import { kill, Stack } from '../test/support/stack.ts';
@@ -24,14 +23,13 @@ import {
   standardError,
   until,
 } from './lib.ts';
+import { type Orders, startWorkload } from './workload.part.ts';
 
 export const name = 'monitoring';
 
 const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 300);
 const ENTRIES = Number(process.env['BELAY_BENCH_ENTRIES'] ?? 20_000);
 const ROUND_MILLIS = 500;
-const CLIENTS = 8;
-const DOCUMENTS = 10_000;
 const MIB = 2 ** 20;
 const ORDERS = '/api/v1/namespaces/default/mongodb/orders';
 /** Seconds between requests, as in the console and the packaged Prometheus configuration. */
@@ -42,8 +40,6 @@ const POLLS: Readonly<Record<string, number>> = {
   [`${ORDERS}/current-ops`]: 3,
   [`${ORDERS}/unused-indexes`]: 120,
 };
-
-type Orders = Collection<{ _id: number; total: number }>;
 
 export async function run(): Promise<readonly BenchResult[]> {
   const stack = await Stack.start({ env: { NODE_OPTIONS: '--inspect-port=127.0.0.1:0' } });
@@ -61,7 +57,6 @@ export async function run(): Promise<readonly BenchResult[]> {
 }
 
 async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
-  await orders.insertMany(Array.from({ length: DOCUMENTS }, (_, _id) => ({ _id, total: 0 })));
   const belay = [stack.server.process.pid, stack.agents.get('local')?.pid] as number[];
   const cpu = (): number[] => belay.map(cpuMillis);
   const poll = async (route: string): Promise<void> => {
@@ -71,15 +66,8 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
     await response.text();
     if (!response.ok) failedPolls++;
   };
-  let [done, failedPolls, running] = [0, 0, true];
-  const clients = Array.from({ length: CLIENTS }, async (_, client) => {
-    for (let n = client; running; n += CLIENTS + 1, done++) {
-      const _id = (n * 7919) % DOCUMENTS;
-      await (n % 5 === 0
-        ? orders.updateOne({ _id }, { $inc: { total: 1 } }, { writeConcern: { w: 1 } })
-        : orders.findOne({ _id }));
-    }
-  });
+  let failedPolls = 0;
+  const { done, stop } = await startWorkload(orders);
   await Promise.all([sleep(Math.min(10, SECONDS) * 1000), ...Object.keys(POLLS).map(poll)]);
 
   const managed = { operations: 0, millis: 0, rates: [] as number[] };
@@ -93,18 +81,17 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
     for (const [route, seconds] of Object.entries(POLLS))
       if (side === managed && (side.rates.length * ROUND_MILLIS) % (seconds * 1000) === 0)
         polls.push(poll(route));
-    const [before, started] = [done, performance.now()];
+    const [before, started] = [done(), performance.now()];
     await sleep(ROUND_MILLIS);
-    side.operations += done - before;
+    side.operations += done() - before;
     side.millis += performance.now() - started;
-    side.rates.push((done - before) / (performance.now() - started));
+    side.rates.push((done() - before) / (performance.now() - started));
   }
   for (const pid of belay) kill(pid, 'SIGCONT');
   const [server = 0, agent = 0] = cpu().map(
     (millis, at) => (100 * (millis - (cpuBefore[at] ?? 0))) / managed.millis,
   );
-  running = false;
-  await Promise.all([...clients, ...polls]);
+  await Promise.all([stop(), ...polls]);
   if (failedPolls > 0) throw new Error(`${failedPolls} monitoring requests failed`);
   const rate = ({ operations, millis }: typeof managed): number => (1000 * operations) / millis;
   return compared('monitoring: throughput under Belay', rate(managed), 'operations/s', rate(alone), {

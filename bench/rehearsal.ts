@@ -10,11 +10,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import type { Collection } from 'mongodb';
 import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { type BareServer, withBareServer } from '../test/support/rehearsal/bareServer.ts';
 import { SamplerProcess } from '../test/support/rehearsal/sampler.ts';
 import { type BenchResult, compared, cpuMillis, load, round, sleep, standardError } from './lib.ts';
+import { type Orders, startWorkload } from './workload.part.ts';
 
 export const name = 'rehearsal';
 
@@ -22,18 +22,13 @@ const SECONDS = Number(process.env['BELAY_BENCH_SECONDS'] ?? 160);
 const ROUND_MILLIS = 2_000;
 /** The sampler first measures the load. */
 const START_MILLIS = 280;
-const CLIENTS = 8;
-const DOCUMENTS = 10_000;
 const MIB = 2 ** 20;
-
-type Orders = Collection<{ _id: number; total: number }>;
 
 export async function run(): Promise<readonly BenchResult[]> {
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-bench-'));
   try {
     return await withBareServer(directory, MONGODB_8, 'copy', async (server) => {
       const orders: Orders = server.app.db('shop').collection('orders');
-      await orders.insertMany(Array.from({ length: DOCUMENTS }, (_, _id) => ({ _id, total: 0 })));
       return [await throughput(server, orders, directory), await memory(server, orders, directory)];
     });
   } finally {
@@ -50,15 +45,7 @@ async function throughput(
   const sampler = new SamplerProcess();
   const sample = (): Promise<{ samples: number }> =>
     sampler.request({ uri, directory, durationMillis: ROUND_MILLIS });
-  let [done, running] = [0, true];
-  const clients = Array.from({ length: CLIENTS }, async (_, client) => {
-    for (let n = client; running; n += CLIENTS + 1, done++) {
-      const _id = (n * 7919) % DOCUMENTS;
-      await (n % 5 === 0
-        ? orders.updateOne({ _id }, { $inc: { total: 1 } }, { writeConcern: { w: 1 } })
-        : orders.findOne({ _id }));
-    }
-  });
+  const { done, stop } = await startWorkload(orders);
   try {
     await sample();
     await sample();
@@ -71,10 +58,10 @@ async function throughput(
         ? sample().then((each) => samples.push(each.samples))
         : sleep(START_MILLIS + ROUND_MILLIS);
       await sleep(START_MILLIS);
-      const [before, started, cpu] = [done, performance.now(), cpuMillis(pid)];
+      const [before, started, cpu] = [done(), performance.now(), cpuMillis(pid)];
       await end;
-      (isSampled ? sampledCpu : aloneCpu).push((1000 * (cpuMillis(pid) - cpu)) / (done - before));
-      (isSampled ? sampled : alone).push((1000 * (done - before)) / (performance.now() - started));
+      (isSampled ? sampledCpu : aloneCpu).push((1000 * (cpuMillis(pid) - cpu)) / (done() - before));
+      (isSampled ? sampled : alone).push((1000 * (done() - before)) / (performance.now() - started));
     }
     if (samples.includes(0)) throw new Error('a round sampled nothing');
     const mean = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0) / values.length;
@@ -89,8 +76,7 @@ async function throughput(
       },
     });
   } finally {
-    running = false;
-    await Promise.all(clients);
+    await stop();
     sampler.child.kill();
   }
 }

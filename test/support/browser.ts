@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { AxeBuilder } from '@axe-core/playwright';
 import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Server } from './stack.ts';
 
 const WIDE = { width: 1280, height: 800 };
 
@@ -39,6 +40,14 @@ export async function openPage(browser: Browser, baseURL: string, errors: string
     if (message.type() === 'error') errors.push(`${message.text()} ${message.location().url}`);
   });
   return context.newPage();
+}
+
+/** Signs in as an admin, and opens the page of a database. */
+export async function openDatabase(browser: Browser, server: Server, name: string, errors: string[]): Promise<Page> {
+  const page = await openPage(browser, server.url, errors);
+  await page.goto((await server.api.request<{ path: string }>('POST', '/api/v1/sign-in-links')).path);
+  await page.getByRole('link', { name, exact: true }).click();
+  return page;
 }
 
 /**

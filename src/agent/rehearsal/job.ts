@@ -12,13 +12,13 @@ import { type RecoveryContext, RecoveryFailure } from '../snapshotRestore/contex
 import { restoreCopy, withCopy } from './copy.ts';
 import { changeIndex, checkIndexChange } from './indexChange.ts';
 import { closeMembers, type LiveMember, openMembers } from './members.ts';
+import { BEFORE } from './replay/outcomes.ts';
 import { replaySamples } from './replay/replay.ts';
 import { buildReport } from './replay/report.ts';
 import { sampleWorkload } from './sampling/sample.ts';
 import { unsampledUse, useOnSecondaries } from './sampling/secondaryUse.ts';
 
 const CHECK_LIMIT: Millis = 5 * SECOND;
-const BEFORE = 'before';
 const AFTER_INDEXES = 'after the change';
 
 export interface RehearsalHost {

@@ -44,7 +44,7 @@ export async function endSamplingOn(
 ): Promise<void> {
   if (config === null) return;
   const client = connect(config, peer);
-  await bounded(systemClock, endSampling(client, log === undefined ? {} : { log }), END_LIMIT).finally(() =>
+  await bounded(systemClock, endSampling(client, log), END_LIMIT).finally(() =>
     dropClient(client),
   );
 }

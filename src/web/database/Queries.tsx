@@ -49,6 +49,15 @@ export function Queries({ database }: DatabaseProps): ReactNode {
   );
 }
 
+/** The chosen period, and the control that chooses it. */
+function usePeriod(label: string, periods: typeof PERIODS, initial: string): [string, ReactNode] {
+  const [value, setValue] = useState(initial);
+  const select = (
+    <NativeSelect size="xs" aria-label={label} data={periods} value={value} onChange={(event) => setValue(event.target.value)} />
+  );
+  return [value, select];
+}
+
 const Missing = ({ members }: { members: readonly MissingMember[] }): ReactNode =>
   members.length > 0 && (
     <Notice tone="warn" title="Some members are not fully counted">
@@ -87,7 +96,7 @@ function Trend({ of: { trend }, since }: { of: SlowQuery; since: string }): Reac
 
 function SlowQueries({ database }: DatabaseProps): ReactNode {
   const { metadata, spec } = database;
-  const [hours, setHours] = useState('24');
+  const [hours, select] = usePeriod('Period', PERIODS, '24');
   const [all, setAll] = useState(false);
   const query = useGet<SlowQueryReport>(
     `${objectPath('mongodb', metadata)}/slow-queries?limit=100&hours=${hours}&all=${all}`,
@@ -103,13 +112,7 @@ function SlowQueries({ database }: DatabaseProps): ReactNode {
             checked={all}
             onChange={(event) => setAll(event.target.checked)}
           />
-          <NativeSelect
-            size="xs"
-            aria-label="Period"
-            data={PERIODS}
-            value={hours}
-            onChange={(event) => setHours(event.target.value)}
-          />
+          {select}
         </>
       }
     >
@@ -175,24 +178,13 @@ function SlowQueries({ database }: DatabaseProps): ReactNode {
 }
 
 function UnusedIndexes({ database }: DatabaseProps): ReactNode {
-  const [period, setPeriod] = useState(String(DEFAULT_UNUSED_SECONDS));
+  const [period, select] = usePeriod('Time without use', UNUSED_PERIODS, String(DEFAULT_UNUSED_SECONDS));
   const query = useGet<UnusedIndexReport>(
     `${objectPath('mongodb', database.metadata)}/unused-indexes?periodSeconds=${period}`,
     120_000,
   );
   return (
-    <Card
-      title="Unused indexes"
-      actions={
-        <NativeSelect
-          size="xs"
-          aria-label="Time without use"
-          data={UNUSED_PERIODS}
-          value={period}
-          onChange={(event) => setPeriod(event.target.value)}
-        />
-      }
-    >
+    <Card title="Unused indexes" actions={select}>
       <Loaded query={query}>
         {({ indexes, missing, periodSeconds }) => (
           <>

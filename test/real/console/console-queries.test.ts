@@ -3,7 +3,7 @@ import type { MongoClient } from 'mongodb';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import type { Sample } from '../../../src/protocol/monitor.ts';
-import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { PROFILING, routeOf, runWorkload, startEndlessQuery } from '../../support/slowQueries.ts';
 import { LONG, Stack } from '../../support/stack.ts';
@@ -28,9 +28,7 @@ beforeAll(async () => {
   client = await stack.connect('orders', 'orders-app', { appName: MARKUP, retryReads: false });
   await runWorkload(client.db('shop'));
   browser = await launchBrowser();
-  page = await openPage(browser, stack.server.url, errors);
-  await page.goto((await stack.server.api.request<{ path: string }>('POST', '/api/v1/sign-in-links')).path);
-  await link('orders').click();
+  page = await openDatabase(browser, stack.server, 'orders', errors);
 });
 afterEach(() => expect(errors.splice(0)).toEqual([]));
 afterAll(async () => {

@@ -3,7 +3,7 @@ import type { MongoClient } from 'mongodb';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { Backups } from '../../support/backups.ts';
-import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
 import { CANARY, fillShop, jobDirectories, underQueries } from '../../support/rehearsals.ts';
@@ -34,10 +34,8 @@ beforeAll(async () => {
   await fillShop(client.db('shop'));
   await new Backups(db).take('first', SNAPSHOT);
   browser = await launchBrowser();
-  page = await openPage(browser, stack.server.url, errors);
+  page = await openDatabase(browser, stack.server, 'orders', errors);
   page.setDefaultTimeout(150_000);
-  await page.goto((await stack.server.api.request<{ path: string }>('POST', '/api/v1/sign-in-links')).path);
-  await link('orders').click();
 });
 afterEach(() => expect(errors.splice(0)).toEqual([]));
 afterAll(async () => {

@@ -148,7 +148,7 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     cancel.abort(new Error('cancelled'));
     await expect(sampling).rejects.toThrow('cancelled');
     await expectNothingLeft();
-    await endSampling(agents[0], { log: logOf(0) });
+    await endSampling(agents[0], logOf(0));
     await expect.poll(filesWithCanary).toBe('');
   });
 
@@ -156,16 +156,15 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     const sampler = new SamplerProcess();
     const request = sampler.request({ uri: uriOf(0), directory: set.dir, durationMillis: 300_000 });
     await untilSampled(1);
-    expect(await endSampling(agents[0], { expiredOnly: true })).toBe(false);
     sampler.child.kill('SIGKILL');
     await expect(request).rejects.toThrow('has ended');
     await sleep((leaseOf(await status(agents[0]))?.until ?? 0) - Date.now() + 1_000);
     const before = await canaries();
     for (let n = 0; n < 50; n++) await query();
     expect(await canaries()).toEqual(before);
-    expect(await endSampling(agents[0], { expiredOnly: true })).toBe(true);
+    expect(await endSampling(agents[0])).toBe(true);
     await expectNothingLeft();
-    expect(await endSampling(agents[0], { log: logOf(0) })).toBe(false);
+    expect(await endSampling(agents[0], logOf(0))).toBe(false);
   });
 
   test('the samples that a restart of mongod leaves behind are found through its log', async () => {
@@ -181,7 +180,7 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     await set.startMember(set.member(1));
     await set.untilHealthy();
     expect((await canaries()).slice(DATABASES.length)).not.toContain(0);
-    expect(await endSampling(agents[1], { log: logOf(1) })).toBe(true);
+    expect(await endSampling(agents[1], logOf(1))).toBe(true);
     await expectNothingLeft();
   });
 

@@ -155,13 +155,9 @@ async function removeDroppedFiles(ask: Ask): Promise<void> {
  * Ends sampling on one member, whichever agent started it. True if there was any. With the path of the member's `log`,
  * it also erases the samples that a restart of mongod left behind, and prepares the data files for a snapshot.
  */
-export async function endSampling(
-  client: MongoClient,
-  { expiredOnly = false, log }: { readonly expiredOnly?: boolean; readonly log?: string } = {},
-): Promise<boolean> {
+export async function endSampling(client: MongoClient, log?: string): Promise<boolean> {
   const ask = askOf(client);
   const { now } = await serverState(ask);
-  const isDue = ({ until }: SamplingWindow): boolean => !expiredOnly || until <= now;
   const last = log === undefined ? null : await lastBeforeRestart(ask, log);
   const leftBehind = async (database: string, status: Document): Promise<SamplingWindow | null> =>
     last !== null &&
@@ -175,12 +171,12 @@ export async function endSampling(
   for (const database of await userDatabases(ask)) {
     const status = await ask(database, { profile: -1 });
     const window = leaseOf(status) ?? (await leftBehind(database, status));
-    if (window === null || !isDue(window)) continue;
+    if (window === null) continue;
     found = true;
     await releaseLease(ask, database, status, window.since).catch((failure) => failures.push(failure));
   }
   if (failures.length > 0) throw failures[0];
   const isRecent = log !== undefined && samplingWindows(log).some(({ until }) => now - until < CHECKPOINTED);
-  if (!expiredOnly && (found || isRecent)) await removeDroppedFiles(ask);
+  if (found || isRecent) await removeDroppedFiles(ask);
   return found;
 }
