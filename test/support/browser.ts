@@ -43,7 +43,12 @@ export async function openPage(browser: Browser, baseURL: string, errors: string
 }
 
 /** Signs in as an admin, and opens the page of a database. */
-export async function openDatabase(browser: Browser, server: Server, name: string, errors: string[]): Promise<Page> {
+export async function openDatabase(
+  browser: Browser,
+  server: Server,
+  name: string,
+  errors: string[],
+): Promise<Page> {
   const page = await openPage(browser, server.url, errors);
   await page.goto((await server.api.request<{ path: string }>('POST', '/api/v1/sign-in-links')).path);
   await page.getByRole('link', { name, exact: true }).click();

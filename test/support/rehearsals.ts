@@ -1,7 +1,7 @@
 /** A workload for rehearsals, and what one must not leave behind. */
 import { globSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Db, Document, ReadPreferenceMode } from 'mongodb';
+import type { Db, Document } from 'mongodb';
 import type { RehearsalStatus } from '../../src/model/kinds/rehearsal.ts';
 import type { Database } from './database.ts';
 import { commandOf, type Stack } from './stack.ts';
@@ -27,18 +27,16 @@ const pipeline = (n: number): Document[] => [
 ];
 
 /** Runs queries until `work` has ended. The update changes nothing. */
-export async function underQueries<T>(
-  shop: Db,
-  work: () => Promise<T>,
-  readPreference: ReadPreferenceMode = 'secondaryPreferred',
-): Promise<T> {
+export async function underQueries<T>(shop: Db, work: () => Promise<T>): Promise<T> {
   const orders = shop.collection('orders');
   let running = true;
   const queries = (async (): Promise<void> => {
     for (let n = 0; running; n = (n + 1) % 100) {
       await Promise.allSettled([
         orders.find({ customer: n, note: { $ne: CANARY } }).toArray(),
-        orders.find({ status: `s${n}`, note: { $ne: CANARY } }, { readPreference }).toArray(),
+        orders
+          .find({ status: `s${n}`, note: { $ne: CANARY } }, { readPreference: 'secondaryPreferred' })
+          .toArray(),
         orders.aggregate(pipeline(n)).toArray(),
         orders.updateOne({ _id: n as never, note: { $ne: CANARY } }, { $max: { customer: 0 } }),
       ]);

@@ -33,7 +33,7 @@ import { signal } from '../process/launch.ts';
 import { localProcess } from '../process/localProcess.ts';
 import { rotateLog } from '../process/logRotation.ts';
 import { type Goal, type RunPlan, Supervisor } from '../process/supervisor.ts';
-import { endSamplingOn } from '../rehearsal/members.ts';
+import { endSamplingOn, removeSamples } from '../rehearsal/members.ts';
 import { MemberExpiry } from '../settings/memberExpiry.ts';
 import { MemberSettings } from '../settings/memberSettings.ts';
 import { Recoveries } from '../snapshotRestore/jobs.ts';
@@ -152,9 +152,12 @@ export class Member {
       ownsPort: (config) => this.#ownsPort(config),
       changed: () => this.#report(),
     });
-    const endSampling = (): Promise<void> => endSamplingOn(this.#config, { log: paths.log });
+    const dataPath = (): string => options.inventory.dataPath(this.#record?.volumeId ?? '');
     this.#pbm = new MemberPbm({
-      endSampling,
+      endSampling: () =>
+        removeSamples(this.#config, { log: paths.log, dataPath: dataPath() }).catch((failure) =>
+          log.warn('cannot check the data files for samples of a rehearsal', { error: String(failure) }),
+        ),
       directory: `${paths.folder}/pbm`,
       install: options.installPbm,
       mongod: () => options.executables.find('mongod', this.#record?.version ?? ''),
@@ -163,7 +166,7 @@ export class Member {
       database: () => this.#observer.facts,
       changed: () => this.#report(),
       released: () => this.reload(true),
-      dataPath: () => options.inventory.dataPath(this.#record?.volumeId ?? ''),
+      dataPath,
       restic: options.restic,
       redirectSecondaries: () => this.redirectSecondaries(),
       unlocked: () => this.#observer.poke(),
@@ -172,7 +175,7 @@ export class Member {
     this.#recoveries = new Recoveries({
       ...options,
       directory: `${paths.folder}/recovery`,
-      endSampling,
+      endSampling: () => endSamplingOn(this.#config, { log: paths.log }),
       data: this.#data,
       config: () => this.#config,
       mongod: (version) => options.executables.find('mongod', version),

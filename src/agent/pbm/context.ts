@@ -33,7 +33,7 @@ export interface SnapshotMember {
   readonly clone: DataClone;
   /** Points the secondaries that replicate from this member at the primary. */
   readonly redirectSecondaries: () => Promise<void>;
-  /** Restores the profiler after a rehearsal, and erases its samples. */
+  /** Restores the profiler after a rehearsal, and erases its samples. It only logs a failure, which must not prevent a snapshot. */
   readonly endSampling: () => Promise<void>;
 }
 

@@ -1,12 +1,15 @@
 /** The connections of a rehearsal to the live members. */
 import type { MongoClient } from 'mongodb';
-import { type Millis, SECOND } from '../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
 import { endSampling } from './sampling/profiler.ts';
+import { purgeResidue } from './sampling/residue.ts';
 
 const END_LIMIT: Millis = 15 * SECOND;
+/** It takes several checkpoints for each sampled database. */
+const PURGE_LIMIT: Millis = 10 * MINUTE;
 
 export interface LiveMember {
   readonly name: string;
@@ -44,9 +47,18 @@ export async function endSamplingOn(
 ): Promise<void> {
   if (config === null) return;
   const client = connect(config, peer);
-  await bounded(systemClock, endSampling(client, log), END_LIMIT).finally(() =>
-    dropClient(client),
-  );
+  await bounded(systemClock, endSampling(client, log), END_LIMIT).finally(() => dropClient(client));
+}
+
+/** For a snapshot of the agent's own member: also removes the samples from the free space of its data files. */
+export async function removeSamples(
+  config: MemberGoalConfig | null,
+  { log, dataPath }: { readonly log: string; readonly dataPath: string },
+): Promise<void> {
+  if (config === null) return;
+  const client = connect(config);
+  const removal = endSampling(client, log).finally(() => purgeResidue(client, dataPath));
+  await bounded(systemClock, removal, PURGE_LIMIT).finally(() => dropClient(client));
 }
 
 /** For a physical backup, whose member PBM chooses. A member that does not answer cannot be that one. */

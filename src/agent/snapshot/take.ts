@@ -28,7 +28,7 @@ import {
   type SnapshotMetadata,
   type SnapshotProgress,
 } from '../../protocol/snapshot.ts';
-import { bounded, systemClock } from '../../system/clock.ts';
+import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import { removeRecordFile, writeRecordFile } from '../databaseSettings/snapshot.ts';
 import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
@@ -154,9 +154,9 @@ class Snapshot {
     return config;
   }
 
-  /** The profiler keeps the samples of a rehearsal in the data files. A failure must not prevent the snapshot. */
+  /** The profiler keeps the samples of a rehearsal in the data files. */
   #endSampling(): Promise<void> {
-    return this.#member.endSampling().catch(() => {});
+    return abortable(this.#member.endSampling(), this.#signal);
   }
 
   /** The previous agent stopped during this job. */

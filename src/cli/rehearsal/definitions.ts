@@ -31,12 +31,15 @@ export function rehearseCommand(program: Command, add: AddSubcommand): void {
       .addOption(indexOption('--drop-index <name>', 'rehearse dropping this index'))
       .option('--collection <db.collection>', 'collection of the index')
       .addOption(
-        indexOption('--index-options <json>', 'options in Extended JSON, once for all new indexes or for each'),
+        indexOption(
+          '--index-options <json>',
+          'options in Extended JSON, once for all new indexes or for each',
+        ),
       )
       .option('--sample-for <duration>', 'how long to sample, up to 30m (default: 1m)')
       .option('--rate <number>', 'commands that a member records per second (default: 20)', numberOrText)
       .option('--limit <number>', 'samples to keep (default: 5000)', numberOrText)
-      .option('--secondaries', 'sample the secondaries too; parts of their reads can reach a snapshot')
+      .option('--secondaries', 'sample the secondaries too; parts of their reads can reach a physical backup')
       .option('--host <name>', 'host or member for the samples and the copy (default: a secondary)')
       .option('--name <name>', 'name of the Rehearsal (default: generated)')
       .option('--plan', 'show the steps without running them')

@@ -111,7 +111,9 @@ const rehearsalSpec = z
         secondaries: z
           .boolean()
           .default(false)
-          .describe('Whether to sample the secondaries too. Parts of their reads can then reach a snapshot.'),
+          .describe(
+            'Whether to sample the secondaries too. Parts of their reads can then reach a physical backup.',
+          ),
       })
       .prefault({})
       .describe('Limits of the sampling on the live database.'),

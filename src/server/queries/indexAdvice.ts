@@ -1,5 +1,10 @@
 /** Decides which indexes to suggest. */
-import { defaultIndexName, newIndexOptions, type SlowQuery, type SuggestedIndex } from '../../protocol/queries.ts';
+import {
+  defaultIndexName,
+  newIndexOptions,
+  type SlowQuery,
+  type SuggestedIndex,
+} from '../../protocol/queries.ts';
 import {
   type AccessPattern,
   type Collation,

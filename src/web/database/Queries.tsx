@@ -53,7 +53,13 @@ export function Queries({ database }: DatabaseProps): ReactNode {
 function usePeriod(label: string, periods: typeof PERIODS, initial: string): [string, ReactNode] {
   const [value, setValue] = useState(initial);
   const select = (
-    <NativeSelect size="xs" aria-label={label} data={periods} value={value} onChange={(event) => setValue(event.target.value)} />
+    <NativeSelect
+      size="xs"
+      aria-label={label}
+      data={periods}
+      value={value}
+      onChange={(event) => setValue(event.target.value)}
+    />
   );
   return [value, select];
 }

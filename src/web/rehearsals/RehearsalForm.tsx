@@ -82,7 +82,7 @@ export function RehearsalForm({
       <Checkbox
         name="secondaries"
         label="Sample the secondaries too"
-        description="Parts of their reads can remain in their data files, and so reach a snapshot."
+        description="Parts of their reads can remain in their data files, and so reach a physical backup."
       />
       <NativeSelect
         name="host"

@@ -204,25 +204,23 @@ describe('with a snapshot', () => {
   });
 
   test('a snapshot during the sampling is not held up and has no samples', async () => {
-    // A secondary that has sampled reads of its own can keep parts of them in its file's free space.
-    const status = await underQueries(
-      shop,
-      async () => {
-        await start('long', '30m');
-        try {
-          await untilSampling();
-          await eventually(async () => {
-            await db.commandOnEach({ fsync: 1 });
-            return filesWithCanary(`${stack.dir}/agent-*/volumes/*/data/shop/*`);
-          }).not.toEqual([]);
-          await new Backups(db).take('during', SNAPSHOT);
-          return await rehearsalStatus(stack, 'long');
-        } finally {
-          expect(await stack.run('cancel', 'rehearsals/long')).toContain('Cancelled');
-        }
-      },
-      'primary',
-    );
+    const status = await underQueries(shop, async () => {
+      await start('long', '30m');
+      try {
+        await untilSampling();
+        await eventually(async () => {
+          await db.commandOnEach({ fsync: 1 });
+          const withSamples = ['db1', 'db2', 'db3'].filter(
+            (name) => filesWithCanary(`${stack.agentDir(name)}/volumes/*/data/shop/*`).length > 0,
+          );
+          return withSamples.length;
+        }).toBeGreaterThan(1);
+        await new Backups(db).take('during', SNAPSHOT);
+        return await rehearsalStatus(stack, 'long');
+      } finally {
+        expect(await stack.run('cancel', 'rehearsals/long')).toContain('Cancelled');
+      }
+    });
     expect(status).toMatchObject({ state: 'Running', stage: 'Sampling' });
     const [repository = ''] = globSync(`${stack.dir}/backups/**/restic`);
     const files = execFileSync(

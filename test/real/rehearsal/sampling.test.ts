@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { withoutSamples } from '../../../src/agent/monitor/sampledEntries.ts';
 import { leaseOf } from '../../../src/agent/rehearsal/sampling/lease.ts';
 import { endSampling } from '../../../src/agent/rehearsal/sampling/profiler.ts';
+import { purgeResidue } from '../../../src/agent/rehearsal/sampling/residue.ts';
 import { type SamplingOptions, sampleWorkload } from '../../../src/agent/rehearsal/sampling/sample.ts';
 import { setProfilingMode } from '../../../src/agent/settings/serverSettings.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
@@ -80,7 +81,8 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     set = await ExternalSet.start({
       version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_8,
       members: [{}, { config: { priority: 0, votes: 0 } }],
-      args: ['--slowms', String(SLOWMS), '--slowOpSampleRate', '0.5'],
+      // Without compression, the canary can be found in data files.
+      args: `--slowms ${SLOWMS} --slowOpSampleRate 0.5 --wiredTigerCollectionBlockCompressor none`.split(' '),
     });
     app = await set.connect(APP);
     agents = [0, 1].map(
@@ -140,16 +142,28 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     const cancel = new AbortController();
     const sampling = start({ signal: cancel.signal, perSecond: 1_000 });
     await untilSampled();
-    const data = path.join(set.member(0).directory, 'data');
-    const filesWithCanary = (): string =>
-      spawnSync('grep', ['-rl', CANARY, data], { encoding: 'utf8' }).stdout;
-    await agents[0].db('admin').command({ fsync: 1 });
-    expect(filesWithCanary()).not.toBe('');
+    const dataOf = (index: number): string => path.join(set.member(index).directory, 'data');
+    const filesWithCanary = (index: number): string =>
+      spawnSync('grep', ['-rl', CANARY, dataOf(index)], { encoding: 'utf8' }).stdout;
+    for (const agent of agents) await agent.db('admin').command({ fsync: 1 });
+    for (const index of [0, 1]) expect.soft(filesWithCanary(index), `member ${index}`).not.toBe('');
     cancel.abort(new Error('cancelled'));
     await expect(sampling).rejects.toThrow('cancelled');
     await expectNothingLeft();
     await endSampling(agents[0], logOf(0));
-    await expect.poll(filesWithCanary).toBe('');
+    await expect.poll(() => filesWithCanary(0)).toBe('');
+    await purgeResidue(agents[1], dataOf(1));
+    expect(filesWithCanary(1)).toBe('');
+    await expectNothingLeft();
+    // The next snapshot has nothing to do.
+    const newest = (): Promise<unknown> =>
+      agents[1]
+        .db('plain')
+        .collection('system.profile')
+        .findOne({}, { sort: { $natural: -1 } });
+    const marker = await newest();
+    await purgeResidue(agents[1], dataOf(1));
+    expect(await newest()).toEqual(marker);
   });
 
   test('ends by itself after a kill, and another agent restores the settings', async () => {

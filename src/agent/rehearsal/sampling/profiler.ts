@@ -11,6 +11,7 @@ import {
   loggedAnyway,
   ownSettings,
   PADDING_COMMENT,
+  type Profiling,
   type SamplingWindow,
 } from './lease.ts';
 
@@ -80,6 +81,9 @@ async function hasEntry(ask: Ask, database: string, filter: Document, comment?: 
 
 const NOT_PADDING = { 'command.comment': { $ne: PADDING_COMMENT } };
 
+export const restoreSettings = (ask: Ask, database: string, { level, filter }: Profiling): Promise<unknown> =>
+  ask(database, { profile: level, filter: filter ?? 'unset' });
+
 /** Erases the samples and restores the settings. The settings are restored even if erasing fails. */
 export async function releaseLease(
   ask: Ask,
@@ -104,7 +108,7 @@ export async function releaseLease(
     await close(1);
     await overwrite(ask, database, closed);
   } finally {
-    await ask(database, { profile: previous.level, filter: previous.filter ?? 'unset' });
+    await restoreSettings(ask, database, previous);
   }
 }
 

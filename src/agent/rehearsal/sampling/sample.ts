@@ -192,7 +192,7 @@ class MemberSampler {
 
   async #stopAfterStepDown(): Promise<void> {
     if (this.#databases.size === 0) return;
-    this.#warn(`stepped down while it was sampled, so its ${PROFILE} is overwritten and not dropped`);
+    this.#warn('stepped down while it was sampled, so parts of its samples can reach a physical backup');
     await this.#release();
     this.#databases.clear();
   }

@@ -75,7 +75,7 @@ function profilerWarnings({ desired }: PlannerInput): Plan['warnings'] {
 
 const SECONDARIES_WARNING = {
   path: 'spec.sampling.secondaries',
-  message: "can leave parts of sampled reads in a secondary's data files, and so in its snapshots",
+  message: "can leave parts of sampled reads in a secondary's data files, and so in a physical backup",
 };
 
 export function previewRehearsal(input: PlannerInput, request: RehearsalRequest): Omit<Plan, 'changes'> {
