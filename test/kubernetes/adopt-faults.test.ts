@@ -42,6 +42,10 @@ describe.skipIf(ownCluster() === undefined)('an adoption with obstacles', () => 
     await belay.apply(secretOf('vault-tls', { 'ca.crt': vault.ca }));
     const vaultSecretBackend = { enabled: true, address: vault.address, tlsSecretRef: 'vault-tls' };
     await belay.upgrade({ operator: { vaultSecretBackend } });
+    // Until it has stopped, the former operator would read the key from the Secret.
+    const isOperator = ({ metadata }: { metadata: { name: string } }): boolean =>
+      metadata.name.startsWith('belay-operator-');
+    await until('one operator', async () => (await belay.list('pods')).filter(isOperator).length === 1);
   });
   afterAll(() => Promise.all([vault?.close(), s3?.stop(), belay?.remove()]));
 

@@ -16,7 +16,7 @@ export const CONTROL = 'control';
 
 const INSIDE = 'BELAY_TEST_IN_NAMESPACES';
 const UNSHARE = ['--net', '--mount', '--pid', '--mount-proc', '--kill-child'];
-const TIME_LIMIT = 1_200_000;
+const TIME_LIMIT = 2_400_000;
 
 const NAMES: readonly string[] = [CONTROL, ...HOSTS];
 const addressOf = (name: string): string => `192.0.2.${NAMES.indexOf(name) + 1}`;

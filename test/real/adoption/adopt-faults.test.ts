@@ -24,6 +24,9 @@ const ON_DB3 = { members: 1, placement: { hosts: ['db3'] } };
 /** Holds the takeover before the first vote moves. */
 const CLOSED_WINDOW = { maintenance: { windows: [{ cron: '0 0 29 2 *', duration: '1m' }] } };
 
+/** The control plane starts about 20 times. Each wait has its own limit. */
+const MANY_RESTARTS = { timeout: 1_200_000 };
+
 let stack: Stack;
 let set: ExternalSet;
 let original: { readonly entries: readonly Document[]; readonly accounts: readonly Document[] };
@@ -152,17 +155,21 @@ isolated('a failed or aborted adoption leaves a working replica set', import.met
     });
   });
 
-  test('stages: the control plane is killed after every step of a takeover and of its deletion', async () => {
-    const orders = adoption();
-    await orders.underOldWriter(async () => {
-      await orders.apply({});
-      await crashUntil(async () => (await orders.progress())?.stage === 'AwaitingFinish');
-      await orders.takenOver();
-      await stack.run('delete', 'mongodb', 'orders', '--yes', '--no-wait');
-      await crashUntil(async () => (await stack.object('mongodb', 'orders')) === null);
-    });
-    await expectOriginalSet(orders);
-  });
+  test(
+    'stages: the control plane is killed after every step of a takeover and of its deletion',
+    MANY_RESTARTS,
+    async () => {
+      const orders = adoption();
+      await orders.underOldWriter(async () => {
+        await orders.apply({});
+        await crashUntil(async () => (await orders.progress())?.stage === 'AwaitingFinish');
+        await orders.takenOver();
+        await stack.run('delete', 'mongodb', 'orders', '--yes', '--no-wait');
+        await crashUntil(async () => (await stack.object('mongodb', 'orders')) === null);
+      });
+      await expectOriginalSet(orders);
+    },
+  );
 
   test('damage: a new member with a vote loses its data, and is resynced as advised', async () => {
     const seeds = [set.member(0).host];
