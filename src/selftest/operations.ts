@@ -11,6 +11,7 @@ import {
   Long,
   MaxKey,
   MinKey,
+  MongoServerError,
   ObjectId,
   Timestamp,
 } from 'mongodb';
@@ -184,6 +185,13 @@ const bypassing = (t: Target, command: Document): Promise<void> =>
 const transaction = (t: Target, work: (session: ClientSession) => Promise<unknown>): Promise<unknown> =>
   t.db.client.withSession((session) => session.withTransaction(work));
 
+/** These commands accept a clustered collection, but MongoDB supports the result only with test commands enabled. */
+async function capping(t: Target, command: Document): Promise<void> {
+  const listed = await t.db.listCollections({ name: t.name }, { nameOnly: false }).next();
+  if (listed?.options?.['clusteredIndex']) throw new MongoServerError({ message: `${t.name} is clustered` });
+  await t.run({ ...command, size: 65_536 });
+}
+
 const WRITES: Operations = {
   insert: (t) => t.run(insert(t, 1)),
   'insert unordered': (t) => t.run({ ...insert(t, 40), ordered: false }),
@@ -299,9 +307,9 @@ const CATALOG: Operations = {
     t.admin({ renameCollection: namespace(t), to: namespace(t, t.other), dropTarget: true }),
   'renameCollection other database': (t) =>
     t.admin({ renameCollection: namespace(t), to: `${t.otherDatabase}.${t.fresh}` }),
-  convertToCapped: (t) => t.run({ convertToCapped: t.name, size: 65_536 }),
+  convertToCapped: (t) => capping(t, { convertToCapped: t.name }),
   cloneCollectionAsCapped: (t) =>
-    t.run({ cloneCollectionAsCapped: t.name, toCollection: t.fresh, size: 65_536 }),
+    capping(t, { cloneCollectionAsCapped: t.name, toCollection: t.fresh }),
   compact: (t) => t.run({ compact: t.name, force: true }),
   drop: (t) => t.run({ drop: t.name }),
   'drop time series': (t) => t.run({ drop: 'seriesTtl' }),
