@@ -25,6 +25,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   docker: 'needs a Docker engine; the Kubernetes tests assemble an image with the same layout',
   helm: 'run by test/kubernetes/docs.test.ts',
   kubectl: 'run by test/kubernetes/docs.test.ts',
+  'belay selftest': 'run by test/real/selftest/selftest.test.ts',
   vault: 'run by test/kubernetes/vault.test.ts',
   ssh: 'names machines that are only examples',
   scp: 'names machines that are only examples',

@@ -133,6 +133,7 @@ class Agent implements LocalAgent {
   readonly #release: () => void;
   readonly #inventory: Inventory;
   readonly #executables: Executables;
+  #resticVersion: string | undefined;
   readonly #operations: Operations;
   readonly #routes: Routes;
   readonly #members = new Map<string, Member>();
@@ -397,7 +398,12 @@ class Agent implements LocalAgent {
     const { resticInstaller, binDir } = this.#options;
     if (!resticInstaller)
       throw new BelayError('Unsupported', 'snapshots need real MongoDB, and this host runs the simulator');
-    return obtainRestic(resticInstaller, [binDir, process.env['PATH']].join(delimiter));
+    const build = await obtainRestic(resticInstaller, [binDir, process.env['PATH']].join(delimiter));
+    if (build.version !== this.#resticVersion) {
+      this.#resticVersion = build.version;
+      this.#refreshHost();
+    }
+    return build;
   }
 
   /** If the cache was deleted, this start fails and a later one finds the binary installed again. */
@@ -471,6 +477,7 @@ class Agent implements LocalAgent {
       backups: this.#options.pbmInstaller ? 'supported' : 'simulated',
       confinesPbm: true,
       snapshots: Boolean(this.#options.resticInstaller),
+      ...(this.#resticVersion && { resticVersion: this.#resticVersion }),
       unusable: unusable.map(([version]) => version),
       warnings: [
         ...this.#routes.warnings,

@@ -18,6 +18,8 @@ export interface Io {
   readonly interruptedAgain: () => AbortSignal;
   /** The first signal was SIGTERM or SIGHUP. Unlike Ctrl-C, it may not have reached child processes. */
   readonly terminated?: () => boolean;
+  /** After this, a closed pipe or terminal no longer ends the process. */
+  readonly outliveOutput?: () => void;
   /** Resolves early if the signal aborts. */
   readonly sleep: (millis: number, signal: AbortSignal) => Promise<void>;
   readonly now: () => number;
@@ -27,8 +29,10 @@ export interface Io {
 /** A closed pipe, as in `belay … | head`, ends the process without an error. */
 export function realIo(): Io {
   const { stdout, stderr, stdin } = process;
+  let outlivesOutput = false;
   for (const stream of [stdout, stderr])
     stream.on('error', (error: NodeJS.ErrnoException) => {
+      if (outlivesOutput) return;
       if (error.code === 'EPIPE') process.exit(0);
       throw error;
     });
@@ -45,6 +49,9 @@ export function realIo(): Io {
     interrupted,
     interruptedAgain,
     terminated: () => terminated,
+    outliveOutput: () => {
+      outlivesOutput = true;
+    },
     sleep,
     now: () => Date.now(),
     fetch: (...args) => fetch(...args),

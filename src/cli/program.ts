@@ -36,6 +36,7 @@ import { setupCommands } from './definitions/setup.ts';
 import { withZeropsFlags } from './definitions/zeropsFlags.ts';
 import { type Io, realIo } from './io.ts';
 import { rehearseCommand } from './rehearsal/definitions.ts';
+import { selftestCommand } from './selftest/definitions.ts';
 
 const fileOption = (): Option =>
   new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
@@ -120,6 +121,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
   program.commandsGroup('Operate:');
   operationCommands(program, subcommand);
   notificationCommands(program, subcommand);
+  selftestCommand(program, subcommand);
   program.commandsGroup('Backups:');
   backupCommands(program, subcommand);
   restoreCommands(program, subcommand);
@@ -156,6 +158,7 @@ const TOP_HINT = 'belay --help lists the commands';
 const WITHOUT_NAME_OUTPUT: ReadonlySet<string> = new Set([
   'version',
   'doctor',
+  'selftest',
   'adopt',
   'connect',
   'queries',

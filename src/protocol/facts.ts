@@ -351,6 +351,10 @@ export const hostFacts = object({
   /** Read it with `supports`. A newer agent may list unknown names. */
   features: list(text).exactOptional(),
   os: text,
+  /** Absent for older agents. */
+  architecture: text.exactOptional(),
+  /** The release that the agent last used. */
+  resticVersion: text.exactOptional(),
   cpus: number,
   memoryBytes: number,
   diskTotalBytes: number,

@@ -308,8 +308,7 @@ const CATALOG: Operations = {
   'renameCollection other database': (t) =>
     t.admin({ renameCollection: namespace(t), to: `${t.otherDatabase}.${t.fresh}` }),
   convertToCapped: (t) => capping(t, { convertToCapped: t.name }),
-  cloneCollectionAsCapped: (t) =>
-    capping(t, { cloneCollectionAsCapped: t.name, toCollection: t.fresh }),
+  cloneCollectionAsCapped: (t) => capping(t, { cloneCollectionAsCapped: t.name, toCollection: t.fresh }),
   compact: (t) => t.run({ compact: t.name, force: true }),
   drop: (t) => t.run({ drop: t.name }),
   'drop time series': (t) => t.run({ drop: 'seriesTtl' }),

@@ -20,10 +20,11 @@ export class Workload {
   readonly #client: MongoClient;
   readonly #operations: Readonly<Record<string, Operation>>;
   readonly #seed: number;
-  #counter = 0;
+  #counter: number;
 
-  /** The client needs all privileges. */
-  constructor(client: MongoClient, seed: number, operations = OPERATIONS) {
+  /** The client needs all privileges. Workloads on one database need values of `firstSerial` that are far apart. */
+  constructor(client: MongoClient, seed: number, operations = OPERATIONS, firstSerial = 0) {
+    this.#counter = firstSerial;
     this.#client = client;
     this.#seed = seed;
     this.#operations = operations;
@@ -45,7 +46,7 @@ export class Workload {
   }
 
   /** Writes to every collection, and replaces one with $out, until `work` ends. */
-  async writeDuring<T>(work: Promise<T>): Promise<T> {
+  async writeDuring<T>(work: Promise<T>, pauseMillis = 0): Promise<T> {
     let ended = false;
     const write = async (): Promise<void> => {
       const labels = [
@@ -61,7 +62,9 @@ export class Workload {
       while (!ended)
         for (const target of await this.#targets('shop')) {
           const [label = ''] = this.#shuffled(labels);
-          if (!ended) await this.#attempt(label, OPERATIONS[label]!, { ...target, other: 'report' });
+          if (ended) return;
+          await this.#attempt(label, OPERATIONS[label]!, { ...target, other: 'report' });
+          if (pauseMillis > 0) await sleep(pauseMillis);
         }
     };
     const [result] = await Promise.all([
@@ -74,9 +77,12 @@ export class Workload {
   }
 
   async moment(): Promise<Moment> {
-    const time = Math.ceil((Date.now() + 1) / 1000) * 1000;
+    // The server's clock dates the oplog.
+    const now = async (): Promise<number> =>
+      Number((await this.#client.db('admin').command({ hello: 1 }))['localTime']);
+    const time = Math.ceil(((await now()) + 1) / 1000) * 1000;
     const state = await recordState(this.#client);
-    await sleep(Math.max(0, time + 50 - Date.now()));
+    await sleep(Math.max(0, time + 50 - (await now())));
     this.log.push(`moment ${new Date(time).toISOString()}`);
     return { time: new Date(time).toISOString(), state };
   }

@@ -5,9 +5,10 @@ import { Installation } from '../support/kubernetes/installation.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
 import { PAGES } from '../support/pages.ts';
 
-/** These need a damaged installation, Vault, a webhook or an old replica set, so other test files run them. */
+/** These need a damaged installation, Vault, S3, a webhook or an old replica set, so other test files run them. */
 const RUN_ELSEWHERE = [
   'docs/tasks/vault.md',
+  'docs/tasks/selftest.md',
   'docs/tasks/from-bitnami.md',
   'docs/tasks/from-community-operator.md',
   'docs/tasks/kubernetes-gitops.md',

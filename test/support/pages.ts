@@ -23,8 +23,11 @@ export const SPELLING_ONLY: RegExp =
 export const firstWord = (text: string): string =>
   text.replace(/^(?:[A-Z_]+=(?:\$\([^)]*\)|\S+)\s+)+/, '').split(' ')[0] as string;
 
+/** `belay selftest` needs a storage and several minutes, so test/real/selftest/ runs it. */
 export const isRun = (text: string): boolean =>
-  !SPELLING_ONLY.test(text) && (firstWord(text) === 'belay' || text === 'simulator/bin/mongod --version');
+  !SPELLING_ONLY.test(text) &&
+  !text.startsWith('belay selftest') &&
+  (firstWord(text) === 'belay' || text === 'simulator/bin/mongod --version');
 
 /** A new installation that ends with the current test. It has PBM if `text` names the backup example. */
 export async function installation(text = ''): Promise<Stack> {

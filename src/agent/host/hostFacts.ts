@@ -1,7 +1,7 @@
 /** What is said of this machine. */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { availableParallelism, release, totalmem, type } from 'node:os';
+import { availableParallelism, machine, release, totalmem, type } from 'node:os';
 import pkg from '../../../package.json' with { type: 'json' };
 import type { HostFacts } from '../../protocol/facts.ts';
 import { readSpace, steadySpace } from './space.ts';
@@ -24,6 +24,7 @@ export function readHostFacts(options: HostFactsOptions, told: HostFacts | null)
     address: options.address,
     agentVersion: pkg.version,
     os: `${type()} ${release()}`,
+    architecture: machine(),
     cpus: availableParallelism(),
     memoryBytes: memoryBytes(),
     diskTotalBytes: space?.totalBytes ?? 0,

@@ -29,7 +29,7 @@ function loadConfig(file: string | undefined): KubeConfig {
   try {
     if (file !== undefined) config.loadFromFile(file);
     else if (process.env['KUBERNETES_SERVICE_HOST'] !== undefined) config.loadFromCluster();
-    else throw new Error('the operator is not running in a pod');
+    else throw new Error('Belay is not running in a pod');
     if (config.getCurrentCluster() === null) throw new Error('the kubeconfig has no current context');
     return config;
   } catch (error) {

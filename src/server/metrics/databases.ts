@@ -8,6 +8,7 @@ import type { Informer } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
+import { selftestOf } from '../../model/selftest.ts';
 import type { MemberStatistics } from '../../protocol/monitor.ts';
 import { AgentMonitor } from '../agentMonitor.ts';
 import type { WatchedMetrics, Watcher } from '../external/watcher.ts';
@@ -62,7 +63,10 @@ export class DatabaseMetrics {
     const { informer, agents } = this.#deps;
     const visible = <Kind extends string>(kind: Kind): readonly StoredObject<Kind>[] =>
       informer.all(kind).filter(({ metadata }) => namespaces?.includes(metadata.namespace) ?? true);
-    const databases = await this.rows(visible('MongoDB'));
+    // A self-test disturbs its database on purpose, and must not fire Prometheus alerts.
+    const databases = await this.rows(
+      visible('MongoDB').filter(({ spec }) => selftestOf(spec) === undefined),
+    );
     yield* render(DATABASE_FAMILIES, databases);
     const running = databases.flatMap(({ members }) =>
       members.filter(({ status }) => !NOT_RUNNING.has(status.stage)),

@@ -145,6 +145,8 @@ test('a drill fails or is overdue', () => {
 test('suspended and scratch databases have no findings', () => {
   expect(found(statusWith({ 1: EXITED }, { phase: 'Suspended' }))).toEqual([]);
   expect(found(statusWith({ 1: EXITED }), {}, { 'belay.dev/drill-uid': 'd' })).toEqual([]);
+  const memberConfig = [{ tags: { 'belay-selftest': 'a1b2c3' } }, {}, {}];
+  expect(found(statusWith({ 1: EXITED }), { memberConfig })).toEqual([]);
 });
 
 test("an agent's certificate is reported in its last week, and is undecided while unknown", () => {

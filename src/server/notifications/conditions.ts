@@ -12,6 +12,7 @@ import { kubectl } from '../../model/kubectl.ts';
 import { parseDuration } from '../../model/quantity.ts';
 import type { RemedyScope } from '../../model/remedy.ts';
 import { risksOf } from '../../model/risk.ts';
+import { selftestOf } from '../../model/selftest.ts';
 import { isProblem } from '../../model/summary.ts';
 import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../mongodb/plan/core/limits.ts';
 import { backUpText, scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
@@ -85,6 +86,7 @@ export function databaseFindings(
   const status = knownStatus(object.status);
   // A drill reports the failure of its scratch database as its own.
   if (status === null || isScratchDatabase(object.metadata.annotations)) return NOTHING;
+  if (selftestOf(object.spec) !== undefined) return NOTHING;
   const database = { object, spec: object.spec, status, now, limits, measured };
   const rules: readonly Rule[] =
     status.phase === 'Suspended'

@@ -46,6 +46,9 @@ export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
     tag: 'BackupStorage',
     summary: 'List the successful backups on the storage',
     role: 'viewer',
+    parameters: [
+      query('source', 'Only this directory (status.prefix). Not found if it has neither backups nor oplog.'),
+    ],
     answers: { 200: { description: 'Backups that are not imported have no uid', schema: ref('BackupList') } },
     handle: async (call) => presentList('Backup', (await scan(deps, call)).map(present), '', null),
   },

@@ -14,6 +14,7 @@ import { AgentMonitor } from '../agentMonitor.ts';
 import type { ApiDeps } from '../deps.ts';
 import { askMembers, memberNamed, refOf } from '../queries/members.ts';
 import type { Topology } from '../queries/reports.ts';
+import { buildsRoute } from './buildsRoute.ts';
 import { DATABASE, integerOf, queryRoutes, topologyOf } from './queryRoutes.ts';
 import { type Call, type Json, query, type Route } from './routes.ts';
 
@@ -86,6 +87,7 @@ export function monitorRoutes(deps: ApiDeps): readonly Route[] {
       answers: { 200: { description: 'Redacted lines', schema: z.toJSONSchema(monitorResults.log) as Json } },
       handle: async (call) => readLog(monitor, call, await topologyOf(deps, call)),
     },
+    buildsRoute(deps),
     ...queryRoutes(deps, monitor),
   ];
 }

@@ -33,7 +33,7 @@ export class Shell {
 
   run(text: string): Promise<string> {
     const env = [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, `IMAGE=${setting('BELAY_TEST_IMAGE')}`];
-    const command = text.replace(/(-n|namespace) mongodb\b/g, `$1 ${this.#namespace}`);
+    const command = text.replace(/(-n|namespaces?) mongodb\b/g, `$1 ${this.#namespace}`);
     return run('env', [...env, ...this.#env, 'bash', '-o', 'pipefail', '-c', command], {
       cwd: this.directory,
     });

@@ -1,0 +1,31 @@
+/** An election interrupts operations and can roll writes back, so work that it overlaps proves nothing. */
+import type { MongoClient } from 'mongodb';
+import type { Attempt } from './checklist.ts';
+import type { Scratch } from './scratch.ts';
+
+const TRIES = 3;
+
+type Database = Pick<Scratch, 'electionId' | 'restartedSince' | 'withClient'>;
+
+/** Repeats `work` until one primary has served all of it, and only then believes its result or its error. */
+export async function withoutElection<T>(
+  scratch: Database,
+  attempt: Attempt,
+  work: (client: MongoClient, repetition: number) => Promise<T>,
+): Promise<T> {
+  for (let repetition = 0; repetition < TRIES; repetition++) {
+    const before = await scratch.electionId(attempt);
+    attempt.activity = 'using the database';
+    const began = performance.now();
+    const done = scratch.withClient(attempt, (client) => work(client, repetition));
+    await Promise.allSettled([done]);
+    if ((await scratch.electionId(attempt)) === before) return done;
+    // A repetition must not hide a crash.
+    const restarted = await scratch.restartedSince(attempt, began);
+    if (restarted.length > 0) throw new Error(`${restarted.join(', ')} restarted unexpectedly`);
+    attempt.note = 'repeated after an unplanned election';
+  }
+  throw new Error(
+    `an election interrupted each of ${TRIES} tries; check the load of the hosts and the network between them`,
+  );
+}

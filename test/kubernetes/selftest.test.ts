@@ -1,0 +1,73 @@
+/** The manual's commands for `belay selftest` in a pod, with a real S3 service on the node. */
+import { expect, onTestFinished, test } from 'vitest';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
+import { Installation } from '../support/kubernetes/installation.ts';
+import { until } from '../support/kubernetes/kubectl.ts';
+import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
+import { startS3 } from '../support/s3.ts';
+import { PASSED, resultsOf } from '../support/selftest.ts';
+
+const NODE_ADDRESS = '10.244.0.1';
+
+const secret = (name: string, stringData: object) => ({
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name },
+  stringData,
+});
+
+test.skipIf(ownCluster() === undefined)(
+  'the self-test passes in pods, and leaves nothing, also when its pod is deleted',
+  { timeout: 1_800_000 },
+  async () => {
+    const s3 = await startS3({ address: NODE_ADDRESS });
+    onTestFinished(() => s3.close());
+    const belay = await Installation.create('selftest');
+    onTestFinished(() => belay.remove());
+    const shell = new Shell(belay.namespace);
+    onTestFinished(() => shell.remove());
+    const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
+    await belay.apply(
+      secret('keys', { accessKeyId, secretAccessKey }),
+      secret('snapshots', { password: 'correct horse battery staple' }),
+      {
+        apiVersion: 'belay.dev/v1',
+        kind: 'BackupStorage',
+        metadata: { name: 's3' },
+        spec: {
+          type: 'S3',
+          bucket,
+          endpointUrl,
+          credentialsSecretRef: { name: 'keys' },
+          encryption: { passwordSecretKeyRef: { name: 'snapshots' } },
+        },
+      },
+    );
+    const expectNothingLeft = async (): Promise<void> => {
+      expect(await belay.kubectl('get', 'mdb,statefulsets,pods,pvc', '-o', 'name')).not.toMatch(
+        /belay-selftest-\d|mongodb\./,
+      );
+      for (const kind of ['mongodb', 'backups', 'restores', 'operations'])
+        expect(await belay.cli('get', kind, '-n', belay.namespace, '-o', 'name')).toBe('');
+      expect(await s3.keys()).toEqual([]);
+    };
+    const commands = clusterCommands('docs/tasks/selftest.md');
+    const logs = commands.findIndex(({ text }) => text.includes(' logs '));
+    for (const command of commands.slice(0, logs)) await shell.check(command);
+    const log = await shell.run(commands[logs]!.text);
+    expect(resultsOf(log), log).toEqual(PASSED);
+    expect(log).toContain(commands[logs]!.output[0]);
+    expect(log).not.toContain(secretAccessKey);
+    await expectNothingLeft();
+
+    // A second run, which is interrupted during its first backup.
+    await shell.check(commands[logs + 1]!);
+    for (const command of commands.slice(1, logs)) await shell.check(command);
+    const second = shell.run(commands[logs]!.text);
+    await until('a file on the storage', async () => (await s3.keys()).length > 0, 300_000);
+    await belay.kubectl('delete', 'pod', 'belay-selftest');
+    expect(await second).toContain('"result": "interrupted"');
+    await expectNothingLeft();
+    for (const command of commands.slice(logs + 1)) await shell.check(command);
+  },
+);
