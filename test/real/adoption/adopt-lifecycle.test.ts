@@ -43,7 +43,8 @@ async function adopt(orders: Adoption, beforeFinish?: (orders: Adoption) => Prom
     await stack.run('adopt', 'finish', 'orders', '--yes');
   });
   await Promise.all(set.members.map((member) => set.kill(member)));
-  await stack.apply(user('orders'));
+  // The replica set has its own user `app`, which a MongoDBUser leaves alone.
+  await stack.apply({ ...user('orders', 'service'), metadata: { name: 'orders-app' } });
 }
 
 async function backUpWithSeed(orders: Adoption): Promise<void> {
