@@ -71,6 +71,8 @@ isolated('discovery explains what blocks an adoption', import.meta.filename, () 
       start({ members: [{}, { config: { hidden: true, priority: 0, votes: 0 } }] }),
       start({}),
     ]);
+    // A majority write does not wait for a member without a vote, which may still lack the users.
+    await expect.poll(() => blockers(set.uri(MONITOR), '--watch'), { timeout: stack.patience }).toEqual([]);
     const both = set.uri(MONITOR).replace(set.member(1).host, namesake.member(0).host);
     const mixed = await adopt(stack, both, 'delayed', '--watch');
     expect([blockersOf(mixed), mixed.out]).toEqual([['WrongReplicaSet'], '']);
