@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE } from '../../base/units.ts';
+import type { ApiObject } from '../connection/client.ts';
 import { type Check, Checklist } from './checklist.ts';
 import { isMarked } from './platform.ts';
+import { isBackupOf } from './removal.ts';
 
 const passes: Check = async () => 'fine';
 const never: Check = () => new Promise(() => {});
@@ -65,4 +67,15 @@ test('a run owns only the objects with its own label', () => {
     true,
   ]);
   expect(isMarked({ metadata: {} }, undefined)).toBe(false);
+});
+
+test.each([
+  ['belay-selftest', 'own', true],
+  ['belay-selftest', undefined, true],
+  ['belay-selftest', 'earlier', false],
+  ['orders', undefined, false],
+])('a backup of %s with the source %s belongs to the scratch database: %s', (name, uid, expected) => {
+  const database = { metadata: { name: 'belay-selftest', uid: 'own' } } as ApiObject<'MongoDB'>;
+  const backup = { spec: { mongodbResourceRef: { name } }, status: { source: uid && { uid } } };
+  expect(isBackupOf(backup as ApiObject<'Backup'>, database)).toBe(expected);
 });

@@ -1,6 +1,7 @@
 /** Deletes the marked objects, and reads back that they and their files are gone. */
+import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
-import { SELFTEST_LABEL } from '../../model/selftest.ts';
+import { SELFTEST_LABEL, selftestOf } from '../../model/selftest.ts';
 import { type ApiClient, type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import type { Attempt, Check } from './checklist.ts';
 import { requestDeletion } from './hosts.ts';
@@ -40,6 +41,22 @@ export async function storedBackups(
   }
 }
 
+/** A backup has no source until it starts. */
+export const isBackupOf = (
+  { spec, status }: ApiObject<'Backup'>,
+  { metadata }: ApiObject<'MongoDB'>,
+): boolean =>
+  spec.mongodbResourceRef.name === metadata.name && (status?.source?.uid ?? metadata.uid) === metadata.uid;
+
+/** In pods, base backups outlive their database. With the label, --clean-up finds them if this run is killed. */
+async function label({ api, namespace }: Scope, name: string, run: string | undefined): Promise<void> {
+  const body = { metadata: { labels: { [SELFTEST_LABEL]: run } } };
+  await api.request('PATCH', objectPath('backups', namespace, name), { body }).catch((error: unknown) => {
+    // A Backup that has a Kubernetes resource cannot be changed.
+    if (!(error instanceof BelayError && error.code === 'Refused')) ignoreNotFound(error);
+  });
+}
+
 /** `run` is undefined for all runs. */
 export async function removeAll(
   scope: Scope,
@@ -48,29 +65,25 @@ export async function removeAll(
   attempt: Attempt,
 ): ReturnType<Check> {
   const { api, namespace } = scope;
-  /** The run of each database, by uid. */
-  const runs = new Map<string, string>();
+  const seen = new Map<string, ApiObject<'MongoDB'>>();
   const folders = new Map<string, Folder>();
-  const removed = new Set<string>();
   let foundOthers = false;
   const began = performance.now();
 
   await attempt.until('the deletion', async () => {
     const databases = (await listAll(api, 'mongodb', namespace)).filter((one) => platform.owns(one, run));
-    for (const { metadata } of databases) runs.set(metadata.uid, run ?? 'abandoned');
-    const backups = (await listAll(api, 'backups', namespace)).filter(
-      (one) => isMarked(one, run) || runs.has(one.status?.source?.uid ?? ''),
+    for (const database of databases) seen.set(database.metadata.name, database);
+    const sourceOf = (backup: ApiObject<'Backup'>): ApiObject<'MongoDB'> | undefined =>
+      [...seen.values()].find((database) => isBackupOf(backup, database));
+    const backups = (await listAll(api, 'backups', namespace)).filter((one) =>
+      isMarked(one, undefined) ? isMarked(one, run) : sourceOf(one) !== undefined,
     );
     for (const backup of backups) {
-      const { storage, prefix, source } = backup.status ?? {};
+      const { name, deletionTimestamp } = backup.metadata;
+      const { storage, prefix } = backup.status ?? {};
       if (prefix !== undefined) folders.set(`${storage}/${prefix}`, { storage, prefix });
-      // In pods, base backups outlive their database. With the label, --clean-up finds them if this run is killed.
-      if (platform.name === 'kubernetes' && !isMarked(backup, run))
-        await api
-          .request('PATCH', objectPath('backups', namespace, backup.metadata.name), {
-            body: { metadata: { labels: { [SELFTEST_LABEL]: runs.get(source?.uid ?? '') } } },
-          })
-          .catch(() => {});
+      if (platform.name === 'kubernetes' && !isMarked(backup, run) && deletionTimestamp === undefined)
+        await label(scope, name, selftestOf(sourceOf(backup)?.spec));
     }
     // In pods, the directory that PBM creates at its start is only deleted together with a backup.
     if (
@@ -81,7 +94,6 @@ export async function removeAll(
     )
       return 'the first backup has not started';
     const left = [...(await platform.remove(run))];
-    for (const { metadata } of databases) removed.add(metadata.name);
     if (databases.length > 0)
       return [...left, ...databases.map(({ status }) => statusText(status))].join('; ');
     for (const plural of ['restores', 'operations'])
@@ -100,7 +112,7 @@ export async function removeAll(
   for (const folder of folders.values())
     if ((await storedBackups(scope, folder)) !== null)
       throw new Error(`BackupStorage ${folder.storage} still has backups or oplog in ${folder.prefix}`);
-  if (removed.size === 0 && !foundOthers) return { skipped: 'there is nothing to delete' };
-  const database = `deleted ${[...removed].join(', ') || 'the remaining objects'}`;
+  if (seen.size === 0 && !foundOthers) return { skipped: 'there is nothing to delete' };
+  const database = `deleted ${[...seen.keys()].join(', ') || 'the remaining objects'}`;
   return folders.size === 0 ? database : `${database}; the storage no longer has the backups or oplog`;
 }
