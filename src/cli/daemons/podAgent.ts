@@ -74,4 +74,6 @@ async function run(flags: Flags): Promise<void> {
   );
   await stopped;
   await agent.close();
+  // The members have stopped. Work that they interrupted must not hold the pod for its whole grace period.
+  process.exit(0);
 }
