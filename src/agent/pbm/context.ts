@@ -1,7 +1,7 @@
 /** What a PBM job works with, and the waits that all jobs share. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { asBelayError } from '../../base/error.ts';
+import { asBelayError, type BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -22,6 +22,9 @@ export const PICKUP_TIMEOUT: Millis = 45 * SECOND;
 /** How long a heartbeat must stay stale. All of them look stale just after an outage of the database. */
 export const STALE_TIMEOUT: Millis = 10 * SECOND;
 export const UNREADABLE_TIMEOUT: Millis = 5 * MINUTE;
+/** pbm's error when it finds a lock. */
+const BUSY = 'another operation in progress';
+const BUSY_ATTEMPTS = 40;
 
 /** The member, as a snapshot needs it. */
 export interface SnapshotMember {
@@ -112,11 +115,31 @@ async function obstacle(
 }
 
 /** Journals the end of PBM's command queue, so that the command sent next can be found after a crash. */
-export async function markSending(context: JobContext): Promise<string> {
+async function markSending(context: JobContext): Promise<string> {
   const last = (await context.collections.commands()).at(-1);
   // PBM ignores a second command of the same kind within one second.
   if (last?.ts === Math.floor(Date.now() / SECOND)) await sleep(SECOND - (Date.now() % SECOND));
   const sentAfter = String(last?._id ?? '');
   context.save({ sentAfter });
   return sentAfter;
+}
+
+/**
+ * Runs a pbm command that queues work, and returns the previous end of the queue and pbm's error, if any. pbm queues
+ * nothing while it sees a lock, which can appear after `waitUntilReady`: a pbm-agent that reads a command late takes
+ * its lock for a moment, although another has already finished it.
+ */
+export async function sendCommand(
+  context: JobContext,
+  args: readonly string[],
+  file?: object,
+): Promise<{ readonly after: string; readonly error: BelayError | null }> {
+  for (let attempt = 1; ; attempt++) {
+    const after = await markSending(context);
+    const error = await context.process.cli(args, file).then(() => null, asBelayError);
+    if (!error?.message.includes(BUSY) || attempt === BUSY_ATTEMPTS) return { after, error };
+    context.progress(error.message);
+    await sleep(POLL, undefined, { signal: context.signal });
+    if (context.entry().cancel) return { after, error };
+  }
 }

@@ -6,7 +6,7 @@ import { profileName, RESERVED_PROFILE } from '../../model/pbmSupport.ts';
 import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
 import type { ClusterSnapshotJob, SnapshotJob } from '../../protocol/snapshot.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
-import { type JobContext, markSending, PICKUP_TIMEOUT, poll, STALE_TIMEOUT } from './context.ts';
+import { type JobContext, PICKUP_TIMEOUT, poll, STALE_TIMEOUT, sendCommand } from './context.ts';
 import { saveRestOfOplog } from './oplogEnd.ts';
 import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
 import { storageConfig } from './storageConfig.ts';
@@ -109,9 +109,9 @@ const slicingStopped = (context: JobContext): Promise<null> =>
 /** Runs pbm and waits for the commands it queued; returns whether there were any. `--wait` can return before they start. */
 async function send(context: JobContext, args: readonly string[], file?: object): Promise<boolean> {
   const { collections } = context;
-  const after = await markSending(context);
-  await context.process.cli(args, file);
-  const commands = await collections.commands(after);
+  const sent = await sendCommand(context, args, file);
+  if (sent.error !== null) throw sent.error;
+  const commands = await collections.commands(sent.after);
   for (const { _id, cmd } of commands) {
     const opid = String(_id);
     const error = await poll(context, async () => {

@@ -1,7 +1,6 @@
 /** Backups and restores: started at most once, then followed to their end, also by a later agent process. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stateOf } from '../../backup/pbmMetadata.ts';
-import { asBelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { backupKinds } from '../../model/pbmSupport.ts';
 import { type TransferJob, transferArguments } from './cli.ts';
@@ -9,11 +8,11 @@ import type { SentCommand } from './collections.ts';
 import {
   type JobContext,
   type JobResult,
-  markSending,
   PICKUP_TIMEOUT,
   type Polled,
   poll,
   STALE_TIMEOUT,
+  sendCommand,
 } from './context.ts';
 import { physicalRestoreCheck } from './physicalRestore.ts';
 
@@ -42,12 +41,8 @@ async function start(context: JobContext, job: TransferJob): Promise<string | nu
     );
     if (unsupported !== null) return unsupported;
     const args = transferArguments(job, (await process.build()).version);
-    await markSending(context);
     context.progress('starting');
-    refusal = await process.cli(args).then(
-      () => null,
-      (error: unknown) => asBelayError(error).message,
-    );
+    refusal = (await sendCommand(context, args)).error?.message ?? null;
   }
   const command = await poll<SentCommand | undefined>(context, async () => {
     const value = (await collections.commands(context.entry().sentAfter)).find(({ cmd, restore }) =>
