@@ -12,6 +12,7 @@ class Current extends Play {
   readonly older = new Set<string>();
   /** The next outcome of a command, by member. */
   readonly outcomes = new Map<string, StepOutcome>();
+  preflights: NonNullable<Observed['preflights']> = [];
 
   override reading(): Observed {
     const observed = super.reading();
@@ -19,7 +20,7 @@ class Current extends Play {
     const members = observed.members.map((m) =>
       m.facts === null || this.older.has(m.name) ? m : { ...m, facts: { ...m.facts, commands } },
     );
-    return { ...observed, members };
+    return { ...observed, members, preflights: this.preflights };
   }
 
   override perform(step: Step): void {
@@ -51,6 +52,17 @@ test('settings reach one member at a time, the primary last, even outside a main
   const windows = [{ cron: '0 2 * * 6', timeZone: 'UTC', durationMillis: 3_600_000, text: 'Sat' }];
   expect(changed().change({ windows }).toTheEnd()).toEqual(ALL);
 });
+
+test.each([{ kind: 'running', detail: 'checking' }, { kind: 'unknown' }] as const)(
+  'a configuration check that is $kind lets no later member go first',
+  (facts) => {
+    const set = changed();
+    set.preflights = [{ member: 'orders-1', host: 'db2', facts }];
+    expect([set.pass(), set.pass()]).toEqual([ALL[0], 'wait OperationRunning']);
+    set.preflights = [];
+    expect(set.toTheEnd()).toEqual(ALL.slice(1));
+  },
+);
 
 test.each<Partial<Desired>>([
   { memoryBytes: 2 ** 32 },

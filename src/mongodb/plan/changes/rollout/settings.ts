@@ -47,6 +47,12 @@ const isReady = (view: MemberView): boolean => runsAssignedConfig(view) && !isSt
 const isRecent = (retry: RetryState | null, now: Millis): boolean =>
   retry !== null && retry.failures < 3 && now < retry.nextTryAt + MINUTE;
 
+const isBeingChecked = ({ observed: { preflights = [] } }: PlannerInput, view: MemberView): boolean =>
+  preflights.some(
+    ({ member, facts }) =>
+      member === view.member.name && facts.kind !== 'succeeded' && facts.kind !== 'failed',
+  );
+
 /** Goes in the order of a rolling restart. A member that does not respond holds up no other. */
 export const planSettings: Planner = (input) => {
   const { desired, state, all } = input;
@@ -69,9 +75,12 @@ export const planSettings: Planner = (input) => {
   }
   // The change may have crashed a member, so that member is asked again before any other is touched.
   const failed = due.filter(({ member }) => isRecent(settingsRetry(state, member), input.now));
-  const decisions = ready
-    .filter((view) => failed.length === 0 || failed.includes(view))
-    .map((view) => apply(input, view));
+  const candidates = ready.filter((view) => failed.length === 0 || failed.includes(view));
+  // Configuration checks finish in any order, and must not change the order of the plan.
+  const checking = candidates.findIndex((view) => isBeingChecked(input, view));
+  const decisions = (checking < 0 ? candidates : candidates.slice(0, checking + 1)).map((view) =>
+    apply(input, view),
+  );
   const next = decisions.find(({ kind }) => kind === 'act');
   const absent = due.filter((view) => !isReady(view)).map((view) => awaitMember(input, view));
   return verdict([...(next === undefined ? decisions : [next]), ...absent], false);
