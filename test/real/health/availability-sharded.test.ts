@@ -11,11 +11,11 @@ test('C2.5 a default write concern set through a router applies to the locks of 
     type: 'ShardedCluster',
     shardCount: 1,
     mongodsPerShardCount: 3,
-    configServerCount: 1,
+    configServerCount: 3,
     mongosCount: 1,
     version: MONGODB_8_3,
   });
-  const [member, other] = await events.members({ state: 'SECONDARY' });
+  const [member, other] = await events.members({ replicaSet: 'events-s0', state: 'SECONDARY' });
   const explain = async () => {
     const body = { nodes: [`default/${member?.name}`] };
     return (await stack.server.api.request<TaskRow>('POST', '/api/v1/maintenance/explain', { body }))

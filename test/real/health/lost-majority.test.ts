@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, describe, type TestContext, test, vi } from 'vitest';
 import type { MemberStatus, MongoDBStatus } from '../../../src/model/index.ts';
+import { urgentRemedies } from '../../../src/model/summary.ts';
 import { Backups } from '../../support/backups.ts';
 import { Site } from '../../support/damage/site.ts';
 import { Database, type Fields } from '../../support/database.ts';
@@ -192,7 +193,14 @@ describe.concurrent('a lost majority on hosts sends one critical notification an
       ...outage,
       recover: async () => {
         const { remedies = [], members } = (await db.status()) as MongoDBStatus;
-        context.expect(remedies.at(-1)).toMatchObject({ action: 'ForceReconfigManually', losesData: true });
+        const urgent = urgentRemedies(remedies);
+        context.expect(remedies.slice(0, urgent.length), 'the outage comes before warnings').toEqual(urgent);
+        context.expect(urgent.at(-1)).toMatchObject({ action: 'ForceReconfigManually', losesData: true });
+        const alerts = receiver.requests.flatMap(({ body }) => body.alerts);
+        const alert = alerts.find(({ name, type }) => name === db.name && type === 'NotWritable');
+        context
+          .expect(alert?.remedies.map(({ description }) => description))
+          .toContain(urgent.at(-1)?.description);
         const lost = members.filter(({ health }) => health === 'unknown');
         const gone = [db.set.member(0).host, ...lost.map(({ host, port }) => `${host}:${port}`)];
         const { config } = await db.set.commandOn(survivor, { replSetGetConfig: 1 });

@@ -74,13 +74,14 @@ test.skipIf(postgresMissing() !== undefined)(
     await startHost(stack, host);
     await orders.ready();
     await stack.until(() => alertsOf(receiver, 'Degraded').length > 1, 'the resolution');
+    expect(await orders.members()).toMatchObject(range(3).map(() => ({ health: 'healthy' })));
     expect(
       receiver.requests.flatMap(({ body }) =>
         body.alerts.map(({ state, message }) => `${state}: ${message}`),
       ),
     ).toEqual([
       expect.stringMatching(`^firing: .*: ${other!.name} stopped unexpectedly`),
-      'resolved: the database is no longer degraded',
+      'resolved: every member is healthy again',
     ]);
   },
 );

@@ -55,5 +55,6 @@ testConformance(
   () => platform,
   () => site,
   async () => ({ platform: 'zerops', version }),
-  GIB,
+  // Twice this exceeds the smallest Zerops volume, 5 GiB.
+  3 * GIB,
 );
