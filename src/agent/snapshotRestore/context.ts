@@ -2,10 +2,9 @@
 
 import { Discontinuity } from '../../backup/oplog/cursor.ts';
 import { isDiskFull } from '../../base/error.ts';
-import { type Bytes, formatBytes } from '../../base/units.ts';
+import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import { LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
-import type { MemoryFacts } from '../../protocol/facts.ts';
 import type { RecoveryFault, RecoverySource, RecoveryStage } from '../../protocol/recovery.ts';
 
 export interface RecoveryContext {
@@ -46,13 +45,8 @@ export class RecoveryFailure extends Error {
 }
 
 export class MemoryShortage extends RecoveryFailure {
-  constructor({ availableBytes, limitBytes }: MemoryFacts) {
-    const whose =
-      limitBytes === undefined ? "the host's memory" : `the memory limit of ${formatBytes(limitBytes)}`;
-    super(
-      'member',
-      `stopped to protect the running mongod, with ${formatBytes(availableBytes)} of ${whose} left`,
-    );
+  constructor(message: string) {
+    super('member', message);
   }
 }
 

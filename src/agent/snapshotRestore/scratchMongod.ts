@@ -17,8 +17,9 @@ import { processEnvironment } from '../../system/environment.ts';
 import { PRIVATE, readTail } from '../../system/files.ts';
 import { findByConfig } from '../../system/procfs.ts';
 import { dropClient } from '../database/mongo.ts';
+import { oomKills } from '../host/memory.ts';
 import { signal as sendSignal } from '../process/launch.ts';
-import { type RecoveryContext, RecoveryFailure } from './context.ts';
+import { MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
 import { KILL_LIMIT, SHUTDOWN_LIMIT } from './limits.ts';
 
 const SETPRIV = '/usr/bin/setpriv';
@@ -136,12 +137,15 @@ function describeLogLine(line: string, confidential: boolean): string {
   }
 }
 
-/** `text` is the end of its log. */
+/** `text` is the end of its log. `oomKill`: the kernel has killed a process for lack of memory since its start. */
 export function exitFailure(
   text: string,
   status: number | string | null,
   confidential: boolean,
+  oomKill = false,
 ): RecoveryFailure {
+  if (oomKill && status === 'SIGKILL')
+    return new MemoryShortage('the temporary mongod ran out of memory and was killed');
   const lines = text.split('\n').filter((line) => /^[^{]|"s":"[EF]"/.test(line));
   if (text.includes('No space left on device')) return new RecoveryFailure('member', 'the disk is full');
   const cause = lines
@@ -166,6 +170,7 @@ export async function withMongod<T>(
   writeFileSync(configPathOf(directory), JSON.stringify(configOf(context, mode)), { mode: PRIVATE });
   const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=KILL', '--'] : [];
   const [program = '', ...args] = [...wrapper, context.mongod, '--config', configPathOf(directory)];
+  const kills = oomKills('cgroup');
   const output = openSync(log, 'w', PRIVATE);
   const child = spawn(program, [...args, '--dbpath', dataPathOf(context)], {
     cwd: directory,
@@ -212,7 +217,8 @@ export async function withMongod<T>(
     // A crash closes the connections before the process has ended.
     if (running && /^Mongo(Network|ServerSelection)/.test((error as Error).name))
       await Promise.race([exited, sleep(100 * POLL)]);
-    throw running ? error : exitFailure(readTail(log, MIB), await exited, confidential);
+    if (running) throw error;
+    throw exitFailure(readTail(log, MIB), await exited, confidential, oomKills('cgroup') > kills);
   } finally {
     signal.removeEventListener('abort', kill);
     kill();

@@ -1,5 +1,6 @@
 /** Ends a job before it harms the running member, and when it makes no progress. */
 import { type Bytes, formatBytes, formatDuration, type Millis } from '../../base/units.ts';
+import type { MemoryFacts } from '../../protocol/facts.ts';
 import { JOB_MEMORY, MEMORY_RESERVE, type RecoveryReport } from '../../protocol/recovery.ts';
 import { readMemory } from '../host/memory.ts';
 import { readSpace } from '../host/space.ts';
@@ -31,6 +32,14 @@ function collectBuffers(): void {
   if (arrayBuffers < fewestBuffers + GARBAGE_STEP) return;
   globalThis.gc?.();
   fewestBuffers = arrayBuffers;
+}
+
+function shortageOf({ availableBytes, limitBytes }: MemoryFacts): MemoryShortage {
+  const whose =
+    limitBytes === undefined ? "the host's memory" : `the memory limit of ${formatBytes(limitBytes)}`;
+  return new MemoryShortage(
+    `stopped to protect the running mongod, with ${formatBytes(availableBytes)} of ${whose} left`,
+  );
 }
 
 /** Returns the function that stops watching. */
@@ -67,7 +76,7 @@ export function watchJob(job: Watched): () => void {
     if (facts === null) return;
     if (facts.availableBytes < JOB_MEMORY.small) collectBuffers();
     const spare = facts.availableBytes - MEMORY_RESERVE;
-    if (spare < 0) job.abort.abort(new MemoryShortage(facts));
+    if (spare < 0) job.abort.abort(shortageOf(facts));
     else {
       const delay = Math.min(Math.max(spare / ALLOCATION_RATE, MIN_WATCH_INTERVAL), WATCH_INTERVAL);
       timer = setTimeout(checkMemory, delay).unref();

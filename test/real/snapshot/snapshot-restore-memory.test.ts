@@ -2,14 +2,14 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { MIB } from '../../../src/base/units.ts';
-import { JOB_MEMORY } from '../../../src/protocol/recovery.ts';
+import { JOB_MEMORY, MEMORY_RESERVE } from '../../../src/protocol/recovery.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
-import type { Stack } from '../../support/stack.ts';
+import { kill, type Stack } from '../../support/stack.ts';
 
 const OWN = /^\d+:memory:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
 /** A child of the current cgroup, whose limits therefore still apply. */
@@ -94,8 +94,13 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
     const { pid } = await db.command({ serverStatus: 1 });
     await plan(JOB_MEMORY.small + 60 * MIB).toContain('smaller buffers');
     await stack.apply(restoreDocument(db, 'squeezed', { backup: base, pointInTime: time }));
-    await expect.poll(scratchPid, { timeout: stack.patience, interval: 20 }).toBeDefined();
-    leave(50 * MIB);
+    // The agent polls the memory, so a running job could reach a limit that drops at once before the agent sees it.
+    kill(await vi.waitUntil(scratchPid, { timeout: stack.patience, interval: 20 }), 'SIGSTOP');
+    await stack.until(() => {
+      const ended = scratchPid() === undefined;
+      leave(ended ? JOB_MEMORY.small : MEMORY_RESERVE - 2 * MIB);
+      return ended;
+    }, 'the agent has ended the temporary mongod');
     expect(await untilRestore(stack, 'squeezed')).toMatchObject({
       state: 'Failed',
       message: expect.stringMatching(
