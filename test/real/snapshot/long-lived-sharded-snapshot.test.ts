@@ -44,7 +44,7 @@ let moving: boolean;
 /** What changed between the dump and the time. `expectBank` compares the two databases. */
 const IN_MOTION = [
   /^[^:]* (bank|annex)[. ]/,
-  /^\w+ config\.(placementHistory|rangeDeletions) document .*: expected none,/,
+  /^\w+ config\.placementHistory document .*: expected none,/,
   /^\w+ admin\.system\.version document \w+ count:/,
 ];
 const atRest = (differences: readonly string[]): readonly string[] =>

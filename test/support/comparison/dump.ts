@@ -123,6 +123,8 @@ async function internalDatabase({ label, primary }: ReplicaSet, database: string
       const owner = name === 'chunks' && (await db.collection('collections').findOne({ uuid: rest['uuid'] }));
       // A chunk's _id says nothing about it.
       if (owner) entries.push(...fields(`${prefix} document ${owner._id} ${text(rest['min'])}`, document));
+      else if (name === 'rangeDeletions')
+        entries.push(...fields(`${prefix} document ${rest['nss']} ${id}`, rest));
       else entries.push(...fields(`${prefix} document ${id}`, rest));
     }
   }
