@@ -13,9 +13,11 @@ import {
   restoreUnderWriter,
   startWithStorage,
   timeBetweenMarks,
+  untilRestore,
   WITH_PITR,
 } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 const SHARDED = {
@@ -50,7 +52,10 @@ afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 async function expectCluster(target: Database, data: object, balancer: string): Promise<void> {
   expect(await contents(target)).toEqual(data);
   expect((await target.command({ checkMetadataConsistency: 1 }))['cursor'].firstBatch).toEqual([]);
-  expect(await target.command({ balancerStatus: 1 })).toMatchObject({ mode: balancer });
+  // PBM stops the balancer during the base backup that follows a restore, and starts it again only if it was on.
+  await expect
+    .poll(() => target.command({ balancerStatus: 1 }), { timeout: stack.patience, interval: 250 })
+    .toMatchObject({ mode: balancer });
   // Every shard has its own copy of the system users.
   for (const reply of await target.commandOnEach({ ping: 1 })) expect(reply).toMatchObject({ ok: 1 });
 }
@@ -107,6 +112,7 @@ test('one collection is not restored into a database that was recreated, but the
 test('a restore to a time between two writes has only the first, and a stopped balancer stays stopped', async () => {
   await db.operate({ type: 'StopBalancer' });
   await restore(db, 'to-time', { backup: 'first', pointInTime });
+  await nextBackup(db, Date.parse((await untilRestore(stack, 'to-time')).finishedAt ?? '') - 1000);
   await expectCluster(db, { ...BACKED_UP, 'shop.marks': [1] }, 'off');
 });
 

@@ -49,6 +49,7 @@ test.each(SEEDS)(
     if (ending === 'succeeded')
       expect(run.steps.slice(run.steps.indexOf('resetUsers'))).toContain('applyUser');
     if (clone || ending !== 'succeeded') return;
+    expect(run.steps.includes('announceConfigPrimary')).toBe(sharded);
     run.startFaults();
     await run.restore({ undo: 'restore-0' });
     await run.finish();

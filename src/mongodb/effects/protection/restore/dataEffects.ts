@@ -70,11 +70,11 @@ function currentSettings(state: State, target: MemberState): MemberSettings | un
   };
 }
 
+/** Also for shards and config servers: a process that restarts first can still see another replica set's previous primary. */
 export function reopen(work: Work, via: string): Promise<Effect> {
-  const { replicaSet, role } = member(work, via);
-  const remove = work.state.restore?.reopening?.find(({ name }) => name === replicaSet)?.gone ?? [];
-  // The clients of a shard are the cluster's own processes, which have all restarted.
-  const epoch = role === 'replicaSet' ? (work.state.restore?.epoch ?? 0) : 0;
+  const { replicaSet } = member(work, via);
+  const { reopening, epoch = 0 } = work.state.restore ?? {};
+  const remove = reopening?.find(({ name }) => name === replicaSet)?.gone ?? [];
   return command(work, via, { kind: 'reopenReplicaSet', remove, epoch });
 }
 

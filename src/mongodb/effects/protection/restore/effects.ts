@@ -20,7 +20,7 @@ import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { replicaSetMapping, selects } from '../../../plan/protection/restore/checks.ts';
 import { safetySource } from '../../../plan/protection/restore/kept.ts';
 import { foundingConfig } from '../../../plan/protection/restore/members.ts';
-import { stopsBalancer } from '../../../plan/protection/restore/settings.ts';
+import { savedBalancer } from '../../../plan/protection/restore/settings.ts';
 import { jobId } from '../../../plan/protection/restore/stages.ts';
 import { recoveryUserOf, safetyBackupOf } from '../../../plan/protection/restore/state.ts';
 import type {
@@ -113,6 +113,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     }),
   ),
   createUsers: stage(resetSystemUsers),
+  announceConfigPrimary: stage(reopen),
   addShards: (work, step) =>
     stage((_, via) => {
       // addShard discovers the other members from the primary.
@@ -293,8 +294,7 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
   };
   if (work.desired.sharded === null || failure !== undefined) return done({ restore: found });
   const known =
-    work.state.restore?.hold?.balancer ??
-    (stopsBalancer(inputOf(work), restore) ? { enabled: false } : null) ??
+    savedBalancer(inputOf(work), restore) ??
     (workingRouter(inputOf(work).all) === null ? { enabled: work.state.balancerSet?.on ?? true } : null);
   return done({ restore: { ...found, balancer: known ?? (await readBalancer(work, via)) } });
 }

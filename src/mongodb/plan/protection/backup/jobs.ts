@@ -133,7 +133,13 @@ export const withResult = (state: State, uid: string, status: Partial<BackupStat
     ended: [...backupState(state).ended, { uid, status: { ...status, finishedAt: timeText(now) } }],
   });
 
-function endBackup(before: State, job: RunningJob, task: BackupTask, report: JobReport, now: Millis): State {
+export function endBackup(
+  before: State,
+  job: RunningJob,
+  task: BackupTask,
+  report: JobReport,
+  now: Millis,
+): State {
   const status = { ...startedStatus(job, task), ...resultOf(report, job) };
   const state = withResult(withBackup(before, { idleSince: now }), task.uid, status, now);
   if (!task.balancerWasOn || state.balancer !== null) return state;

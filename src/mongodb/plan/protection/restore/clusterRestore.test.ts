@@ -6,8 +6,12 @@ import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { withMember } from '../../core/state.ts';
 import { isRouter } from '../../core/topology.ts';
+import type { Observed } from '../../core/types.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
+import { keptBalancer } from './settings.ts';
+import { withRestore } from './state.ts';
 import { restoreStatus } from './status.ts';
+import { newRestore } from './steps.ts';
 import type { RestoreSource } from './types.ts';
 
 const part = { id: 'abc', filesBytes: GIB, oplog: 'def' };
@@ -31,6 +35,14 @@ const SOURCE: RestoreSource = {
   restorableUntil: null,
 };
 const LIVE = { epoch: 0, directory: 0, generation: 0, setAside: [] };
+
+const withBalancerOff = (members: Observed['members']): Observed['members'] =>
+  members.map((member) => {
+    const { facts } = member;
+    if (facts?.database?.kind !== 'reachable' || facts.database.router === undefined) return member;
+    const router = { ...facts.database.router, balancer: 'off' } as const;
+    return { ...member, facts: { ...facts, database: { ...facts.database, router } } };
+  });
 
 /** Two shards, with three members in each replica set, which have begun to prepare a snapshot. */
 class Fixture extends BackupFixture {
@@ -155,4 +167,31 @@ test('every replica set returns to its live data if one shard goes silent in the
   expect(f.next()).toEqual(
     expect.arrayContaining(['startMember events-s0-0', 'startMember events-mongos-0']),
   );
+});
+
+test('a restore starts the balancer that an abandoned backup has stopped', () => {
+  const f = new BackupFixture({}, sharded);
+  f.add('running', 'Waiting');
+  f.perform();
+  const { snapshot: _, ...source } = SOURCE;
+  const request = { uid: 'r', name: 'back', source, time: null, namespaces: [], createdAt: f.now };
+  const members = f.scene().observed.members;
+  f.observed = { members: withBalancerOff(members), restores: [{ ...request, previousData: 'Discard' }] };
+  expect(keptBalancer(f.scene(), request)).toMatchObject({ enabled: false });
+  f.now += MINUTE;
+  expect(f.scene().state.backup?.job).toBeNull();
+  expect(keptBalancer(f.scene(), request)).toEqual({ enabled: true });
+});
+
+test('a report from before a restore started the balancer is not taken for its setting', () => {
+  const f = new BackupFixture({}, sharded);
+  const request = { uid: 'r', name: 'back', source: SOURCE, time: null, namespaces: [] };
+  const balancer = { enabled: true, autoMerge: false };
+  const outcome = { state: 'Succeeded', message: 'restored', at: f.now } as const;
+  f.observed = { members: withBalancerOff(f.scene().observed.members), restores: [request] };
+  f.state = withRestore(f.state, {
+    active: { ...newRestore(request, f.now), stage: 'resumeBalancer', exclusive: false, balancer, outcome },
+  });
+  expect(f.perform().map(({ kind }) => kind)).toContain('resumeBalancer');
+  expect(keptBalancer(f.scene(), request)).toEqual(balancer);
 });

@@ -111,7 +111,7 @@ const START_EMPTY: Stages = [
   'switchData',
   'initiateSets',
   'createUsers',
-  ...when(isSharded, 'addShards'),
+  ...when(isSharded, 'announceConfigPrimary', 'addShards'),
 ];
 
 const PREPARE_PBM: Stages = [

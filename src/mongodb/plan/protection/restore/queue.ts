@@ -13,7 +13,7 @@ import { stepText } from '../../core/stepNames.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
 import type { State } from '../../core/types.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { startedStatus, withResult } from '../backup/jobs.ts';
+import { endBackup } from '../backup/jobs.ts';
 import { withBackup } from '../backup/state.ts';
 import { hasPrimaries, isUnreachable } from './members.ts';
 import { acceptRestore } from './method.ts';
@@ -119,7 +119,7 @@ export function abandonBackup(input: PlannerInput): State {
   if (job.task.kind !== 'backup') return idle;
   const cause = silent ? `the agent of ${job.via} does not report it` : 'the database has no primary';
   const message = `${cause}, and restore ${request.name} replaces its data`;
-  return withResult(idle, job.task.uid, { ...startedStatus(job, job.task), state: 'Failed', message }, now);
+  return endBackup(idle, job, job.task, { state: 'failed', message }, now);
 }
 
 function databaseObstacle({ state, desired }: PlannerInput): string | null {

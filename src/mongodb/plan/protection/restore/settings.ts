@@ -221,7 +221,7 @@ function userNotes(input: SettingsInput, source: RestoreSource): readonly string
 }
 
 /** The balancer keeps its state, except that a clone does not start one that its source had stopped. */
-export const stopsBalancer = ({ state }: SettingsInput, { source }: Pick<Request, 'source'>): boolean =>
+const stopsBalancer = ({ state }: SettingsInput, { source }: Pick<Request, 'source'>): boolean =>
   awaitsClone(state) && source?.settings?.balancer === false;
 
 /** Undefined if no router reports it. */
@@ -235,13 +235,30 @@ export function reportedBalancer({ all }: SettingsInput): BalancerSetting | unde
   );
 }
 
-/** The state that the balancer gets after a snapshot, whose data may be from a moment at which Belay or PBM had stopped it. */
-export function keptBalancer(input: PlannerInput, request: Pick<Request, 'source'>): BalancerSetting {
-  const { restore, balancerSet } = input.state;
+/** The state that the balancer gets whatever the routers report, if there is one. */
+export function savedBalancer(
+  input: SettingsInput,
+  request: Pick<Request, 'source'>,
+): BalancerSetting | undefined {
+  const { restore, balancer } = input.state;
   if (restore?.hold?.balancer !== undefined) return restore.hold.balancer;
   if (stopsBalancer(input, request)) return { enabled: false };
+  if (balancer === null) return undefined;
+  // A rollout or a failed backup has stopped it.
+  const { wasEnabled: enabled, autoMerge } = balancer;
+  return { enabled, ...(autoMerge !== undefined && { autoMerge }) };
+}
+
+/** The state that the balancer gets after a snapshot, whose data may be from a moment at which Belay or PBM had stopped it. */
+export function keptBalancer(input: PlannerInput, request: Pick<Request, 'source'>): BalancerSetting {
+  const saved = savedBalancer(input, request);
+  if (saved !== undefined) return saved;
+  const { balancerSet } = input.state;
   const recent = balancerSet !== undefined && input.now - balancerSet.at < BALANCER_PROPAGATION;
-  return (recent ? undefined : reportedBalancer(input)) ?? { enabled: balancerSet?.on ?? true };
+  const { on: enabled = true, autoMerge = enabled } = balancerSet ?? {};
+  return (
+    (recent ? undefined : reportedBalancer(input)) ?? { enabled, ...(autoMerge !== enabled && { autoMerge }) }
+  );
 }
 
 function balancerNotes(

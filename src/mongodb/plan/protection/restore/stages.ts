@@ -199,6 +199,12 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     limit: 5 * MINUTE,
     tasks: onPrimaries,
   },
+  // A router that restarted before the config servers remembers their previous term.
+  announceConfigPrimary: {
+    description: 'make the routers accept the new config servers',
+    limit: 5 * MINUTE,
+    tasks: (input) => primariesOf(input, false),
+  },
   addShards: {
     description: 'add the shards',
     limit: 5 * MINUTE,

@@ -140,6 +140,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   saveOplog: JOB,
   initiateSets: TASK,
   createUsers: TASK,
+  announceConfigPrimary: TASK,
   addShards: {
     ...TASK,
     onSuccess: (state, step) => withReplicaSet(complete(state, step), step.target, { registered: true }),
@@ -161,7 +162,14 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
   revokeAccess: TASK,
   unblockWrites: TASK,
   detachStorage: TASK,
-  resumeBalancer: TASK,
+  // The base backup that follows must not rely on a router's earlier report.
+  resumeBalancer: {
+    ...TASK,
+    onSuccess: (state, step, _, { now }) => {
+      const { enabled = true, autoMerge = enabled } = state.restore?.active?.balancer ?? {};
+      return { ...complete(state, step), balancerSet: { on: enabled, at: now, autoMerge } };
+    },
+  },
   dropRecoveryUser: TASK,
   setDefaultConcerns: TASK,
 };

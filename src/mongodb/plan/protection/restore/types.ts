@@ -174,6 +174,7 @@ export type RestoreStage =
   | 'initiateSets'
   | 'stopPbmAgents'
   | 'createUsers'
+  | 'announceConfigPrimary'
   | 'addShards'
   | 'createRecoveryUser'
   | 'startPbmAgents'
