@@ -2,6 +2,7 @@ import { formatDuration } from '../../../base/units.ts';
 import { snapshotMembers } from '../core/activity/backup.ts';
 import type { Decision } from '../core/decisions.ts';
 import {
+  configOf,
   isCutOff,
   isHealthy,
   isOutsideSet,
@@ -13,7 +14,7 @@ import {
   primaryOf,
   stateOf,
 } from '../core/interpret.ts';
-import { type Planner, type PlannerInput, soon, verdict, wait } from '../core/planner.ts';
+import { behind, type Planner, type PlannerInput, soon, verdict, wait } from '../core/planner.ts';
 import { isRouter, stayingMembers, wantedMembers } from '../core/topology.ts';
 import { noPrimary } from '../lifecycle/bootstrap/bootstrap.ts';
 import { lostQuorum, quorumLost } from '../lifecycle/membership/quorum.ts';
@@ -22,10 +23,13 @@ import { lostQuorum, quorumLost } from '../lifecycle/membership/quorum.ts';
 export const planHealth: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
   const decisions: Decision[] = [];
+  const unread: Decision[] = [];
   for (const set of input.state.replicaSets.filter((r) => r.stage === 'ready')) {
     const members = input.all.filter((v) => v.member.replicaSet === set.name);
     if (members.some((v) => v.database) && primaryOf(members) === null)
       decisions.push(noPrimary(input, set, members));
+    // After a reconnect, an agent reports the primary before it has read the configuration.
+    if (primaryOf(members) !== null && configOf(members) === null) unread.push(behind(input, set.name));
     // The first member to start after a suspension finds the others down.
     const lost = input.state.resumingSince === undefined ? lostQuorum(members) : null;
     if (lost !== null) decisions.push(quorumLost(input, set.name, lost));
@@ -47,7 +51,7 @@ export const planHealth: Planner = (input) => {
       ),
     );
   }
-  return verdict(decisions, false);
+  return verdict(decisions.length > 0 ? decisions : unread, false);
 };
 
 /** Empty for a healthy or unreachable member. */

@@ -9,10 +9,10 @@ import {
   seen,
   sharded,
 } from '../../../../../test/support/plan/fixtures.ts';
-import { HOUR } from '../../../../base/units.ts';
+import { HOUR, SECOND } from '../../../../base/units.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import { configOf, views } from '../../core/interpret.ts';
-import { updateFacts } from '../../core/prediction/model.ts';
+import { updateDatabases, updateFacts } from '../../core/prediction/model.ts';
 import { initialState } from '../../core/state.ts';
 import type { Desired, Observed } from '../../core/types.ts';
 import { withHorizons } from '../../lifecycle/membership/horizons.ts';
@@ -45,10 +45,10 @@ function settle(from: Cluster, wanted: Desired) {
 const exposedSet = () => settle(privateSet(), desired({ allowlist }));
 const rowsOf = (cluster: Cluster) => configOf(views(cluster.state, cluster.observed))?.members ?? [];
 
-function reconcile(cluster: Cluster) {
-  const state = advance(cluster.state, cluster.desired, cluster.observed, HOUR);
-  const next = plan(cluster.observed, cluster.desired, state, HOUR);
-  const shown = status({ ...cluster, state, plan: next, now: HOUR, warnings: [], before: null });
+function reconcile(cluster: Cluster, now = HOUR) {
+  const state = advance(cluster.state, cluster.desired, cluster.observed, now);
+  const next = plan(cluster.observed, cluster.desired, state, now);
+  const shown = status({ ...cluster, state, plan: next, now, warnings: [], before: null });
   return { state, next, shown, exposed: shown.conditions.find(({ type }) => type === 'Exposed') };
 }
 
@@ -186,4 +186,34 @@ test('A9.4 a horizon waits until the supplied certificate has been checked for i
   } as const;
   const rejected = reconcile({ ...cluster, state, observed: { ...set.observed, certificates } });
   expect(rejected.next).toMatchObject({ act: null, blocks: [{ by: 'InvalidCertificate' }] });
+});
+
+/** The only member of a running replica set, whose spec has just got a horizon. */
+function singleWithHorizon(): Cluster {
+  const single = desired({ interruption: true }, 1);
+  const state = running(single);
+  const wanted = { ...single, horizons: [{ vpn: 'db1.vpn.test:27017' }] };
+  return { state, desired: wanted, observed: { ...seen(state, single, ['PRIMARY']), ...PLATFORM } };
+}
+
+test('a database is not Ready until its primary reports the configuration with the horizon', () => {
+  const from = singleWithHorizon();
+  const set = settle(from, from.desired);
+  expect(reconcile(set).shown).toMatchObject({
+    phase: 'Ready',
+    publicConnectionString: expect.stringContaining('db1.vpn.test'),
+  });
+  const reconnected = updateDatabases(set, set.state.members, () => ({ config: null }));
+  expect(reconcile({ ...set, ...reconnected }).shown.phase).toBe('Reconciling');
+});
+
+test('a member that has just closed its connections is not restarted for a certificate', () => {
+  const from = singleWithHorizon();
+  const database = { kind: 'unreachable', message: 'connection closed', stuck: true } as const;
+  const closed = { ...from, ...updateFacts(from, 'orders-0', () => ({ database })) };
+  const { state, next } = reconcile(closed);
+  expect(next.act).toBeNull();
+  expect(reconcile({ ...closed, state }, HOUR + 15 * SECOND).next.act?.steps).toMatchObject([
+    { kind: 'reload' },
+  ]);
 });

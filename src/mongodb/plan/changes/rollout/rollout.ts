@@ -1,4 +1,4 @@
-import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
+import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../../model/index.ts';
 import { editSpec } from '../../../../model/remedy.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
@@ -68,6 +68,9 @@ import { needsSettings, restartCause } from './settingsNeed.ts';
  * 3. Secondaries, highest index first, while all others are healthy and a majority remains.
  * 4. The primary, after it has stepped down.
  */
+
+/** mongod closes its connections when its horizons change, which is no reason to restart it for a certificate. */
+const RECONNECT_GRACE: Millis = 10 * SECOND;
 
 /** `settings` is left to `planSettings`. */
 type Need = 'upgrade' | 'reload' | 'settings' | 'certificate' | null;
@@ -308,8 +311,17 @@ function stepFor(
   members: readonly MemberView[],
 ): Decision {
   if (isDown(view)) return restart(input, view);
-  if (needOf(input, view.member) === 'certificate' && supportsOnlineRotation(input.state, view))
-    return rotateOnline(input, view, members);
+  if (needOf(input, view.member) === 'certificate') {
+    if (supportsOnlineRotation(input.state, view)) return rotateOnline(input, view, members);
+    const { name, unresponsiveSince } = view.member;
+    if (unresponsiveSince !== undefined && input.now - unresponsiveSince < RECONNECT_GRACE)
+      return wait(
+        'WaitingForMembers',
+        soon(input),
+        `${name} will get its certificate when it responds`,
+        name,
+      );
+  }
   const busy = stateOf(view);
   if (busy === 'STARTUP2' || busy === 'ROLLBACK') {
     return wait(
