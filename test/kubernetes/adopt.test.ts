@@ -119,6 +119,7 @@ describe.each([
     }));
 
   test(`the page moves the set with one election${shape === 'Bitnami' ? ' (core)' : ''}`, async () => {
+    await set.untilPriorityTakeover();
     const expectNoLoss = await startWriter(set);
     const [term, objects, config] = [await set.term(), await set.objects(), await set.config()];
     await run('Review');

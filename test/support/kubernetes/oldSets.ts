@@ -80,6 +80,16 @@ export class OldSet {
     return (await this.command({ replSetGetStatus: 1 }))['term'];
   }
 
+  /** After an abort, a member with a higher priority can still take over, when its step-down period has ended. */
+  async untilPriorityTakeover(): Promise<void> {
+    const { members } = await this.config();
+    const highest = Math.max(...members.map(({ priority }: Document) => priority));
+    await until('a member with the highest priority to be the primary', async () => {
+      const { me } = await this.command({ hello: 1 });
+      return members.some(({ host, priority }: Document) => host === me && priority === highest);
+    });
+  }
+
   /** What an abort must give back. */
   async settings(): Promise<Document> {
     const { members } = await this.config();
