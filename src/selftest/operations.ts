@@ -185,10 +185,13 @@ const bypassing = (t: Target, command: Document): Promise<void> =>
 const transaction = (t: Target, work: (session: ClientSession) => Promise<unknown>): Promise<unknown> =>
   t.db.client.withSession((session) => session.withTransaction(work));
 
+const optionsOf = async (t: Target): Promise<Document> =>
+  (await t.db.listCollections({ name: t.name }, { nameOnly: false }).next())?.options ?? {};
+
 /** These commands accept a clustered collection, but MongoDB supports the result only with test commands enabled. */
 async function capping(t: Target, command: Document): Promise<void> {
-  const listed = await t.db.listCollections({ name: t.name }, { nameOnly: false }).next();
-  if (listed?.options?.['clusteredIndex']) throw new MongoServerError({ message: `${t.name} is clustered` });
+  if ((await optionsOf(t))['clusteredIndex'])
+    throw new MongoServerError({ message: `${t.name} is clustered` });
   await t.run({ ...command, size: 65_536 });
 }
 
@@ -281,10 +284,12 @@ const CATALOG: Operations = {
     await t.run({ dropIndexes: t.name, index: last?.[field] });
   }),
   ...family('collMod', COLLMODS, (t, fields) => t.run({ collMod: t.name, ...fields })),
-  // A smaller limit takes effect with the next insert.
-  ...family('collMod', { cappedSize: 16_384, cappedMax: 15 }, (t, value, field) =>
-    t.run({ collMod: t.name, [field]: value }, insert(t, 1)),
-  ),
+  ...family('collMod', { cappedSize: 16_384, cappedMax: 15 }, async (t, value, field) => {
+    // MongoDB 8.0.23 crashes if the target is a view.
+    if (!(await optionsOf(t))['capped']) throw new MongoServerError({ message: `${t.name} is not capped` });
+    // A smaller limit takes effect with the next insert.
+    await t.run({ collMod: t.name, [field]: value }, insert(t, 1));
+  }),
   ...family('collMod index', INDEX_CHANGES, (t, changes) =>
     t.run(
       index(t, { key: { serial: 1, [t.fresh]: 1 } }),
