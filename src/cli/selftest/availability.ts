@@ -33,7 +33,7 @@ export const failover = (scratch: Scratch, attempt: Attempt): Promise<string> =>
     const { members } = await scratch.ready(attempt);
     const memberAt = (address: string): MemberStatus | undefined =>
       members.find(({ host, port }) => `${host}:${port}` === address);
-    const began = performance.now();
+    const processes = await scratch.processes(attempt);
     // One client, so that the member that is shut down is the one that answered as the primary.
     const { before, old } = await scratch.withClient(attempt, async (client) => {
       const admin = client.db('admin');
@@ -50,7 +50,7 @@ export const failover = (scratch: Scratch, attempt: Attempt): Promise<string> =>
       const now = status.members.find(({ name }) => name === old.name);
       return now?.startedAt !== undefined && now.startedAt !== old.startedAt ? null : 'it has no new process';
     });
-    if (!(await scratch.restartedSince(attempt, began)).includes(old.name))
+    if (!(await scratch.restartedSince(attempt, processes)).includes(old.name))
       throw new Error(`${old.name} has not restarted`);
     const after = await scratch.command(attempt, { hello: 1 });
     if (String(after['electionId']) === String(before['electionId']))
@@ -60,12 +60,10 @@ export const failover = (scratch: Scratch, attempt: Attempt): Promise<string> =>
 
 export const rollingRestart = (scratch: Scratch, attempt: Attempt): Promise<string> =>
   underWrites(scratch, attempt, async () => {
-    const { members } = await scratch.ready(attempt);
-    const began = performance.now();
+    const processes = await scratch.processes(attempt);
     await scratch.perform(attempt, 'operations', 'restart', { type: 'Restart' });
-    const restarted = await scratch.restartedSince(attempt, began);
-    const missed = members.find(({ name }) => !restarted.includes(name));
-    if (missed !== undefined)
-      throw new Error(`the operation succeeded, but ${missed.name} has not restarted`);
-    return `restarted ${members.length} members`;
+    const restarted = await scratch.restartedSince(attempt, processes);
+    const missed = [...processes.keys()].find((name) => !restarted.includes(name));
+    if (missed !== undefined) throw new Error(`the operation succeeded, but ${missed} has not restarted`);
+    return `restarted ${restarted.length} members`;
   });

@@ -10,6 +10,7 @@ function run(ids: string, outcomes: readonly (string | Error)[], restarted: read
   const result = withoutElection(
     {
       electionId: async () => left.shift() ?? '',
+      processes: async () => new Map(),
       restartedSince: async () => restarted,
       withClient: (_, work) => work({} as MongoClient),
     },

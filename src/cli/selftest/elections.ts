@@ -5,7 +5,7 @@ import type { Scratch } from './scratch.ts';
 
 const TRIES = 3;
 
-type Database = Pick<Scratch, 'electionId' | 'restartedSince' | 'withClient'>;
+type Database = Pick<Scratch, 'electionId' | 'processes' | 'restartedSince' | 'withClient'>;
 
 /** Repeats `work` until one primary has served all of it, and only then believes its result or its error. */
 export async function withoutElection<T>(
@@ -14,14 +14,14 @@ export async function withoutElection<T>(
   work: (client: MongoClient, repetition: number) => Promise<T>,
 ): Promise<T> {
   for (let repetition = 0; repetition < TRIES; repetition++) {
+    const processes = await scratch.processes(attempt);
     const before = await scratch.electionId(attempt);
     attempt.activity = 'using the database';
-    const began = performance.now();
     const done = scratch.withClient(attempt, (client) => work(client, repetition));
     await Promise.allSettled([done]);
     if ((await scratch.electionId(attempt)) === before) return done;
     // A repetition must not hide a crash.
-    const restarted = await scratch.restartedSince(attempt, began);
+    const restarted = await scratch.restartedSince(attempt, processes);
     if (restarted.length > 0) throw new Error(`${restarted.join(', ')} restarted unexpectedly`);
     attempt.note = 'repeated after an unplanned election';
   }

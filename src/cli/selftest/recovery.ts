@@ -88,8 +88,7 @@ class Recovery {
     this.#scratch = scratch;
   }
 
-  async fill(attempt: Attempt): Promise<string> {
-    await this.#scratch.ready(attempt);
+  fill(attempt: Attempt): Promise<string> {
     return withoutElection(this.#scratch, attempt, async (client, repetition) => {
       await mark(client, 'before the backups');
       return runRound(attempt, workloadOf(client, 'fill', repetition));
@@ -147,7 +146,6 @@ class Recovery {
     const scratch = this.#scratch;
     const { time, state } = this.#moments.get(type) as Moment;
     this.undoable = undefined;
-    await scratch.ready(attempt);
     const before = await withoutElection(scratch, attempt, async (client) => {
       // A restore that changed nothing must not pass.
       await mark(client, `before the ${type} restore`);

@@ -20,6 +20,9 @@ import { ignoreNotFound, type Platform } from './platform.ts';
 const SERVER_SELECTION: Millis = MINUTE;
 const JOBS = { backups: 'Backup', restores: 'Restore', operations: 'Operation' } as const;
 
+/** By member: the id that its process has chosen at its start. */
+type Processes = ReadonlyMap<string, string>;
+
 export const statusText = (status: Partial<MongoDBStatus> = {}): string =>
   [status.now ?? status.message ?? status.phase, ...(status.remedies ?? []).map((step) => nextStepText(step))]
     .filter(Boolean)
@@ -103,14 +106,19 @@ export class Scratch {
     return id;
   }
 
-  /** Waits until the database is Ready, and returns the members whose process began after `time` of `performance.now()`. */
-  async restartedSince(attempt: Attempt, time: Millis): Promise<readonly string[]> {
-    const restarted: string[] = [];
+  /** Waits until the database is Ready. */
+  async processes(attempt: Attempt): Promise<Processes> {
+    const processes = new Map<string, string>();
     for (const member of (await this.ready(attempt)).members) {
-      const { uptimeMillis } = await this.command(attempt, { serverStatus: 1 }, member);
-      if (Number(uptimeMillis) < performance.now() - time) restarted.push(member.name);
+      const { topologyVersion } = await this.command(attempt, { hello: 1 }, member);
+      processes.set(member.name, String(topologyVersion.processId));
     }
-    return restarted;
+    return processes;
+  }
+
+  async restartedSince(attempt: Attempt, before: Processes): Promise<readonly string[]> {
+    const now = await this.processes(attempt);
+    return [...now.keys()].filter((name) => now.get(name) !== before.get(name));
   }
 
   jobName(suffix: string): string {
