@@ -11,6 +11,12 @@ const MAJORITY = { writeConcern: { w: 'majority' } };
 /** These are set without a rebuild. An index with prepareUnique may hold duplicates, so it cannot be built that way. */
 const FLAGS = ['hidden', 'prepareUnique'];
 
+/** A time series collection lists an index as it was created, whatever collMod has changed since. Only a rebuild sets these. */
+function listedFlags(spec: Fields | undefined): string {
+  const original = spec?.get('originalSpec');
+  return FLAGS.filter((flag) => original instanceof Map && original.get(flag)).join();
+}
+
 /** Idempotent. Throws NotRestorable if a difference remains. */
 export async function repairCatalog(
   client: MongoClient,
@@ -61,7 +67,9 @@ async function repairIndexes(
   const run = (command: Document): Promise<unknown> => client.db(db).command({ ...command, ...MAJORITY });
   const differing = (live: ReadonlyMap<string, Fields>, ignored?: readonly string[]): string[] =>
     [...new Set([...live.keys(), ...indexes.keys()])].filter(
-      (index) => indexDefinition(live.get(index), ignored) !== indexDefinition(indexes.get(index), ignored),
+      (index) =>
+        indexDefinition(live.get(index), ignored) !== indexDefinition(indexes.get(index), ignored) ||
+        listedFlags(live.get(index)) !== listedFlags(indexes.get(index)),
     );
   const live = await liveIndexes(client, db, name);
   if (differing(live).length === 0) return;

@@ -19,21 +19,44 @@ let stack: Stack;
 let s3: TestS3;
 let db: Database;
 let pointInTime: string;
+let indexes: unknown;
 
 const metrics = (client: MongoClient): Collection => client.db('shop').collection('metrics');
 const measure = (client: MongoClient, n: number): Promise<unknown> =>
   metrics(client).insertOne({ at: new Date(), n });
+
+/** The indexes that the collection lists as hidden, and those of its buckets that are. The two can differ. */
+const indexesOf = (client: MongoClient): Promise<unknown> =>
+  Promise.all(
+    ['metrics', 'system.buckets.metrics'].map(async (name) => {
+      const listed = await client.db('shop').collection(name).indexes();
+      return Object.fromEntries(listed.map((index) => [index.name, index.hidden === true]));
+    }),
+  );
+
+async function hideIndexes(client: MongoClient): Promise<void> {
+  for (const [name, created, hidden] of [
+    ['always', true, true],
+    ['later', false, true],
+    ['earlier', true, false],
+  ] as const) {
+    await metrics(client).createIndex({ [name]: 1 }, { name, hidden: created });
+    await client.db('shop').command({ collMod: 'metrics', index: { name, hidden } });
+  }
+}
 
 beforeAll(async () => {
   ({ stack, s3 } = await startWithStorage());
   db = await Database.create(stack, 'orders', { ...ONE_MEMBER, ...WITH_PITR });
   await db.withClient(async (client) => {
     await client.db('shop').createCollection('metrics', { timeseries: { timeField: 'at' } });
+    await hideIndexes(client);
+    indexes = await indexesOf(client);
     for (const n of range(200)) {
       if (n === 10) await backUp(db, 'first');
       await measure(client, n);
     }
-  });
+  }, 'backup');
   pointInTime = await timeBetweenMarks(db, 'first');
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
@@ -70,3 +93,7 @@ test('an application that keeps writing cannot corrupt a full restore', () =>
       .sort({ n: 1 });
     expect(await found.map(({ n }) => n).toArray()).toEqual(range(201));
   }));
+
+test('its hidden indexes are restored, and listed as in the source', async () => {
+  expect(await db.withClient(indexesOf, 'backup')).toEqual(indexes);
+});
