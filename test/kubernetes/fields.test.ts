@@ -291,7 +291,7 @@ describe('B2.2 B2.6 a running member that is changed', () => {
     });
     await untilMessage('db', /paused/i);
     await belay.patch('mdb/db', { spec: { paused: null } });
-    await untilMessage('db', /interruption/);
+    await untilMessage('db', /the only member/);
     expect(await minutes()).toBe(30);
     await change('db', { maintenance: null });
     expect(await minutes()).toBe(35);
