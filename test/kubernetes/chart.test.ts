@@ -259,7 +259,8 @@ test('B5.1 a database in another namespace outlives an upgrade and a reinstallat
   await belay.upgrade(ONE_OPERATOR, values);
   expect(await operatorMay(belay, 'list', 'secrets', team.namespace)).toBe(true);
   expect(await operatorMay(belay, 'list', 'secrets', 'kube-system')).toBe(false);
-  expect(await operatorMay(belay, 'create', 'pods', team.namespace)).toBe(false);
+  expect(await operatorMay(belay, 'create', 'pods', 'kube-system')).toBe(false);
+  expect(await operatorMay(belay, 'patch', 'pods', team.namespace)).toBe(false);
   await team.apply(mongodb('orders', { members: 1 }));
   await team.phase('mdb/orders', 'Running');
 
