@@ -359,4 +359,9 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   { seed: 920_198, kind: 'damaged', found: 'a backup that finished without a report was not advised' },
   { seed: 920_642, kind: 'damaged', found: 'a restore began before a lost host had timed out' },
   { seed: 920_693, kind: 'damaged', found: 'a restore began on a lost host that still appeared connected' },
+  {
+    seed: 171_227_152,
+    kind: 'damaged',
+    found: 'a frozen member lost its host after its restart was requested',
+  },
 ];

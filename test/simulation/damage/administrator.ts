@@ -63,7 +63,7 @@ export class Administrator {
   /** Carries out the first possible remedy, unless it has just done so. */
   async follow(status: MongoDBStatus | null): Promise<void> {
     const { now } = this.#sim.timeline;
-    const remedy = nextRemedy(status, (one) => this.#canDo(one));
+    const remedy = nextRemedy(status, (one) => this.#canDo(one, status));
     if (remedy === undefined) return;
     if (
       this.followed.some(
@@ -76,7 +76,9 @@ export class Administrator {
     await this.#carryOut(remedy);
   }
 
-  #canDo({ action, host }: AdvisedRemedy): boolean {
+  #canDo({ action, host, member }: AdvisedRemedy, status: MongoDBStatus | null): boolean {
+    // A restart follows the advice to start the member's host, and needs it.
+    if (action === 'RestartMembers') host ??= status?.members.find(({ name }) => name === member)?.hostName;
     return host === undefined || this.#sim.machines.get(host)?.up === (action !== 'DeclareHostLost');
   }
 
