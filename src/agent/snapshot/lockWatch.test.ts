@@ -1,6 +1,7 @@
 import { Timestamp } from 'mongodb';
 import { expect, test } from 'vitest';
-import { needOf } from './lockWatch.ts';
+import { HOUR, MINUTE } from '../../base/units.ts';
+import { nearsOplogEnd, needOf } from './lockWatch.ts';
 
 /** The member is the first, and `voters` counts from the last. */
 function need(states: readonly string[], voters = states.length, interrupts = false): string | null {
@@ -31,3 +32,18 @@ test('only a permitted interruption locks a primary, and none delays an election
   expect(need([S, P], 2, true)).toBeNull();
   expect(need([S, DOWN], 2, true)).toContain('no primary');
 });
+
+test.each([
+  [50, 10 * HOUR, 0, false],
+  [51, 0, 0, true],
+  [51, -MINUTE, 0, true],
+  [5000, 30 * MINUTE, HOUR, false],
+  [51, 31 * MINUTE, HOUR, true],
+  [50, 10 * HOUR, HOUR, false],
+])(
+  '%i percent of the oplog and %i ms behind, with a retention of %i ms: %s',
+  (behind, age, minRetention, near) => {
+    const lastWrite = new Timestamp({ t: 1000, i: 1 });
+    expect(nearsOplogEnd(behind, lastWrite, { size: 100, minRetention, now: 1_000_000 + age })).toBe(near);
+  },
+);

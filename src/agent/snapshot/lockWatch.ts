@@ -1,7 +1,7 @@
 /** Decides whether a member can stay under `fsyncLock`. It needs no control plane. */
 import type { Timestamp } from 'mongodb';
-import type { Bytes } from '../../base/units.ts';
-import type { ReplicationStatus, SnapshotServer } from './server.ts';
+import { type Bytes, SECOND } from '../../base/units.ts';
+import type { OplogLimits, ReplicationStatus, SnapshotServer } from './server.ts';
 
 /** The rest of the oplog is the margin within which the member catches up. */
 const OPLOG_SHARE = 0.5;
@@ -28,15 +28,22 @@ export function needOf(
     : null;
 }
 
+/** mongod removes an oplog entry only when the oplog exceeds its size and the entry is older than the minimum retention. */
+export const nearsOplogEnd = (behind: Bytes, lastWrite: Timestamp, oplog: OplogLimits): boolean =>
+  behind > OPLOG_SHARE * oplog.size &&
+  (oplog.minRetention === 0 || oplog.now - lastWrite.t * SECOND > OPLOG_SHARE * oplog.minRetention);
+
 export class LockWatch {
   readonly #server: SnapshotServer;
   readonly #interrupts: boolean;
+  readonly #lastWrite: Timestamp;
   #counted: Timestamp;
   #behind: Bytes = 0;
 
   constructor(server: SnapshotServer, interrupts: boolean, lastWrite: Timestamp) {
     this.#server = server;
     this.#interrupts = interrupts;
+    this.#lastWrite = lastWrite;
     this.#counted = lastWrite;
   }
 
@@ -52,7 +59,7 @@ export class LockWatch {
     const added = await server.oplogAfter(primary.name, this.#counted);
     this.#counted = added?.end ?? this.#counted;
     this.#behind += added?.bytes ?? 0;
-    return this.#behind > OPLOG_SHARE * (await server.oplogCapacity(primary.name))
+    return nearsOplogEnd(this.#behind, this.#lastWrite, await server.oplogLimits(primary.name))
       ? 'the member was half an oplog behind; enlarge the oplog, or take the snapshot while there are fewer writes'
       : null;
   }

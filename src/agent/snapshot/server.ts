@@ -1,6 +1,6 @@
 /** What a snapshot asks of its member and of the primary. */
 import type { Document, MongoClient, Timestamp } from 'mongodb';
-import { type Bytes, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
 
@@ -30,6 +30,13 @@ export interface ReplicationStatus {
     readonly self?: boolean;
     readonly syncSourceHost?: string;
   }[];
+}
+
+export interface OplogLimits {
+  readonly size: Bytes;
+  readonly minRetention: Millis;
+  /** By the clock of the oplog's server. */
+  readonly now: Millis;
 }
 
 export class SnapshotServer {
@@ -100,9 +107,14 @@ export class SnapshotServer {
     return (await this.#run('', 'local', find))['cursor'].firstBatch.length > 0;
   }
 
-  async oplogCapacity(peer: string): Promise<Bytes> {
+  async oplogLimits(peer: string): Promise<OplogLimits> {
     const stats = await this.#first(peer, [{ $collStats: { storageStats: {} } }]);
-    return Number(stats?.['storageStats'].maxSize);
+    const { oplogTruncation, localTime } = await this.#run(peer, 'admin', { serverStatus: 1 });
+    return {
+      size: Number(stats?.['storageStats'].maxSize),
+      minRetention: Number(oplogTruncation?.oplogMinRetentionHours ?? 0) * HOUR,
+      now: Number(localTime),
+    };
   }
 
   /** The size and the end of a peer's oplog entries after `ts`; null if there are none. */

@@ -90,6 +90,20 @@ test('the lock ends before the member can fall off the oplog', async () => {
   expect((await database.journal()).map(({ step }) => step).join()).not.toMatch(/resync/i);
 });
 
+test('the lock continues while the minimum retention keeps the oplog', async () => {
+  await database.change({ additionalMongodConfig: { storage: { oplogMinRetentionHours: 1 } } });
+  const restic = await lockFor('retained');
+  let writes = 0;
+  await fillOplog(database, async () => writes++ === 110);
+  await database.command({ fsync: 1 });
+  expect(await lockedMembers(database, { name: source })).toBe(1);
+  kill(restic, 'SIGCONT');
+  expect(await backups.finished('retained')).toMatchObject({ state: 'Succeeded' });
+  await database.ready();
+  expect((await database.journal()).map(({ step }) => step).join()).not.toMatch(/resync/i);
+  await backups.delete('retained');
+});
+
 test('when the storage dies during a prune or under the lock, nothing is lost', async () => {
   await stack.server.api.request('DELETE', objectPath('backups', 'default', 'chained'));
   const pruning = await suspendRestic(stack, 'prune');
