@@ -34,10 +34,13 @@ test('an error without an election is not retried', async () => {
   await expect(run('11', [new Error('refused'), 'fine']).result).rejects.toThrow('refused');
 });
 
-test('an election that a crash caused is a failure', async () => {
-  await expect(run('1222', ['fine', 'fine'], ['a-0']).result).rejects.toThrow('a-0 restarted unexpectedly');
+test.each([
+  ['with', '1222'],
+  ['without', '11'],
+])('a crash is a failure %s an election', async (_, ids) => {
+  await expect(run(ids, ['fine', 'fine'], ['a-0']).result).rejects.toThrow('a-0 restarted unexpectedly');
 });
 
-test('so are elections without end', async () => {
+test('elections without end are a failure', async () => {
   await expect(run('122334', ['a', 'b', 'c']).result).rejects.toThrow('interrupted each of 3 tries');
 });

@@ -18,11 +18,13 @@ export async function withoutElection<T>(
     const before = await scratch.electionId(attempt);
     attempt.activity = 'using the database';
     const done = scratch.withClient(attempt, (client) => work(client, repetition));
-    await Promise.allSettled([done]);
-    if ((await scratch.electionId(attempt)) === before) return done;
-    // A repetition must not hide a crash.
+    const [{ status }] = await Promise.allSettled([done]);
+    const samePrimary = (await scratch.electionId(attempt)) === before;
+    if (samePrimary && status === 'rejected') return done;
+    // Neither a success nor a repetition may hide a crash.
     const restarted = await scratch.restartedSince(attempt, processes);
     if (restarted.length > 0) throw new Error(`${restarted.join(', ')} restarted unexpectedly`);
+    if (samePrimary) return done;
     attempt.note = 'repeated after an unplanned election';
   }
   throw new Error(
