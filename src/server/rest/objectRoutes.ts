@@ -80,7 +80,15 @@ const applyRoute = (deps: ApiDeps): Route => ({
   role: 'operator',
   scope: 'handler',
   parameters: [query('namespace', 'Default namespace'), DRY_RUN],
-  body: { schema: { type: 'object' }, types: DOCUMENT_TYPES, required: true },
+  body: {
+    schema: {
+      type: 'object',
+      description:
+        'One document. A dry run also accepts {"document": …, "pendingSecrets": […]}, and then sees those Secret documents as if they were stored.',
+    },
+    types: DOCUMENT_TYPES,
+    required: true,
+  },
   answers: { 200: { description: 'The outcome (created, configured or unchanged), or the plan' } },
   handle: (call) => apply(deps, call),
 });
