@@ -34,7 +34,7 @@ async function platformOf(context: Context, options: Options): Promise<Platform>
     });
   if ((kubeconfig ?? storageClass) !== undefined)
     throw usage('--kubeconfig and --storage-class apply only to pods', 'add --kubernetes RELEASE');
-  return onHosts(context, options['host'] as readonly string[] | undefined);
+  return onHosts(context);
 }
 
 const lineOf = ({ name, result, detail, seconds }: CheckResult): string =>
@@ -76,6 +76,11 @@ async function runChecks(
       if (build !== undefined) scratch.builds.set(member.name, { ...build, mongodbCommit: gitVersion });
     }
     const hosts = new Set(builds.map(({ host }) => host));
+    const unused = request.hosts?.find((host) => !hosts.has(host));
+    if (unused !== undefined && hosts.size < builds.length)
+      throw new Error(
+        `host ${unused} got no member, and would not be tested; check that it is connected and not in maintenance`,
+      );
     const where = platform.name === 'hosts' ? `on ${[...hosts].sort().join(', ')}` : 'in pods';
     return `${scratch.name}: ${status.members.length} members of MongoDB ${version} ${where}`;
   });
@@ -136,7 +141,8 @@ export async function selftest(context: Context, options: Options): Promise<void
   );
   const checks = new Checklist(limit, interrupted, show);
   const startedAt = new Date(io.now()).toISOString();
-  const request = { run: scratch.run, version, storage, memory: String(options['memory']) };
+  const hosts = options['host'] as readonly string[] | undefined;
+  const request = { run: scratch.run, version, storage, memory: String(options['memory']), hosts };
   const encrypted = storageSpec['encryption'] !== undefined;
   await runChecks(checks, scratch, platform, request, encrypted);
 

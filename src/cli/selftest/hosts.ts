@@ -19,7 +19,7 @@ export async function requestDeletion(client: ApiClient, plural: string, object:
 
 const databaseName = (run: string): string => `selftest-${run}`;
 
-export const onHosts = ({ client, namespace }: Context, hosts: readonly string[] | undefined): Platform => ({
+export const onHosts = ({ client, namespace }: Context): Platform => ({
   name: 'hosts',
   databaseName,
   async storage(name) {
@@ -35,7 +35,11 @@ export const onHosts = ({ client, namespace }: Context, hosts: readonly string[]
         apiVersion: 'belay.dev/v1',
         kind: 'MongoDB',
         metadata: { name: databaseName(request.run), labels: { [SELFTEST_LABEL]: request.run } },
-        spec: { ...commonSpec(request), resources: { memory: request.memory }, placement: { hosts } },
+        spec: {
+          ...commonSpec(request),
+          resources: { memory: request.memory },
+          placement: { hosts: request.hosts },
+        },
       },
     }),
   pending: async () => null,

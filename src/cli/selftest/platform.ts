@@ -9,6 +9,8 @@ export interface Request {
   readonly version: string;
   readonly storage: string;
   readonly memory: string;
+  /** The hosts that the user has chosen. */
+  readonly hosts: readonly string[] | undefined;
 }
 
 /** `run` is undefined for the objects of all runs. */

@@ -9,6 +9,7 @@ import { scratch } from '../../support/agent/scratch.ts';
 import { documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { faultyPbm } from '../../support/faultyPbm.ts';
+import { killChild } from '../../support/hosts.ts';
 import { commandsOf, missingLines } from '../../support/markdown.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { canMount, Mounts } from '../../support/mounts.ts';
@@ -139,6 +140,21 @@ test.runIf(canMount())(
     expect(await contents(stack)).toEqual([]);
   },
 );
+
+test('it fails if a chosen host is down', { timeout }, async ({ expect, onTestFinished }) => {
+  const stack = await startWithPassword([]);
+  onTestFinished(() => stack.stop());
+  await stack.startAgent('db1');
+  await killChild(await stack.startAgent('db2', { portsFrom: 4 }));
+  await stack.until(
+    async () => (await stack.object('hosts', 'db2'))?.status?.['connected'] === false,
+    'db2 down',
+  );
+  const { code, out } = await finish(start(stack, [...SELFTEST, '--host', 'db1', '--host', 'db2']));
+  expect.soft(out).toMatch(/^FAILED +create .* host db2 got no member/m);
+  expect.soft(code).toBe(1);
+  expect(await contents(stack)).toEqual([]);
+});
 
 test('--clean-up deletes what a killed run left, and no database of a similar name', {
   timeout,
