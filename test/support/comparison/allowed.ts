@@ -119,7 +119,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     reason: "a position in the config servers' old oplog, which MongoDB's own restore procedure deletes too",
     keys: /^s\d+ admin\.system\.version document minOpTimeRecovery /,
-    after: ['snapshot'],
+    after: ['logical', 'snapshot'],
     when: isGone,
   },
   {
