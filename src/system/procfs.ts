@@ -1,6 +1,6 @@
 /** Processes and ports as Linux shows them under /proc. Elsewhere everything is unknown, which is never wrong. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs';
-import { SECOND } from '../base/units.ts';
+import { type Bytes, type Millis, SECOND } from '../base/units.ts';
 
 /** Tells a process from a later one with the same number: start time in clock ticks since boot, and which boot. */
 export interface ProcessIdentity {
@@ -38,6 +38,30 @@ export function identify(pid: number): ProcessIdentity | null {
 function parentOf(pid: number): number {
   const stat = readKernelFile(`/proc/${pid}/stat`) ?? '';
   return Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[1] ?? 0);
+}
+
+export interface ProcessUsage {
+  readonly cpuMillis: Millis;
+  /** Read and written. */
+  readonly ioBytes: Bytes;
+}
+
+const TICK: Millis = 10;
+
+/** The totals of a process, and of the children that it has waited for. Null if it is gone. */
+export function usageOf(pid: number): ProcessUsage | null {
+  const stat = readKernelFile(`/proc/${pid}/stat`);
+  if (stat === null) return null;
+  const times = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11, 15);
+  const io = readKernelFile(`/proc/${pid}/io`) ?? '';
+  const bytes = (name: string): Bytes => Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(io)?.[1] ?? 0);
+  return {
+    cpuMillis: times.reduce((sum, ticks) => sum + Number(ticks) * TICK, 0),
+    ioBytes: bytes('rchar') + bytes('wchar'),
+  };
 }
 
 /** Whether this very process still lives. */

@@ -22,6 +22,8 @@ export const REPOSITORY = 'restic';
 /** After SIGINT, restic removes its lock from the repository. */
 const INTERRUPT_GRACE: Millis = 5 * SECOND;
 const ERROR_LINES = 3;
+const RETRYING = /returned error, retrying after \S+: (.*)/;
+const RETRY_SUCCEEDED = /operation successful after \d+ retries/;
 const SETPRIV = '/usr/bin/setpriv';
 
 export interface Restic {
@@ -42,6 +44,8 @@ export interface ResticRun {
   readonly onMessage?: (message: ResticMessage) => void;
   /** Receives the other lines of the output. */
   readonly onText?: (line: string) => void;
+  /** Receives each error of the storage that restic retries, and null when a retry has succeeded. */
+  readonly onRetry?: (error: string | null) => void;
 }
 
 export type ResticMessage = Readonly<Record<string, unknown>>;
@@ -115,7 +119,7 @@ function errorText(line: string): string {
 export async function runRestic(
   restic: Restic,
   args: readonly string[],
-  { signal, cwd = '/', environment, input, onMessage, onText }: ResticRun,
+  { signal, cwd = '/', environment, input, onMessage, onText, onRetry }: ResticRun,
 ): Promise<readonly ResticMessage[]> {
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
@@ -146,6 +150,7 @@ export async function runRestic(
   // restic's exit status explains a broken pipe.
   pipeline(fed(), child.stdin).catch(() => {});
   const messages: ResticMessage[] = [];
+  const redactor = new Redactor().add(restic.storage).add(restic.password);
   let errors: readonly string[] = [];
   createInterface({ input: child.stdout }).on('line', (line) => {
     const message = parse(line);
@@ -153,7 +158,10 @@ export async function runRestic(
     else (onMessage ?? messages.push.bind(messages))(message);
   });
   createInterface({ input: child.stderr }).on('line', (line) => {
-    if (line.trim() !== '') errors = [...errors, errorText(line)].slice(-ERROR_LINES);
+    const retried = RETRYING.exec(line)?.[1];
+    if (retried !== undefined) onRetry?.(redactor.message(retried));
+    if (RETRY_SUCCEEDED.test(line)) onRetry?.(null);
+    else if (line.trim() !== '') errors = [...errors, errorText(line)].slice(-ERROR_LINES);
   });
   const stop = (): void => {
     child.kill('SIGINT');
@@ -168,6 +176,5 @@ export async function runRestic(
   if (inputErrors.length > 0) throw inputErrors[0];
   if (code === 0) return messages;
   const reason = killedBy === null ? errors.join('; ') || `exit code ${code}` : `killed by ${killedBy}`;
-  const redactor = new Redactor().add(restic.storage).add(restic.password);
   throw new ResticError(redactor.message(`restic ${args[0]}: ${reason}`), code);
 }
