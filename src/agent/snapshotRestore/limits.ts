@@ -1,4 +1,4 @@
-import { type Bytes, DAY, GIB, HOUR, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, DAY, HOUR, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
 export const JOB_LIMIT: Millis = 2 * DAY;
 /** For a stage that counts its bytes. */
@@ -10,10 +10,6 @@ export const KILL_LIMIT: Millis = 5 * SECOND;
 export const REMOVAL_LIMIT: Millis = 5 * MINUTE;
 /** The last checkpoint of a temporary mongod. */
 export const SHUTDOWN_LIMIT: Millis = HOUR;
-/** Memory is checked again before a process could use it up at this rate, in bytes per millisecond. */
-export const ALLOCATION_RATE: number = GIB / SECOND;
-export const GARBAGE_STEP: Bytes = 16 * MIB;
-export const MIN_WATCH_INTERVAL: Millis = 20;
 /** How often a job reports progress and checks the free space. */
 export const WATCH_INTERVAL: Millis = SECOND;
 /** A job gives up before it leaves the running member less space than this. */
