@@ -364,4 +364,5 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     kind: 'damaged',
     found: 'a frozen member lost its host after its restart was requested',
   },
+  { seed: 15_275_184, found: 'a database stayed Ready while it refused the password of userAdmin' },
 ];

@@ -20,6 +20,8 @@ export interface ReplicaSetState {
   readonly replicaSetId: string | null;
   /** Fingerprint of system users and roles last applied. */
   readonly usersHash: string | null;
+  /** A system user's password was refused, so the system users must be checked. */
+  readonly loginRefused?: boolean;
   /** When the primary was last asked to step down. */
   readonly handedOverAt?: Millis;
   /** The last accepted reconfiguration, used to detect stale observations. */

@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { desired } from '../../../../../test/support/plan/fixtures.ts';
+import { Play } from '../../../../../test/support/plan/play.ts';
 import type { StepOutcome } from '../../core/decisions.ts';
 import { UNCONFIRMED } from '../../core/limits.ts';
 import type { State } from '../../core/types.ts';
@@ -52,4 +54,12 @@ test('an X.509 user is managed only if Belay created it', () => {
     undefined,
     { passwordRef: null },
   ]);
+});
+
+test('a refused login of userAdmin makes Belay check the system users once', () => {
+  const set = new Play(desired());
+  const refused = { ...EXISTS, code: 'CredentialRepairRequired' };
+  set.state = attempt(set.state, NAMED, refused);
+  const steps = set.toTheEnd().map((line) => line.split(' ')[0]);
+  expect(steps).toEqual(['reconcileSystemUsers', 'dropUser', 'converged']);
 });

@@ -31,7 +31,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onSuccess: (state, step, { usersHash = null }) =>
-      withReplicaSet(state, step.replicaSet, { stage: 'ready', usersHash }),
+      withReplicaSet(state, step.replicaSet, { stage: 'ready', usersHash, loginRefused: false }),
     predictResult: (cluster) => ({ usersHash: systemUsersHash(cluster) }),
     predict: withUsersCreated,
     describe: () => ({
@@ -59,7 +59,9 @@ export const USER_STEPS: StepTable<UserStep> = {
       );
     },
     onFailure: (state, { user }, code) =>
-      code === 'UserExists' ? withProof(state, user, (before) => ({ ...before, other: true })) : state,
+      code === 'UserExists'
+        ? withProof(state, user, (before) => ({ ...before, other: true }))
+        : withRefusedLogin(state, code),
     onSuccess: (state, { user, hash }, { userCreated }) => {
       // A user without a password has no other proof than the reply.
       const unproven = user.passwordRef === null && !userCreated ? unprovenOf(state, user) : undefined;
@@ -76,6 +78,7 @@ export const USER_STEPS: StepTable<UserStep> = {
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
     onIntent: withGrantUnconfirmed,
+    onFailure: (state, _, code) => withRefusedLogin(state, code),
     onSuccess: (state, step) => {
       const next = { ...state, users: state.users.filter((u) => !isSameUser(u, step)) };
       return next.users.some((u) => u.uid === step.uid) ? next : withoutRetry(next, 'applyUser', step.uid);
@@ -128,6 +131,12 @@ export const USER_STEPS: StepTable<UserStep> = {
     describe: noImpact,
   },
 };
+
+/** Agents do not log in as userAdmin, so only a step that does can notice that its password was changed by hand. */
+const withRefusedLogin = (state: State, code: string): State =>
+  code === 'CredentialRepairRequired'
+    ? { ...state, replicaSets: state.replicaSets.map((set) => ({ ...set, loginRefused: true })) }
+    : state;
 
 type UserName = Pick<AppliedUser, 'uid' | 'username' | 'db'>;
 type Unproven = AppliedUser['unproven'];

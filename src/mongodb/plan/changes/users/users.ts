@@ -44,7 +44,7 @@ export const systemUsersHash = (input: Pick<PlannerInput, 'desired' | 'state'>):
     roles: input.desired.roles,
   });
 
-/** Creates the system users, and repairs them when an agent cannot authenticate. */
+/** Creates the system users, and repairs them when an agent or a step cannot authenticate. */
 export const planSystemUsers: Planner = (input) => {
   if (input.desired.deleting !== null || input.desired.suspend) return null;
   // Reconciling during a rotation would restore the old passwords.
@@ -60,7 +60,7 @@ function systemUsers(input: PlannerInput, set: ReplicaSetState): Decision | null
   const members = input.all.filter((v) => v.member.replicaSet === set.name);
   const primary = primaryOf(members);
   const retry = retryOf(input.state, 'reconcileSystemUsers', set.name);
-  const drift = primary?.database?.authenticated === false;
+  const drift = primary?.database?.authenticated === false || set.loginRefused === true;
   const due = set.stage === 'users' || set.usersHash !== systemUsersHash(input) || drift || retry !== null;
   if (!due) return null;
   if (primary === null) return noPrimary(input, set, members);
