@@ -45,22 +45,37 @@ test('a lost majority is Down, not Available, and a Warning Event', async () => 
   await until('the recovery Event', async () => (await events('Healthy')).includes('Normal'));
 });
 
-test('belay suspend and resume are refused with kubectl commands that work', async () => {
-  const followRefusal = async (subcommand: string): Promise<void> => {
-    const refusal = await belay.cli(subcommand, 'orders', '-n', belay.namespace).catch(String);
-    expect(refusal).toContain('is managed through Kubernetes');
-    await paste(/kubectl patch .*/.exec(refusal)![0]);
-  };
-  await followRefusal('suspend');
+const run = (subcommand: string) => belay.cli(subcommand, 'orders', '-n', belay.namespace);
+
+async function expectSuspended(message: string): Promise<void> {
   await belay.kubectl('wait', 'mdb/orders', '--for=jsonpath={.status.health.state}=Inactive', '--timeout=4m');
   expect((await belay.get('mdb/orders')).status).toMatchObject({
     phase: 'Pending',
+    message: expect.stringContaining(message),
     conditions: [
       { type: 'Ready', status: 'False', reason: 'Suspended' },
       { type: 'Available', status: 'False' },
     ],
   });
-  await followRefusal('resume');
+}
+
+test('belay suspend stops the members and shows in the resource, until belay resume', async () => {
+  await run('suspend');
+  await expectSuspended('belay resume');
+  expect(
+    await belay.kubectl('exec', 'orders-0', '--', 'sh', '-ec', 'cat /data/volumes/*/data/mongod.lock'),
+  ).toBe('');
+  await run('resume');
+  await untilAvailable('True');
+  await belay.phase('mdb/orders', 'Running');
+});
+
+test('with spec.suspend, belay resume is refused with a kubectl command that works', async () => {
+  await belay.patch('mdb/orders', { spec: { suspend: true } });
+  await expectSuspended('spec.suspend');
+  const refusal = await run('resume').catch(String);
+  expect(refusal).toContain('is managed through Kubernetes');
+  await paste(/kubectl patch .*/.exec(refusal)![0]);
   await untilAvailable('True');
   await belay.phase('mdb/orders', 'Running');
 });

@@ -379,7 +379,7 @@ function adviceLines(
     advice.push(
       object.spec['kubernetes'] === undefined
         ? `  resume:   ${belay(namespace, 'resume', name)}`
-        : '  resume: apply its Kubernetes resource without spec.suspend',
+        : `  resume: apply its Kubernetes resource without spec.suspend, or after belay suspend: ${belay(namespace, 'resume', name)}`,
     );
   const again = belay(namespace ?? null, 'events', kind.toLowerCase(), name);
   if (events.length >= Number(EVENTS)) advice.push(`  all events:   ${again}`);

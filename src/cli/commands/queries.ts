@@ -55,7 +55,7 @@ export async function queries(
       ...scope,
       ...(hours && { hours: String(hours) }),
       ...(limit && { limit: String(limit) }),
-      ...(all && { all: 'true' }),
+      all: String(all === true),
     }),
     client.get<UnusedIndexReport>(`${path}/unused-indexes`, {
       ...scope,

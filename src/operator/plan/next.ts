@@ -209,6 +209,8 @@ function outcomeOf(database: Database, plan: Omit<Plan, 'outcome'>, observed: Ob
       `Waiting for the PersistentVolumeClaims of ${plan.resizing.join(', ')} to be expanded`,
     );
   if (database.model.suspend && goal.belay !== undefined) return pending('Suspended', 'spec.suspend is true');
+  if (goal.belay?.reason === 'SuspendedOutsideConfig')
+    return pending('Suspended', 'Suspended with belay suspend; belay resume starts it again');
   if (!isReached(config, goal)) {
     const message =
       goal.belay?.message || `Waiting for the goal state on ${lagging(config, goal).join(', ')}`;

@@ -396,11 +396,8 @@ const operate = (namespace: string, type: string): Promise<Document> =>
     spec: { type, mongodbResourceRef: { name: 'orders' } },
   });
 
-test('only the automation config suspends and resumes the database of a project', async () => {
+test('a database that its automation config suspends cannot be resumed by an operation', async () => {
   const { id, at } = await project('stopped', config());
-  expect(JSON.stringify(await operate('stopped', 'Suspend'))).toMatch(
-    /Refused.*kubectl patch mongodb orders.*true/,
-  );
   await om.call('PUT', `${at}/automationConfig`, { ...config(), belay: { spec: { suspend: true } } });
   await om.until(id, ({ belay }) => belay.ready, 20_000);
   expect(JSON.stringify(await operate('stopped', 'Resume'))).toMatch(
@@ -408,10 +405,9 @@ test('only the automation config suspends and resumes the database of a project'
   );
 });
 
-test('a database that an earlier release suspended misses its goal until it is resumed', async () => {
+test('a database that an operation suspended misses its goal until it is resumed', async () => {
   const { id } = await project('left', config());
-  const key = { kind: 'MongoDB', namespace: 'left', name: 'orders' };
-  await server.controlPlane.store.update(key, { spec: { ...(await specOf('left')), suspend: true } });
+  expect(await operate('left', 'Suspend')).toMatchObject({ kind: 'Operation' });
   const { belay, processes } = await om.until(id, ({ belay }) => belay.phase === 'Suspended', 20_000);
   expect(belay).toMatchObject({ databaseReady: false, blocked: true, reason: 'SuspendedOutsideConfig' });
   expect(processes[0]?.errorString).toContain('belay resume orders -n left');

@@ -170,8 +170,8 @@ test.each(REFUSED)(
 );
 
 const member = 'orders-1';
-/** The fields of a request, and a part of its refusal. Null if it may run. */
-const OPERATIONS: Readonly<Record<OperationType, readonly [object, string | null]>> = {
+/** The fields of a request, and a part of its refusal. Null if it may run. `api.test.ts` covers Suspend. */
+const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [object, string | null]>> = {
   Restart: [{}, null],
   Resync: [{ member }, null],
   Switchover: [{ member }, null],
@@ -183,7 +183,6 @@ const OPERATIONS: Readonly<Record<OperationType, readonly [object, string | null
   ResumeExpiry: [{}, null],
   StartBalancer: [{}, null],
   StopBalancer: [{}, null],
-  Suspend: [{}, 'kubectl patch mongodb orders'],
   Resume: [{}, 'not suspended'],
   Replace: [{ member }, 'delete its pod and claim'],
   Move: [{ member }, 'evict'],

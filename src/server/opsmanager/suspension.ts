@@ -1,4 +1,4 @@
-/** Only its automation config suspends the database of a project. Earlier releases also accepted `belay suspend`. */
+/** `belay suspend` stops the database of a project until `belay resume` or the next change of its automation config. */
 import { BelayError } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { kubectl } from '../../model/kubectl.ts';
@@ -28,20 +28,19 @@ export async function isSuspendedOutsideConfig(
   );
 }
 
-/** Refuses a Suspend or Resume that would make the database differ from its automation config. */
-export async function refuseSuspensionInProject(
+/** Refuses to resume a database that its automation config suspends. */
+export async function refuseResumeAgainstConfig(
   deps: ApiDeps,
   { operation, cluster }: AdmittedOperation,
 ): Promise<void> {
   const { type } = operation.spec;
   const { metadata } = cluster;
   const { spec } = cluster;
-  if ((type !== 'Suspend' && type !== 'Resume') || spec.kubernetes === undefined) return;
-  const suspend = type === 'Suspend';
-  const project = suspend ? null : await readProject(deps.store, spec.kubernetes.project);
+  if (type !== 'Resume' || spec.kubernetes === undefined) return;
+  const project = await readProject(deps.store, spec.kubernetes.project);
   if (project !== null && (await isSuspendedOutsideConfig(deps, project, cluster))) return;
   const { namespace, name, kubernetesNamespace = namespace } = scopeOf(desiredFrom({ metadata, spec }));
-  const patch = JSON.stringify({ spec: { suspend } });
+  const patch = JSON.stringify({ spec: { suspend: false } });
   throw new BelayError('Refused', `MongoDB ${namespace}/${name} is managed through Kubernetes`, {
     retry: 'never',
     fix:

@@ -13,7 +13,7 @@ import { changeObject } from '../admission/objects.ts';
 import type { AdmittedOperation } from '../admission/operationDocuments.ts';
 import { admitOperation, completed, newOperation, pruneOperations } from '../admission/operationDocuments.ts';
 import type { ApiDeps } from '../deps.ts';
-import { refuseSuspensionInProject } from '../opsmanager/suspension.ts';
+import { refuseResumeAgainstConfig } from '../opsmanager/suspension.ts';
 import { kubernetesOf } from '../pods/podIndex.ts';
 import { planOperation } from '../preview/planning.ts';
 import { noteAudit } from './auditRequest.ts';
@@ -29,7 +29,7 @@ export async function createOperation(deps: ApiDeps, call: Call): Promise<unknow
   authorizeDocument({ by: call.identity, dryRun: mode !== null }, document, null);
   const admitted = await admitOperation(deps, document);
   refuseReplaceInPods(admitted);
-  await refuseSuspensionInProject(deps, admitted);
+  await refuseResumeAgainstConfig(deps, admitted);
   if (mode === 'plan') return planOperation(deps, admitted);
   const input = newOperation(admitted, call.identity?.name ?? 'somebody');
   if (mode === 'validate') return admitted.operation;

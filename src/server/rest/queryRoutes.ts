@@ -78,6 +78,7 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
         query('limit', 'Number of shapes.', upTo(PAGE_LIMIT, DEFAULT_QUERY_LIMIT)),
         query('all', 'Include commands that are not queries, such as inserts and index builds.', {
           type: 'boolean',
+          default: true,
         }),
         collection,
       ],
@@ -88,7 +89,7 @@ export function queryRoutes(deps: ApiDeps, monitor: AgentMonitor): readonly Rout
         return reports.slowQueries(await topologyOf(deps, call), {
           period: hours * HOUR,
           limit,
-          all: flag(call, 'all'),
+          all: call.query['all'] === undefined || flag(call, 'all'),
           collection: collectionOf(call),
         });
       },
