@@ -1,6 +1,7 @@
 /** The contract between the control plane and an agent for Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
 
 import { z } from 'zod';
+import { backupOrigin } from './backupOrigin.ts';
 import { login } from './login.ts';
 import { clusterSettings, databaseSettings } from './recordedSettings.ts';
 import {
@@ -78,7 +79,12 @@ export const pbmJob = union('kind', {
   addProfile: { name, storage },
   removeProfile: { name },
   resync: { profile: name.exactOptional() },
-  backup: { type: z.enum(['logical', 'physical']), profile: name.exactOptional(), compression: optionalText },
+  backup: {
+    type: z.enum(['logical', 'physical']),
+    profile: name.exactOptional(),
+    compression: optionalText,
+    origin: backupOrigin.exactOptional(),
+  },
   /** Succeeds if PBM does not know the backup. */
   deleteBackup: { name },
   /** Deletes oplog chunks on the main storage, all of them without `olderThan`. */
@@ -135,6 +141,8 @@ const pbmBackup = object({
   replicaSets: list(object({ name: text, configServer: flag })),
   /** Absent in PBM's inventory, and for a backup without a record. */
   settings: databaseSettings.exactOptional(),
+  /** Only in the listing of a storage. A snapshot has it in its `source`. */
+  origin: backupOrigin.exactOptional(),
   /** Present if `type` is `snapshot`. PBM's inventory has none. */
   snapshot: snapshotMetadata.exactOptional(),
 });

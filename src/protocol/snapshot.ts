@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { type Bytes, formatBytes, GIB, HOUR, type Millis } from '../base/units.ts';
+import { backupOrigin } from './backupOrigin.ts';
 import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
 import { storage } from './storage.ts';
@@ -64,6 +65,7 @@ const snapshotSource = object({
   type: z.enum(['Standalone', 'ReplicaSet', 'ShardedCluster']),
   /** The non-default options that determine the format of the data files. */
   fileLayout: record(text),
+  origin: backupOrigin.exactOptional(),
 });
 export type SnapshotSource = z.output<typeof snapshotSource>;
 

@@ -34,7 +34,10 @@ export async function runCheckedBackup(
   const manifest = await poll(
     context,
     async () => ({
-      value: await context.access.withStorage((files) => record(context, files, backup.name), job.profile),
+      value: await context.access.withStorage(
+        (files) => record(context, files, backup.name, job.origin),
+        job.profile,
+      ),
     }),
     MINUTE,
   ).catch(() => null);
@@ -42,12 +45,17 @@ export async function runCheckedBackup(
   return { ...result, backup: { ...backup, ...(problem && { problem }), ...(settings && { settings }) } };
 }
 
-async function record(context: JobContext, files: StorageFiles, name: string): Promise<Manifest> {
+async function record(
+  context: JobContext,
+  files: StorageFiles,
+  name: string,
+  origin: Manifest['origin'],
+): Promise<Manifest> {
   const existing = await readManifest(files, name);
   if (existing !== null) return existing;
   const meta = await readMetadata(files, `${name}.pbm.json`);
   if (meta === null) throw new DamagedFile(`${name}.pbm.json`);
-  const manifest: Manifest = { sizes: {}, indexOptions: {}, skipped: [] };
+  const manifest: Manifest = { origin, sizes: {}, indexOptions: {}, skipped: [] };
   manifest.settings = await recordSettings(context, files, meta);
   const sets = meta.type === 'logical' ? meta.replsets.map((set) => set.name) : [];
   for (const set of sets) Object.assign(manifest.indexOptions, await indexOptions(context, set));

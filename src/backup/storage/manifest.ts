@@ -2,11 +2,13 @@
 
 import { z } from 'zod';
 import { databaseSettingsSchema } from '../../model/kinds/databaseSettings.ts';
+import { backupOrigin } from '../../protocol/backupOrigin.ts';
 import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
 import type { StorageFiles } from './files.ts';
 import { readParsed } from './layout.ts';
 
 const schema = z.object({
+  origin: backupOrigin.optional(),
   /** By key below the backup's directory. */
   sizes: z.record(z.string(), z.number()),
   /** BSON in base64, by `SET/UUID/INDEX`. */

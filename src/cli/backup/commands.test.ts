@@ -155,5 +155,8 @@ test('a clone of a database in pods is refused unless a host has joined', async 
     err: expect.stringContaining('spec.dataSource: {backup: pods}'),
   });
   await cli.api.store.create({ kind: 'Host', namespace: 'default', name: 'db1', spec: {} });
-  expect(await run('restore clone orders copy --backup pods --no-wait')).toMatchObject({ code: 0, err: '' });
+  expect(await run('restore clone orders copy --backup pods --time latest --no-wait')).toMatchObject({
+    code: 0,
+    err: '',
+  });
 });

@@ -6,7 +6,7 @@ import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import { API_VERSION } from '../../model/meta.ts';
 import type { Loose } from '../../model/paths.ts';
-import type { Candidate } from '../../mongodb/plan/protection/backup/selection.ts';
+import { type Candidate, latestTimeOf } from '../../mongodb/plan/protection/backup/selection.ts';
 import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { untilReady } from '../commands/apply.ts';
@@ -23,8 +23,10 @@ import {
 import { type Context, kindOf } from '../context.ts';
 import { type Action, flag, type Options, text } from '../definitions/options.ts';
 import { inLine } from '../display/output.ts';
+import { cloneWarnings } from './cloneWarnings.ts';
 import { confirmRestore, planOf } from './confirm.ts';
 import { finishJob, show } from './jobs.ts';
+import { LATEST } from './time.ts';
 import { unsavedOplogFix } from './unsavedOplog.ts';
 
 /** Above the server's limit for listing a storage. */
@@ -76,13 +78,36 @@ const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoD
     throw error;
   });
 
+const candidateOf = ({ metadata, spec, status = {} }: ApiObject<'Backup'>): Candidate => ({
+  name: metadata.name,
+  type: spec.type,
+  status,
+});
+
+const listCandidates = async ({ client, namespace }: Context): Promise<readonly Candidate[]> =>
+  (await listAll(client, 'backups', namespace)).map(candidateOf);
+
+/** The value of --time, with `latest` resolved for this backup. */
+async function pointInTimeOf(
+  { client, namespace }: Context,
+  backup: string,
+  options: Options,
+): Promise<string | undefined> {
+  if (options['time'] !== LATEST) return text(options, 'time');
+  const object = await getObject(client, 'backups', text(options, 'backupNamespace') ?? namespace, backup);
+  if (object.status?.state === 'Missing')
+    throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
+      retry: 'later',
+      fix: 'bring its files back and wait for the next storage check, or omit --time',
+    });
+  return latestTimeOf(candidateOf(object));
+}
+
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
-  const time = text(options, 'time');
-  const backups = await listAll(context.client, 'backups', context.namespace);
+  const latest = options['time'] === LATEST;
+  const time = latest ? undefined : text(options, 'time');
+  const candidates = await listCandidates(context);
   const source = await findDatabase(context, database);
-  const candidates = backups.map(
-    ({ metadata, spec, status = {} }): Candidate => ({ name: metadata.name, type: spec.type, status }),
-  );
   // The server looks for the files of a Missing backup again.
   const missing = candidates.find(
     ({ name, status }) =>
@@ -94,6 +119,7 @@ async function chooseBackup(context: Context, database: string, options: Options
     uid: source?.metadata.uid,
     backup: text(options, 'backup'),
     time: time === undefined ? undefined : Date.parse(time),
+    latest,
   });
   if (chosen.ok) return chosen.value;
   const wait =
@@ -159,21 +185,21 @@ async function createRestore(
   options: Options,
   [database = '']: readonly string[],
 ): Promise<void> {
-  const { time: pointInTime, collection: namespaces, backupNamespace, as: restoreAs } = options;
+  const { time, collection: namespaces, backupNamespace, as: restoreAs } = options;
   if (restoreAs !== undefined && namespaces === undefined)
     throw usage('--as needs --collection', 'add --collection DB.COLLECTION');
-  if ((options['backup'] ?? pointInTime) === undefined)
+  if ((options['backup'] ?? time) === undefined)
     throw usage(
       '--backup or --time is required',
       `list the backups with: ${belay(context.namespace, 'backup', 'list', database)}`,
     );
   if (backupNamespace !== undefined && options['backup'] === undefined)
     throw usage('--backup-namespace needs --backup', 'add --backup NAME');
-  const backup = options['backup'] ?? (await chooseBackup(context, database, options)).name;
+  const backup = text(options, 'backup') ?? (await chooseBackup(context, database, options)).name;
   await runRestore(context, database, options, {
     backup,
     backupNamespace,
-    pointInTime,
+    pointInTime: await pointInTimeOf(context, backup, options),
     namespaces,
     restoreAs,
   });
@@ -210,13 +236,13 @@ async function clone(
   [source = '', name = '']: readonly string[],
 ): Promise<void> {
   const backup = await chooseBackup(context, source, options);
-  const { type } = (await read(context, 'backups', backup.name)).spec;
+  const pointInTime = await pointInTimeOf(context, backup.name, options);
   const spec = specForBackup(
-    { type, status: backup.status },
+    { type: backup.type, status: backup.status },
     options['members'] as number | undefined,
     (await findDatabase(context, source))?.spec,
     {
-      dataSource: { backup: backup.name, pointInTime: options['time'], pauseExpiry: options['pauseExpiry'] },
+      dataSource: { backup: backup.name, pointInTime, pauseExpiry: options['pauseExpiry'] },
     },
   );
   const database = await create(context, {
@@ -225,6 +251,9 @@ async function clone(
     metadata: { name },
     spec,
   });
+  if (!context.quiet)
+    for (const warning of cloneWarnings(await listCandidates(context), backup, spec, options))
+      context.terminal.err(inLine(`warning: ${warning}`));
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
   const restores = await listAll(context.client, 'restores', context.namespace);

@@ -120,7 +120,10 @@ const replacing = (command: Command): Command =>
 export function restoreCommands(program: Command, add: AddSubcommand): void {
   const restore = program.command('restore').description('restore or clone a database from a backup');
   const time = (): Option =>
-    new Option('--time <timestamp>', 'point in time to restore to, such as 2026-11-29T10:00:00Z');
+    new Option(
+      '--time <timestamp>',
+      'point in time to restore to, such as 2026-11-29T10:00:00Z, or latest for the end of the saved oplog',
+    );
   examples(
     replacing(
       add(restore, 'create <database>', "replace a database's data with a backup", run('createRestore')),
@@ -155,6 +158,7 @@ export function restoreCommands(program: Command, add: AddSubcommand): void {
         parseCount,
       ),
     'belay restore clone orders orders-copy --members 1',
+    'belay restore clone orders orders --time latest',
   );
   examples(
     replacing(

@@ -235,11 +235,16 @@ const backupStatus = z.strictObject({
         )
         .describe('Replica sets of the database.'),
       hosts: z.array(z.string()).optional().describe('Hosts of the database, which can reach the storage.'),
+      managedUsers: z
+        .array(z.string())
+        .optional()
+        .describe('Users that MongoDBUsers managed, as DB.USERNAME.'),
     })
     .optional()
     .describe('The database at the time of the backup; kept after the database is deleted.'),
   storage: z.string().optional().describe('BackupStorage in this namespace that contains the backup.'),
   prefix: z.string().optional().describe('Directory of the source database within that storage.'),
+  originalName: z.string().optional().describe('For an imported backup, its name when it was taken.'),
   pbmName: z.string().optional().describe('Name of the backup within that directory.'),
   destination: z.string().optional().describe('URL or path of that directory.'),
   sizeBytes: z

@@ -104,6 +104,8 @@ async function listContents(call: ProjectCall): Promise<Json> {
     .filter(({ status }) => status.state === 'Succeeded')
     .map(({ name, spec, status }) => ({
       name,
+      // The name stays generated, because applying the old manifests creates a new Backup with the original one.
+      originalName: status.originalName,
       database: status.source?.name,
       directory: status.prefix,
       type: spec.type,

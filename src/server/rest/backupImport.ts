@@ -5,6 +5,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
 import { MINUTE } from '../../base/units.ts';
 import { keyOf } from '../../engine/informer.ts';
+import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { API_VERSION } from '../../model/index.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
@@ -18,7 +19,7 @@ import {
   withoutMarker,
 } from '../../mongodb/effects/protection/backup/storages.ts';
 import type { DiscoveredBackup } from '../../mongodb/plan/protection/backup/discovery.ts';
-import { discoveredBackups } from '../../mongodb/plan/protection/backup/discovery.ts';
+import { discoveredBackups, withOriginalNames } from '../../mongodb/plan/protection/backup/discovery.ts';
 import type { PbmStorage, StoredBackups } from '../../protocol/pbm.ts';
 import { storageLocation } from '../../protocol/pbm.ts';
 import { backupsOn } from '../admission/backups.ts';
@@ -80,10 +81,15 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
       retry: 'never',
       fix: `list the sources with: ${belay(namespace, 'backup', 'list', '--storage', name, '-o', 'wide')}`,
     });
-  return withExisting(
+  const entries = await withExisting(
     deps,
     storage,
     found.filter(({ prefix }) => source === undefined || prefix === source),
+  );
+  const backups = await listAll(deps.store, 'Backup', { namespace });
+  return withOriginalNames(
+    entries,
+    backups.map(({ metadata }) => metadata.name),
   );
 }
 

@@ -78,9 +78,12 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
           await storages.resolve(desired.namespace, task.name, state.backupPrefix),
         ),
       };
-    case 'backup':
+    case 'backup': {
+      const managedUsers = task.provenance.source?.managedUsers;
+      const origin = managedUsers && { origin: { name: task.name, managedUsers } };
       if (task.snapshot !== undefined) {
         const { member: _, ...snapshot } = task.snapshot;
+        const source = { ...snapshot.source, ...origin };
         const repository = await storages.resolveRepository(
           desired.namespace,
           task.storage,
@@ -88,8 +91,8 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
         );
         usableOn(desired.platform, repository.storage);
         const { taken: parts = [], balancer = false } = task.cluster ?? {};
-        if (parts.length === 0) return { kind: 'snapshot', repository, ...snapshot };
-        const { name, source } = snapshot;
+        if (parts.length === 0) return { kind: 'snapshot', repository, ...snapshot, source };
+        const { name } = snapshot;
         const startedAt = backupState(state).job?.startedAt ?? 0;
         return { kind: 'completeSnapshot', name, repository, source, parts, balancer, startedAt };
       }
@@ -98,7 +101,9 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
         type: task.type === 'physical' ? task.type : 'logical',
         compression: task.compression,
         ...(task.profile ? { profile: profileName(task.storage) } : {}),
+        ...origin,
       };
+    }
     default:
       return task;
   }

@@ -4,6 +4,7 @@ import { hash } from '../../../../base/rng.ts';
 import { formatMoment } from '../../../../base/units.ts';
 import type { Backup } from '../../../../model/kinds/backup.ts';
 import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
+import { isDnsName } from '../../../../model/network.ts';
 import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
 import { rangeAfter, rangesFor } from './ranges.ts';
@@ -27,10 +28,12 @@ export function discoveredBackups(
     const type = BACKUP_TYPES.find((known) => known === backup.type);
     if (backup.state !== 'succeeded' || type === undefined) return [];
     const source = sourceOf(backup, `${storage}/${prefix}`);
+    const origin = backup.origin ?? backup.snapshot?.source.origin;
     const stamp = formatMoment(backup.startedAt).replace(/[-:Z]/g, '').replace('T', '-');
     const status: Partial<BackupStatus> = {
       ...succeededStatus(backup),
-      source,
+      source: { ...source, ...(origin && { managedUsers: origin.managedUsers }) },
+      ...(origin && { originalName: origin.name }),
       storage,
       prefix,
       destination,
@@ -44,6 +47,21 @@ export function discoveredBackups(
       spec: { mongodbResourceRef: { name: source.name }, storage, type },
       status: completeStatus(withChecks({ uid: '', status }, { findings: [{ uid: '', problem }] }), false),
     };
+  });
+}
+
+/** Renames each backup to its original name, unless that name is invalid, taken or ambiguous. */
+export function withOriginalNames<T extends DiscoveredBackup>(
+  backups: readonly T[],
+  taken: readonly string[],
+): readonly T[] {
+  const used = new Set([...taken, ...backups.map(({ name }) => name)]);
+  const claims = Map.groupBy(backups, ({ status }) => status.originalName);
+  return backups.map((backup) => {
+    const { originalName: name = '' } = backup.status;
+    return isDnsName(name) && !used.has(name) && claims.get(name)?.length === 1
+      ? { ...backup, name }
+      : backup;
   });
 }
 

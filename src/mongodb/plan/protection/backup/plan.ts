@@ -197,6 +197,9 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
       ? state.balancerSet.on
       : null;
   const balancer = switched ?? workingRouter(input.all)?.database?.router?.balancer === 'full';
+  const managedUsers = state.users.flatMap(({ db, username, unproven }) =>
+    unproven ? [] : `${db}.${username}`,
+  );
   return {
     kind: 'backup',
     uid: backup.uid,
@@ -206,7 +209,7 @@ function backupTask(input: PlannerInput, backup: BackupRequest): BackupTask {
     storage,
     profile: storage !== policyOf(input)?.storage,
     provenance: {
-      source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts },
+      source: { uid: desired.uid, name: desired.name, type: desired.type, replicaSets, hosts, managedUsers },
       prefix: state.backupPrefix,
       destination: storageOf(input, storage)?.location ?? '',
     },

@@ -19,6 +19,8 @@ export interface Wanted {
   readonly uid?: string | undefined;
   readonly backup?: string | undefined;
   readonly time?: Millis | undefined;
+  /** Instead of `time`: the backup whose oplog reaches furthest, which is not always the newest. */
+  readonly latest?: boolean;
   /** Also chooses a backup with a known problem, which is otherwise the last resort. */
   readonly retest?: boolean;
 }
@@ -26,10 +28,16 @@ export interface Wanted {
 const startOf = ({ status }: Candidate): Millis => Date.parse(status.restoreTo ?? '');
 const endOf = ({ status }: Candidate): Millis => Date.parse(status.restorableUntil ?? '');
 
+/** The last time that a backup restores. Undefined if no oplog follows it. */
+export const latestTimeOf = (backup: Candidate): string | undefined =>
+  endOf(backup) > startOf(backup) ? backup.status.restorableUntil : undefined;
+
+export const reachOf = (backup: Candidate): Millis => Math.max(startOf(backup), endOf(backup) || 0);
+
 /** The named backup, or the newest one of the database that can reach `time`. */
 export function selectBackup(
   all: readonly Candidate[],
-  { database, uid, backup, time, retest = false }: Wanted,
+  { database, uid, backup, time, latest = false, retest = false }: Wanted,
 ): Result<Candidate, string> {
   const named = all
     .filter(
@@ -37,13 +45,15 @@ export function selectBackup(
         status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
     )
     .filter(({ name }) => backup === undefined || name === backup)
-    .sort((a, b) => startOf(a) - startOf(b));
+    .sort((a, b) => (latest && reachOf(a) - reachOf(b)) || startOf(a) - startOf(b));
   const own = named.filter(({ status }) => status.source?.uid === uid);
   const second = Math.floor((time ?? 0) / SECOND) * SECOND;
   const reaches = (each: Candidate): boolean =>
     time === undefined || (startOf(each) < second && second <= endOf(each));
   // A time before the database's first backup may be covered by an earlier database of the same name.
-  const earlier = time !== undefined && own.every((each) => second <= startOf(each));
+  const earlier = latest
+    ? own.length === 0
+    : time !== undefined && own.every((each) => second <= startOf(each));
   const good = uid === undefined || backup !== undefined || earlier ? named : own;
   if (good.length === 0)
     return err(`${database} has no successful backup${backup === undefined ? '' : ` named ${backup}`}`);

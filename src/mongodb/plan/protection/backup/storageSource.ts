@@ -1,7 +1,7 @@
 /** Chooses among the backups that were found in a storage. */
 import { err, ok, type Result } from '../../../../base/result.ts';
 import type { StorageSource } from '../../../../model/kinds/storageSource.ts';
-import { type Candidate, selectBackup } from './selection.ts';
+import { type Candidate, latestTimeOf, selectBackup } from './selection.ts';
 
 const distinct = (values: readonly (string | undefined)[]): readonly string[] =>
   [...new Set(values.flatMap((value) => value ?? []))].sort();
@@ -29,12 +29,8 @@ export function selectInStorage<T extends Candidate>(
       `several databases named ${database} have used ${storage}; set directory to ${directories.join(' or ')}`,
     );
   const time = pointInTime === undefined ? undefined : Date.parse(pointInTime);
-  const chosen = selectBackup(matching, { database: first.status.source?.name ?? database, time });
+  const latest = backup === undefined && time === undefined;
+  const chosen = selectBackup(matching, { database: first.status.source?.name ?? database, time, latest });
   if (!chosen.ok) return chosen;
-  const { restoreTo = '', restorableUntil = '' } = chosen.value.status;
-  const replays = backup === undefined && Date.parse(restorableUntil) > Date.parse(restoreTo);
-  return ok({
-    backup: chosen.value as T,
-    pointInTime: pointInTime ?? (replays ? restorableUntil : undefined),
-  });
+  return ok({ backup: chosen.value as T, pointInTime: latest ? latestTimeOf(chosen.value) : pointInTime });
 }

@@ -3,7 +3,7 @@ import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
 import { systemPrefix } from '../../core/activity/adoption.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { State } from '../../core/types.ts';
-import { selects } from './checks.ts';
+import { formatTime, selects } from './checks.ts';
 import type { AcceptedRestore } from './types.ts';
 
 type Request = Pick<AcceptedRestore, 'source' | 'time' | 'namespaces' | 'pauseExpiry' | 'undo'>;
@@ -55,8 +55,16 @@ function userNotes(state: State, { source, time, namespaces, undo }: Request): r
   ];
 }
 
+function laterTimeNotes(state: State, { source, time }: Request): readonly string[] {
+  const end = source?.restorableUntil ?? 0;
+  return awaitsClone(state) && source !== null && end > (time ?? source.restoreTo)
+    ? [`the saved oplog continues to ${formatTime(end)}, and a clone to that time has the later writes`]
+    : [];
+}
+
 /** `planned`: for the plan, and not for the result. */
 export const contentNotes = (state: State, request: Request, planned = false): readonly string[] => [
   ...ttlNotes(state, request, planned),
   ...userNotes(state, request),
+  ...laterTimeNotes(state, request),
 ];

@@ -1,0 +1,9 @@
+import { list, object, text } from './schema.ts';
+
+/** The control plane's record of a backup. It is stored with the files, so that another installation can import it. */
+export const backupOrigin = object({
+  /** The name of the Backup object. */
+  name: text,
+  /** The users that MongoDBUsers managed, as `DB.USERNAME`. */
+  managedUsers: list(text),
+});
