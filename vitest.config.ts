@@ -1,10 +1,13 @@
 import { defineConfig } from 'vitest/config';
+import { SLOW_SUITES, TAGS, TEST_FILES } from './test/all/files.ts';
+import { Sequencer } from './test/all/sequencer.ts';
 
-const WITH_SERVERS = ['test/{e2e,real,kubernetes,systemd,image}/**/*.test.ts'];
+const WITH_SERVERS = ['e2e', ...SLOW_SUITES];
 
 export default defineConfig({
   test: {
-    globalSetup: 'test/support/installMongodb.ts',
+    sequence: { sequencer: Sequencer },
+    tags: TAGS.map((name) => ({ name })),
     // End-to-end tests mostly wait for processes, so two files at once fit two cores.
     maxWorkers: 2,
     // Time limits only end a broken test; benchmarks measure speed.
@@ -14,8 +17,8 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'unit',
-          include: ['{src,simulator,test,scripts}/**/*.test.ts'],
-          exclude: WITH_SERVERS,
+          include: [TEST_FILES],
+          exclude: WITH_SERVERS.map((name) => `test/${name}/**`),
           // Importing the product takes longer than most test files run, so files share a worker's modules.
           isolate: false,
           restoreMocks: true,
@@ -25,7 +28,7 @@ export default defineConfig({
           hookTimeout: 60_000,
         },
       },
-      ...['e2e', 'real', 'kubernetes', 'systemd', 'image'].map((name) => ({
+      ...WITH_SERVERS.map((name) => ({
         extends: true as const,
         test: { name, include: [`test/${name}/**/*.test.ts`], testTimeout: 600_000, hookTimeout: 600_000 },
       })),

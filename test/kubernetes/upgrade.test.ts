@@ -1,4 +1,5 @@
-/** `helm upgrade` from the chart and image of the last release, with the manual's commands. */
+// @module-tag upgrade
+/** `helm upgrade` from the chart and image of a release, with the manual's commands. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
@@ -7,13 +8,16 @@ import { loadRelease } from '../support/kubernetes/image.ts';
 import { CHART, Installation, mongodb, SMALL } from '../support/kubernetes/installation.ts';
 import { helm, kubectl, until } from '../support/kubernetes/kubectl.ts';
 import { clusterCommands, Shell } from '../support/kubernetes/manual.ts';
-import { UPGRADE_FROM } from '../support/release.ts';
+import type { Release } from '../support/release.ts';
 
-test.runIf(ownCluster())(
-  `an upgrade from ${UPGRADE_FROM} keeps the data, secrets and addresses, and restarts no member`,
+const FROM = (process.env['BELAY_TEST_RELEASE'] ?? '0.3.0,0.2.0').split(',') as Release[];
+
+test.runIf(ownCluster()).each(FROM)(
+  'an upgrade from %s keeps the data, secrets and addresses, and restarts no member',
   { timeout: 1_200_000 },
-  async () => {
-    const { image, chart } = await loadRelease(ownCluster()!, UPGRADE_FROM);
+  async (release) => {
+    const ignoresStatic = release.startsWith('0.2.0');
+    const { image, chart } = await loadRelease(ownCluster()!, release);
     const id = randomBytes(2).toString('hex');
     const [belay, team] = [new Installation(`upgrade-${id}`), new Installation(`team-${id}`)];
     const shell = new Shell(belay.namespace);
@@ -42,9 +46,9 @@ test.runIf(ownCluster())(
     );
     await team.apply(
       mongodb('orders', { podSpec: { memory: '2Gi' } }),
-      // The release ignores the annotation, and substitutes the version.
+      // 0.2.0 ignores the annotation, and substitutes the version.
       {
-        ...mongodb('single', { type: 'Standalone', version: '8.0.5' }),
+        ...mongodb('single', { type: 'Standalone', ...(ignoresStatic && { version: '8.0.5' }) }),
         metadata: { name: 'single', annotations: { 'mongodb.com/v1.architecture': 'static' } },
       },
     );
@@ -82,12 +86,12 @@ test.runIf(ownCluster())(
     const before = await kept();
 
     for (const command of clusterCommands('docs/tasks/kubernetes.md', 'Upgrade')) await shell.check(command);
-    // Only the new operator writes the field.
+    // 0.2.0 does not write the field.
     for (const name of ['orders', 'single']) {
       await team.kubectl(
         'wait',
         `mdb/${name}`,
-        '--for=jsonpath={.status.architecture.mode}=non-static',
+        `--for=jsonpath={.status.architecture.mode}=${name === 'single' && !ignoresStatic ? 'static' : 'non-static'}`,
         '--timeout=5m',
       );
       await team.kubectl('wait', `secret/${name}-recovery-record`, '--for=create', '--timeout=5m');
@@ -96,8 +100,10 @@ test.runIf(ownCluster())(
     await team.phase('mdb/orders', 'Running');
     expect(await kept()).toEqual(before);
     const warnings = String((await team.phase('mdb/single', 'Running')).status?.['warnings']);
-    expect(warnings).toMatch(/static is not in effect.*the members run MongoDB 8\.0\./);
-    expect(warnings.includes('defaults of Belay 0.2.0')).toBe(UPGRADE_FROM === '0.2.0');
+    expect(/static is not in effect.*the members run MongoDB 8\.0\./.test(warnings), warnings).toBe(
+      ignoresStatic,
+    );
+    expect(warnings.includes('defaults of Belay 0.2.0')).toBe(release === '0.2.0');
     // The second upgrade leaves out the API key's copy, which the first one marked to be kept.
     await belay.upgrade();
     await belay.cli('wait', 'mongodb', 'orders', '-n', team.namespace, '--for', 'Ready', '--timeout', '5m');

@@ -1,17 +1,28 @@
-/** Vitest global setup: installs the MongoDB builds that the tests run, unless they are cached. */
+/** Installs the MongoDB builds that tests and benchmarks run, from the same sources as the product. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from './mongodb.ts';
 
-export async function setup(): Promise<void> {
-  for (const version of [MONGODB_8_3, MONGODB_8, MONGODB_7, MONGODB_6]) {
-    if (existsSync(path.join(MONGODB_DIR, version, 'bin', 'mongod'))) continue;
+/** A test file with servers gets the default build, and each other build that it names by its constant or as a `version`. */
+export function buildsNamedIn(source: string): readonly string[] {
+  const named = Object.entries({ MONGODB_6, MONGODB_7, MONGODB_8_3 }).filter(
+    ([constant, version]) =>
+      source.includes(constant) || source.includes(`version: '${version.slice(0, 3)}'`),
+  );
+  return [MONGODB_8, ...named.map(([, version]) => version)];
+}
+
+export const isInstalled = (version: string): boolean =>
+  existsSync(path.join(MONGODB_DIR, version, 'bin', 'mongod'));
+
+/** Stops at the first build that no source provides. */
+export async function installMongodb(...versions: readonly string[]): Promise<void> {
+  for (const version of versions) {
+    if (isInstalled(version)) continue;
     const { mongodbInstaller } = await import('../../src/install/mongodb.ts');
-    const env = { BELAY_INSTALL_SOURCES: 'mirror,conda', ...process.env, BELAY_INSTALL_DIR: MONGODB_DIR };
-    await mongodbInstaller({}, env)
-      .install(version, (message) => process.stderr.write(`${message}\n`))
-      .catch((error: Error) => {
-        throw new Error(`${error.message}. Put micromamba on PATH, or run: bin/belay install ${version}`);
-      });
+    await mongodbInstaller({}, { ...process.env, BELAY_INSTALL_DIR: MONGODB_DIR }).install(
+      version,
+      (message) => process.stderr.write(`${message}\n`),
+    );
   }
 }

@@ -12,7 +12,7 @@ export const AREAS = ['commands', 'routes', 'fields', 'metrics', 'codes', 'grpc'
 export type Interfaces = Readonly<Record<(typeof AREAS)[number], ReadonlySet<string>>>;
 
 /** Marks an input that callers must give. Unlike other lines, it may disappear, but not appear under an existing parent. */
-const REQUIRES = ' requires ';
+export const REQUIRES = ' requires ';
 
 /** The differences that would break a program written for `released`. */
 export const breaks = (released: ReadonlySet<string>, current: ReadonlySet<string>): string[] => [

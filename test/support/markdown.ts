@@ -1,6 +1,6 @@
 /** Extracts the console blocks, YAML, links and commands of the documentation. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { Command, Option } from 'commander';
 
@@ -161,8 +161,17 @@ function optionOf(command: Command, word: string): Option | undefined {
   return undefined;
 }
 
-/** Files of the repository under version control. */
-export const trackedFiles = (root: string): readonly string[] =>
-  execFileSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8', maxBuffer: 64 * 1024 * 1024 })
-    .split('\0')
-    .filter((name) => name !== '' && existsSync(path.join(root, name)));
+/** The repository's files. A source archive has no index, so its files are those that .gitignore does not name. */
+export function trackedFiles(root: string): readonly string[] {
+  if (existsSync(path.join(root, '.git')))
+    return execFileSync('git', ['ls-files', '-z'], { cwd: root, encoding: 'utf8', maxBuffer: 2 ** 26 })
+      .split('\0')
+      .filter((name) => name !== '' && existsSync(path.join(root, name)));
+  const exclude = readFileSync(path.join(root, '.gitignore'), 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => (line.startsWith('/') ? line.slice(1) : `**/${line}`).replace(/\/$/, ''));
+  return globSync(['**/*', '.*', '.ci/*'], { cwd: root, exclude }).filter((name) =>
+    statSync(path.join(root, name)).isFile(),
+  );
+}

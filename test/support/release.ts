@@ -13,11 +13,12 @@ export const COMMITS = {
   '0.2.0': 'dca3b7f9773080a320948cdf455bb02b70a41b3b',
   // The second build that reports 0.2.0.
   '0.2.0-d9a6a3c': 'd9a6a3cb2938ec61f3563cc4503934e60e672f2a',
+  '0.3.0': '1753711de32be33d811ba0a247c71aa7e55c9977',
 };
 export type Release = keyof typeof COMMITS;
 export const RELEASES = Object.keys(COMMITS) as readonly Release[];
-/** The release from which the chart is upgraded. */
-export const UPGRADE_FROM = (process.env['BELAY_TEST_RELEASE'] ?? '0.2.0') as Release;
+/** The releases that have a Helm chart. */
+export const CHART_RELEASES: readonly Release[] = RELEASES.filter((release) => release !== '0.1.0');
 
 const CACHE = path.join(
   process.env['XDG_CACHE_HOME'] ?? path.join(os.homedir(), '.cache'),

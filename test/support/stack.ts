@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
 import { createWriteStream, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -417,6 +418,10 @@ export function kill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {
   } catch {
     // gone already
   }
+}
+
+export async function terminate(child: ChildProcess | undefined): Promise<void> {
+  if (child?.kill('SIGTERM')) await once(child, 'exit');
 }
 
 export function commandOf(pid: number): readonly string[] {

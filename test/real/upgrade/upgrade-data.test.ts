@@ -1,6 +1,5 @@
+// @module-tag restore
 /** Opens everything that Belay 0.2.0 stores: the store, an agent's directory, backups and a state backup. The tests run in order. */
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -14,7 +13,7 @@ import { metricLabels, printedFields } from '../../support/outputs.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';
 import { installRelease } from '../../support/release.ts';
 import { backUp, contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../support/restores.ts';
-import { BELAY, Stack } from '../../support/stack.ts';
+import { BELAY, Stack, terminate } from '../../support/stack.ts';
 
 const COMMANDS = [
   'get mongodb',
@@ -38,10 +37,6 @@ let fields: ReadonlySet<string>;
 let labels: ReadonlySet<string>;
 
 const at = (name: string): string => path.join(stack.dir, name);
-
-async function terminate(child: ChildProcess | undefined): Promise<void> {
-  if (child?.kill('SIGTERM')) await once(child, 'exit');
-}
 
 async function expectUnchanged(): Promise<void> {
   for (const db of [orders, sharded]) {

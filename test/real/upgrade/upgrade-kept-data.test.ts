@@ -1,6 +1,5 @@
+// @module-tag restore
 /** Kept data across an upgrade from the second build of 0.2.0, and across recoveries of the control plane. The tests run in order. */
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -13,7 +12,7 @@ import { installRelease } from '../../support/release.ts';
 import { contents, insert, ONE_MEMBER, restore, untilRestore } from '../../support/restores.ts';
 import { nextBackup } from '../../support/snapshotRestores.ts';
 import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
-import { BELAY, Stack } from '../../support/stack.ts';
+import { BELAY, Stack, terminate } from '../../support/stack.ts';
 
 const COMMANDS = ['get mongodb', 'get backups', 'get restores', 'get hosts'];
 let stack: Stack;
@@ -22,10 +21,6 @@ let db: Database;
 const at = (name: string): string => path.join(stack.dir, name);
 const setAside = (): readonly string[] => globSync(`${stack.agentDir()}/volumes/*/kept/*`);
 const backUpState = (file: string) => stack.run('state', 'backup', at(file), '--data', at('server'));
-
-async function terminate(child: ChildProcess | undefined): Promise<void> {
-  if (child?.kill('SIGTERM')) await once(child, 'exit');
-}
 
 /** Applying the document ends the pause. */
 async function restoreState(file: string): Promise<void> {

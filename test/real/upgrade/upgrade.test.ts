@@ -1,6 +1,4 @@
 /** Upgrades an installation of Belay 0.1.0 under running databases. The tests of each group run in order. */
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
@@ -16,7 +14,7 @@ import { breaks } from '../../support/interfaces.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { metricLabels, printedFields } from '../../support/outputs.ts';
 import { installRelease } from '../../support/release.ts';
-import { BELAY, freePorts, kill, lineOf, Stack } from '../../support/stack.ts';
+import { BELAY, freePorts, kill, lineOf, Stack, terminate } from '../../support/stack.ts';
 
 const SINGLE = {
   type: 'ReplicaSet',
@@ -39,10 +37,6 @@ let release: string;
 beforeAll(async () => {
   release = await installRelease('0.1.0');
 });
-
-async function terminate(child: ChildProcess | undefined): Promise<void> {
-  if (child?.kill('SIGTERM')) await once(child, 'exit');
-}
 
 const printedUri = async ({ stack, name }: Database): Promise<string> =>
   (await stack.run('connect', name, '--print', '--user', `${name}-app`)).trim();

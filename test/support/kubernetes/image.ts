@@ -5,7 +5,6 @@ import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { PbmBuild } from '../../../src/install/pbm.ts';
 import type { ResticBuild } from '../../../src/install/restic.ts';
-import { setup as installMongodb } from '../installMongodb.ts';
 import { MONGODB_7, MONGODB_8, MONGODB_DIR } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
 import { installRelease, type Release } from '../release.ts';
@@ -67,7 +66,6 @@ const shell: Layer = {
 const databases = (pbm: PbmBuild, restic: ResticBuild): Layer => ({
   key: `databases ${MONGODB_8} ${MONGODB_7} ${pbm.version} ${restic.version}`,
   async fill(root) {
-    await installMongodb();
     for (const version of [MONGODB_8, MONGODB_7]) {
       const build = fs.realpathSync(path.join(MONGODB_DIR, version));
       const programs = ['mongod', 'mongos'].map((name) => path.join(build, 'bin', name));
@@ -141,7 +139,10 @@ function dependencies(source: string): Layer {
 
 async function unpackPackage(source: string, root: string): Promise<readonly string[]> {
   const [scratch, target] = [path.dirname(root), path.join(root, 'opt/belay')];
-  await run('npm', ['pack', '--offline', '--pack-destination', scratch], { cwd: source });
+  // Packing rebuilds dist/, so concurrent test files take turns.
+  await run('flock', ['package.json', 'npm', 'pack', '--offline', '--pack-destination', scratch], {
+    cwd: source,
+  });
   fs.mkdirSync(target, { recursive: true });
   await run('tar', ['-xf', ...fs.globSync(`${scratch}/*.tgz`), '--strip-components=1', '-C', target]);
   return [];

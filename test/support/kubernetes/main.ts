@@ -6,8 +6,10 @@ import os from 'node:os';
 import path from 'node:path';
 import { Command } from 'commander';
 import { installLua } from '../argocd/health.ts';
+import { installMongodb } from '../installMongodb.ts';
+import { MONGODB_7, MONGODB_8 } from '../mongodb.ts';
 import { pbmBuild } from '../pbm.ts';
-import { installRelease, UPGRADE_FROM } from '../release.ts';
+import { CHART_RELEASES, installRelease } from '../release.ts';
 import { installWeed } from '../s3.ts';
 import {
   checkRequirements,
@@ -43,12 +45,11 @@ async function start(directory: string, detached: boolean, options: RunOptions =
   await installTools();
   // Tests cannot download anything from inside the cluster's network. Only the upgrade tests need the releases.
   await Promise.all([
+    installMongodb(MONGODB_8, MONGODB_7),
     pbmBuild(),
     installWeed(),
     installVault(),
-    ...[...new Set([UPGRADE_FROM, '0.2.0-d9a6a3c'] as const)].map((release) =>
-      installRelease(release).catch(() => {}),
-    ),
+    ...CHART_RELEASES.map((release) => installRelease(release).catch(() => {})),
   ]);
   await Promise.all([installMonitoring(), installLua()]);
   startCluster(directory, detached);

@@ -8,9 +8,10 @@ import {
   type Interfaces,
   interfacesOf,
   schemaLines,
-} from '../support/interfaces.ts';
-import { installRelease, RELEASES, type Release } from '../support/release.ts';
-import { BELAY } from '../support/stack.ts';
+} from './support/interfaces.ts';
+import { RELEASES, type Release } from './support/release.ts';
+import { released } from './support/releaseFixtures.ts';
+import { BELAY } from './support/stack.ts';
 
 /** Differences that break no program, each with its reason. */
 const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
@@ -22,6 +23,7 @@ const HARMLESS: Readonly<Record<Release, readonly RegExp[]>> = {
   // A wildcard matches these names, and also those with a slash.
   '0.2.0': [/^lost: Ops Manager GET \S*\/groups\/byName\/:name$/],
   '0.2.0-d9a6a3c': [],
+  '0.3.0': [],
 };
 
 let current: Interfaces;
@@ -30,14 +32,9 @@ beforeAll(async () => {
 });
 
 describe.each(RELEASES)('a program written for %s', (release) => {
-  let released: Interfaces;
-  beforeAll(async () => {
-    released = await interfacesOf(await installRelease(release));
-  });
-
   test.each(AREAS.filter((area) => area !== 'chart' || release !== '0.1.0'))('finds its %s', (area) => {
-    expect(released[area].size).toBeGreaterThan(40);
-    const found = breaks(released[area], current[area]);
+    expect(released(release, area).size).toBeGreaterThan(40);
+    const found = breaks(released(release, area), current[area]);
     expect(found.filter((line) => !HARMLESS[release].some((pattern) => pattern.test(line)))).toEqual([]);
   });
 });

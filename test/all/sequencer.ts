@@ -1,0 +1,34 @@
+/** Prepares a Vitest run: installs the MongoDB builds of the selected files, and starts the longest files first. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { buildsNamedIn, installMongodb, isInstalled } from '../support/installMongodb.ts';
+import { ROOT, secondsOf } from './files.ts';
+
+const chosen = process.env['BELAY_TEST_VERSION']?.split(',') ?? [];
+const isUnit = ({ project }: TestSpecification): boolean => project.name === 'unit';
+const buildsOf = (file: TestSpecification): readonly string[] =>
+  isUnit(file) ? [] : [...buildsNamedIn(readFileSync(file.moduleId, 'utf8')), ...chosen];
+const seconds = ({ moduleId }: TestSpecification): number => secondsOf(path.relative(ROOT, moduleId));
+
+export class Sequencer extends BaseSequencer {
+  /** A global setup cannot do this: its failure would also stop the tests that need no server. */
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const failure = await installMongodb(...files.flatMap(buildsOf)).catch((error: Error) => error);
+    const runnable = files.filter((file) => buildsOf(file).every(isInstalled));
+    if (failure) this.#failAtEnd(files.length - runnable.length, failure);
+    // Unit files stay together, so that they share a worker's modules.
+    return runnable.sort((a, b) => Number(isUnit(a)) - Number(isUnit(b)) || seconds(b) - seconds(a));
+  }
+
+  #failAtEnd(count: number, { message }: Error): void {
+    this.ctx.onClose(() => {
+      process.exitCode = 1;
+      console.error(
+        `FAILED: ${count} of the test files did not run, because they need MongoDB.\n${message}\n` +
+          'Allow downloads from mongodb.org (set HTTPS_PROXY if you use a proxy), put micromamba, mamba or conda on PATH, ' +
+          'or set BELAY_INSTALL_MIRROR. Then run the tests again.',
+      );
+    });
+  }
+}

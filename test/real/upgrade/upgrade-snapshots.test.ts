@@ -1,0 +1,109 @@
+// @module-tag core
+// @module-tag restore
+/** Opens what Belay 0.3.0 added to the stored data: storage markers, settings records, sharded snapshots and rehearsals. The tests run in order. */
+import { globSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Backups, documentOf } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { breaks } from '../../support/interfaces.ts';
+import { MONGODB_8 } from '../../support/mongodb.ts';
+import { printedFields } from '../../support/outputs.ts';
+import { pbmEnvironment } from '../../support/pbm.ts';
+import { fillShop, rehearsalStatus, underQueries } from '../../support/rehearsals.ts';
+import { installRelease } from '../../support/release.ts';
+import { backUp, contents, insert, ONE_MEMBER, restore } from '../../support/restores.ts';
+import { applyPassword, ENCRYPTION, SNAPSHOT } from '../../support/snapshots.ts';
+import { BELAY, Stack, terminate } from '../../support/stack.ts';
+
+const COMMANDS = ['get mongodb', 'get backups', 'get backupstorages', 'get rehearsals'];
+const COMMON = { maintenance: { interruption: 'Allowed' }, backup: { storage: 'disk' } };
+let stack: Stack;
+let orders: Database;
+let sharded: Database;
+
+const setReadConcern = (level: string) =>
+  orders.command({ setDefaultRWConcern: 1, defaultReadConcern: { level } });
+const kept = async () => ({
+  pids: stack.mongods(),
+  markers: globSync(`${stack.dir}/backups/.belay-storage-*`),
+  report: (await rehearsalStatus(stack, 'index')).report,
+});
+
+async function expectRestores(backup: string, name: string): Promise<void> {
+  await insert(orders, 'shop.items', [2]);
+  await setReadConcern('local');
+  await restore(orders, name, { backup });
+  expect((await contents(orders))['shop.items']).toEqual([1]);
+  expect(await orders.command({ getDefaultRWConcern: 1 })).toHaveProperty(
+    'defaultReadConcern.level',
+    'majority',
+  );
+}
+
+beforeAll(async () => {
+  stack = await Stack.start({ executable: await installRelease('0.3.0'), env: await pbmEnvironment() });
+  await applyPassword(stack);
+  await stack.apply(
+    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION }),
+  );
+  [orders, sharded] = await Promise.all([
+    Database.create(stack, 'orders', { ...ONE_MEMBER, ...COMMON }),
+    Database.create(stack, 'sharded', {
+      ...COMMON,
+      type: 'ShardedCluster',
+      version: MONGODB_8,
+      shardCount: 1,
+      mongodsPerShardCount: 1,
+      configServerCount: 1,
+      mongosCount: 1,
+    }),
+  ]);
+  await using client = await stack.connect('orders', 'orders-app');
+  await fillShop(client.db('shop'));
+  await setReadConcern('majority');
+  await Promise.all(
+    [orders, sharded].map(async (db) => {
+      await insert(db, 'shop.items', [1]);
+      await new Backups(db).take(`${db.name}-snapshot`, SNAPSHOT);
+    }),
+  );
+  await backUp(orders, 'logical');
+  const rehearsal =
+    'rehearse orders --name index --sample-for 4s --collection shop.orders --create-index {"unused":1}';
+  await underQueries(client.db('shop'), () => stack.run(...rehearsal.split(' ')));
+});
+afterAll(() => stack?.stop());
+
+test('the new control plane serves the old CLI and agent, and restarts no member', async () => {
+  const [release, before, fields] = [stack.executable, await kept(), await printedFields(stack, COMMANDS)];
+  expect(before).toMatchObject({ markers: [expect.any(String)], report: expect.any(Object) });
+  await terminate(stack.server.process);
+  stack.executable = BELAY;
+  stack.server = await stack.startServer('server');
+  stack.executable = release;
+  for (const db of [orders, sharded]) await db.change({});
+  expect(await kept()).toEqual(before);
+  await expect.poll(async () => breaks(fields, await printedFields(stack, COMMANDS))).toEqual([]);
+});
+
+test.each(['logical', 'orders-snapshot'])('the old agent restores the backup %s', (backup) =>
+  expectRestores(backup, `old-${backup}`),
+);
+
+test('the new agent adopts the members', async () => {
+  const before = await kept();
+  await terminate(stack.agents.get('local'));
+  stack.executable = BELAY;
+  await stack.startAgent('local');
+  for (const db of [orders, sharded]) await db.change({});
+  expect(await kept()).toEqual(before);
+});
+
+test('it restores the logical backup with its settings, and the sharded snapshot', async () => {
+  await insert(sharded, 'shop.items', [2]);
+  await Promise.all([
+    expectRestores('logical', 'new'),
+    restore(sharded, 'back', { backup: 'sharded-snapshot' }),
+  ]);
+  expect(await contents(sharded)).toEqual({ 'shop.items': [1] });
+});
