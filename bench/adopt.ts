@@ -7,8 +7,8 @@ import type { Document, MongoClient } from 'mongodb';
 import type { WriterReport } from '../src/selftest/writer.ts';
 import { Adoption } from '../test/support/external/adoption.ts';
 import { type ExternalMember, ExternalSet } from '../test/support/external/replicaSet.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, cpuMillis, load, none, say, sleep } from './lib.ts';
 
 export const name = 'adopt';
@@ -38,7 +38,7 @@ export async function run(): Promise<readonly BenchResult[]> {
 }
 
 async function withSet(work: (set: ExternalSet) => Promise<Timed>): Promise<Timed> {
-  const set = await ExternalSet.start();
+  const set = await ExternalSet.start({ version: VERSION });
   try {
     const client = await set.connect();
     const collection = client.db('bulk').collection('data', { writeConcern: { w: 3 } });
@@ -72,7 +72,7 @@ async function byBelay(set: ExternalSet): Promise<Timed> {
   stack.patience = 30 * 60_000;
   try {
     const orders = new Adoption(stack, set, {
-      version: MONGODB_8,
+      version: VERSION,
       storage: { size: `${2 * MEGABYTES + 512}Mi` },
     });
     await orders.storeKey();

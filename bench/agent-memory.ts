@@ -4,6 +4,7 @@
  */
 import { replicaSet } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { type Debugger, memoryAfterCollection, openDebugger } from './debugger.part.ts';
 import { type BenchResult, freeRange, load, measured, rssBytes, say, sleep, slope } from './lib.ts';
 
@@ -57,7 +58,7 @@ async function grow(stack: Stack, members: number): Promise<void> {
   for (; made < members; made++) {
     const cluster = `m${made}`;
     names.push(cluster);
-    await stack.apply(replicaSet(cluster, { members: 1, port: await freeRange(1) }));
+    await stack.apply(replicaSet(cluster, { members: 1, version: VERSION, port: await freeRange(1) }));
   }
   for (const cluster of names) await stack.untilReady(cluster);
 }

@@ -12,11 +12,11 @@ import type { Collection, MongoClient } from 'mongodb';
 import { MIB, SECOND } from '../src/base/units.ts';
 import { applyS3Storage, Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { pbmBuild, pbmEnvironment } from '../test/support/pbm.ts';
 import { restore } from '../test/support/restores.ts';
 import { startS3 } from '../test/support/s3.ts';
 import { kill, lineOf, Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, rssBytes, say, until } from './lib.ts';
 
 export const name = 'backup';
@@ -49,7 +49,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     await applyS3Storage(stack, s3, 'main');
     const database = await Database.create(stack, 'big', {
       type: 'Standalone',
-      version: MONGODB_8,
+      version: VERSION,
       backup: { storage: 'main' },
       additionalMongodConfig: {
         storage: { wiredTiger: { engineConfig: { cacheSizeGB: 1 } } },

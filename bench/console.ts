@@ -10,6 +10,7 @@ import { clusterName, clusterSpec, hostName } from './fleet.part.ts';
 import { type BenchResult, compared, load, median } from './lib.ts';
 
 export const name = 'console';
+export const withoutMongodb = true;
 const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 5);
 
 async function serve(size: number): Promise<ApiRig> {

@@ -37,6 +37,7 @@ import {
 } from './lib.ts';
 
 export const name = 'fleet';
+export const withoutMongodb = true;
 
 /** Every member repeats its unchanged report this often. */
 const REPORT_EVERY_SECONDS = 30;

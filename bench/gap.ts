@@ -5,8 +5,8 @@
 import { objectPath } from '../src/cli/connection/client.ts';
 import { MajorityWriter, type WriterReport } from '../src/selftest/writer.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, median, none, say } from './lib.ts';
 
 export const name = 'gap';
@@ -16,7 +16,7 @@ const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 5);
 export async function run(): Promise<readonly BenchResult[]> {
   const stack = await Stack.start();
   try {
-    await stack.apply(replicaSet('gap', { version: MONGODB_8 }));
+    await stack.apply(replicaSet('gap', { version: VERSION }));
     await stack.apply(user('gap'));
     await stack.untilReady('gap');
     await stack.untilPhase('gap-app', 'Ready', 'default', 'mongodbusers');

@@ -4,6 +4,7 @@
  */
 import { replicaSet } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import {
   type BenchResult,
   cpuMillis,
@@ -30,7 +31,9 @@ export async function run(): Promise<readonly BenchResult[]> {
   const stack = await Stack.start();
   try {
     for (let i = 0; i < CLUSTERS; i++) {
-      await stack.apply(replicaSet(`idle${i}`, { members: MEMBERS, port: await freeRange(MEMBERS) }));
+      await stack.apply(
+        replicaSet(`idle${i}`, { members: MEMBERS, version: VERSION, port: await freeRange(MEMBERS) }),
+      );
       await stack.untilReady(`idle${i}`);
     }
     say(`${CLUSTERS} clusters of ${MEMBERS} are Ready`);

@@ -4,7 +4,7 @@ import { auditedWrites } from '../test/support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../test/support/kubernetes/installation.ts';
 import { setting } from '../test/support/kubernetes/kubectl.ts';
 import { startVault, type TestVault } from '../test/support/kubernetes/vault.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, measured, median, none, round, say, sleep, until } from './lib.ts';
 
 const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 3);
@@ -33,7 +33,7 @@ spec:
       containers:
         - name: mongod
           image: ${setting('BELAY_TEST_IMAGE')}
-          command: [/opt/mongodb/${MONGODB_8}/bin/mongod, --replSet=${name}, --dbpath=/data, --bind_ip_all]
+          command: [/opt/mongodb/${VERSION}/bin/mongod, --replSet=${name}, --dbpath=/data, --bind_ip_all]
           resources: {requests: {cpu: 20m}}
           readinessProbe: {tcpSocket: {port: 27017}, periodSeconds: 1}
           volumeMounts: [{name: data, mountPath: /data}]
@@ -72,7 +72,7 @@ async function startBare(belay: Installation, name: string): Promise<void> {
 }
 
 async function startManaged(belay: Installation, name: string): Promise<void> {
-  await belay.apply(mongodb(name));
+  await belay.apply(mongodb(name, { version: VERSION }));
   await belay.phase(`mdb/${name}`, 'Running');
 }
 

@@ -22,6 +22,7 @@ export interface BenchResult {
 /** The exports of a benchmark file. */
 export interface Bench {
   readonly name: string;
+  readonly withoutMongodb?: true;
   /** A generator has each result printed as soon as it is known. */
   run(): Promise<readonly BenchResult[]> | AsyncIterable<BenchResult>;
 }

@@ -10,6 +10,7 @@ import { openMemoryStore } from '../test/support/store/memory.ts';
 import { type BenchResult, compared, median } from './lib.ts';
 
 export const name = 'locks';
+export const withoutMongodb = true;
 
 const ROUNDS = 300;
 const MEMBERS_PER_HOST = 10;

@@ -3,7 +3,8 @@
  * Ends with 1 when a target is missed or a benchmark fails.
  */
 import { readdirSync } from 'node:fs';
-import { type Bench, type BenchResult, say } from './lib.ts';
+import { prepareBuild } from './build.part.ts';
+import { type Bench, say } from './lib.ts';
 
 /** The files that are not benchmarks. */
 const PARTS = /^(main|lib|.*\.part)\.ts$/;
@@ -24,8 +25,9 @@ async function main(names: readonly string[]): Promise<number> {
   for (const bench of all.filter(({ name }) => names.length === 0 || names.includes(name))) {
     say(`── ${bench.name}`);
     try {
+      const build = bench.withoutMongodb ? null : await prepareBuild();
       for await (const result of await bench.run()) {
-        print(result);
+        console.log(JSON.stringify({ ...result, build }));
         if (result.ok === false) missed++;
       }
     } catch (failure) {
@@ -35,7 +37,5 @@ async function main(names: readonly string[]): Promise<number> {
   }
   return missed === 0 ? 0 : 1;
 }
-
-const print = (result: BenchResult): void => void process.stdout.write(`${JSON.stringify(result)}\n`);
 
 process.exitCode = await main(process.argv.slice(2));

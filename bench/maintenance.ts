@@ -16,6 +16,7 @@ import { openMemoryStore } from '../test/support/store/memory.ts';
 import { type BenchResult, compared, load, measured, median, quantile, round } from './lib.ts';
 
 export const name = 'maintenance';
+export const withoutMongodb = true;
 
 const NODES = 1_000;
 const DISKS = 10;

@@ -11,6 +11,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import type { SlowQueryReport } from '../src/protocol/queries.ts';
 import { Database } from '../test/support/database.ts';
 import { kill, Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { memoryAfterCollection, openDebugger } from './debugger.part.ts';
 import {
   type BenchResult,
@@ -47,6 +48,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     const db = await Database.create(stack, 'orders', {
       type: 'ReplicaSet',
       members: 1,
+      version: VERSION,
       additionalMongodConfig: { operationProfiling: { slowOpThresholdMs: 0, slowOpSampleRate: 0.01 } },
     });
     const speed = await db.withClient((client) => throughput(stack, client.db('shop').collection('orders')));

@@ -5,6 +5,7 @@ import { EXITED, statusWith } from '../test/support/plan/statuses.ts';
 import { type BenchResult, compared, measured, median, none } from './lib.ts';
 
 export const name = 'notifications';
+export const withoutMongodb = true;
 
 const SIZE = Number(process.env['BELAY_BENCH_DATABASES'] ?? 5_000);
 const SPEC = { backup: { storage: 's3', schedules: [{ name: 'nightly', cron: '0 2 * * *' }] } };

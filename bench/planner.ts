@@ -5,6 +5,7 @@ import { desired, running, seen } from '../test/support/plan/fixtures.ts';
 import { type BenchResult, compared, measured, median } from './lib.ts';
 
 export const name = 'planner';
+export const withoutMongodb = true;
 
 const ROUNDS = 2_000;
 const SMALL = 5;

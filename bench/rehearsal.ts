@@ -10,9 +10,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { type BareServer, withBareServer } from '../test/support/rehearsal/bareServer.ts';
 import { SamplerProcess } from '../test/support/rehearsal/sampler.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, cpuMillis, load, round, sleep, standardError } from './lib.ts';
 import { type Orders, startWorkload } from './workload.part.ts';
 
@@ -27,7 +27,7 @@ const MIB = 2 ** 20;
 export async function run(): Promise<readonly BenchResult[]> {
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-bench-'));
   try {
-    return await withBareServer(directory, MONGODB_8, 'copy', async (server) => {
+    return await withBareServer(directory, VERSION, 'copy', async (server) => {
       const orders: Orders = server.app.db('shop').collection('orders');
       return [await throughput(server, orders, directory), await memory(server, orders, directory)];
     });

@@ -7,8 +7,8 @@ import { type Document, MongoClient } from 'mongodb';
 import type { MongoDBStatus } from '../src/model/kinds/mongodbStatus.ts';
 import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Database } from '../test/support/database.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, measured, none, say, sleep } from './lib.ts';
 
 export const name = 'replace';
@@ -33,7 +33,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     const database = await Database.create(stack, 'big', {
       type: 'ReplicaSet',
       members: 3,
-      version: MONGODB_8,
+      version: VERSION,
       additionalMongodConfig: {
         storage: { wiredTiger: { engineConfig: { cacheSizeGB: 0.5 } } },
         replication: { oplogSizeMB: 990 },

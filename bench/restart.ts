@@ -19,6 +19,7 @@ import {
 import { type BenchResult, compared, load, say } from './lib.ts';
 
 export const name = 'restart';
+export const withoutMongodb = true;
 
 const SCALE = Number(process.env['BELAY_BENCH_SCALE'] ?? 1);
 const ROUNDS = Number(process.env['BELAY_BENCH_ROUNDS'] ?? 3);

@@ -4,9 +4,9 @@ import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.t
 import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database, type Fields } from '../test/support/database.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, sleep } from './lib.ts';
 import { DOCUMENTS, MEGABYTES, nextSecond, note, type Order, Orders, withPbm } from './snapshot.part.ts';
 
@@ -179,7 +179,7 @@ export async function* restoreTimes(deployment: Deployment): AsyncGenerator<Benc
   stack.patience = 60 * MINUTE;
   try {
     const database = await Database.create(stack, 'big', {
-      version: MONGODB_8,
+      version: VERSION,
       maintenance: { interruption: 'Allowed' },
       ...snapshotPolicy('disk', false),
       ...deployment.spec,

@@ -8,9 +8,9 @@ import { GIB, MIB, MINUTE, type Millis } from '../src/base/units.ts';
 import { cloneReserve } from '../src/protocol/snapshot.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { startWithPassword } from '../test/support/snapshotRestores.ts';
 import { XfsDisk } from '../test/support/xfs.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, median, sleep } from './lib.ts';
 import { MEGABYTES, MONGOD, note, type Order } from './snapshot.part.ts';
 
@@ -35,7 +35,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     const database = await Database.create(stack, 'big', {
       type: 'ReplicaSet',
       members: 2,
-      version: MONGODB_8,
+      version: VERSION,
       memberConfig: [{}, { votes: 0, priority: 0 }],
       backup: { storage: 'disk' },
       ...MONGOD,

@@ -8,9 +8,9 @@ import type { BackupStatus } from '../src/mongodb/plan/protection/backup/types.t
 import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database } from '../test/support/database.ts';
-import { MONGODB_8 } from '../test/support/mongodb.ts';
 import { restore } from '../test/support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, measured, rssBytes, sleep } from './lib.ts';
 import {
   DOCUMENTS,
@@ -45,7 +45,7 @@ export async function run(): Promise<readonly BenchResult[]> {
     const database = await Database.create(stack, 'big', {
       type: 'ReplicaSet',
       members: 3,
-      version: MONGODB_8,
+      version: VERSION,
       ...MONGOD,
       ...snapshotPolicy('disk', false),
     });

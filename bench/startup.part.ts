@@ -5,8 +5,9 @@
 import path from 'node:path';
 import { MongoCluster, type MongoClusterOptions } from 'mongodb-runner';
 import { Database, type Fields } from '../test/support/database.ts';
-import { MONGODB_8, MONGODB_DIR } from '../test/support/mongodb.ts';
+import { MONGODB_DIR } from '../test/support/mongodb.ts';
 import { LONG, Stack } from '../test/support/stack.ts';
+import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, median, say } from './lib.ts';
 
 type RunnerOptions = Omit<MongoClusterOptions, 'tmpDir'>;
@@ -34,7 +35,7 @@ export async function compareStartup(topology: Topology): Promise<readonly Bench
     return [
       compared(topology.title, median(belay), 'ms', median(runner), {
         ratioAtMost: topology.ratioAtMost,
-        detail: { against: 'mongodb-runner', version: MONGODB_8, load: load(), belay, runner },
+        detail: { against: 'mongodb-runner', load: load(), belay, runner },
       }),
     ];
   } finally {
@@ -44,7 +45,7 @@ export async function compareStartup(topology: Topology): Promise<readonly Bench
 
 async function withRunner(tmpDir: string, options: RunnerOptions): Promise<number> {
   const started = performance.now();
-  const binDir = path.join(MONGODB_DIR, MONGODB_8, 'bin');
+  const binDir = path.join(MONGODB_DIR, VERSION, 'bin');
   const cluster = await MongoCluster.start({ ...options, binDir, tmpDir });
   const millis = Math.round(performance.now() - started);
   await cluster.close();
@@ -53,7 +54,7 @@ async function withRunner(tmpDir: string, options: RunnerOptions): Promise<numbe
 
 async function withBelay(stack: Stack, set: string, spec: Fields): Promise<number> {
   const [started, at] = [performance.now(), Date.now()];
-  const database = await Database.create(stack, set, { ...spec, version: MONGODB_8 });
+  const database = await Database.create(stack, set, { ...spec, version: VERSION });
   const millis = Math.round(performance.now() - started);
   const steps = (await database.journal()).map((entry) => [entry.step, new Date(entry.at).getTime() - at]);
   say(`steps began at ${JSON.stringify(Object.fromEntries(steps))}`);

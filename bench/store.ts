@@ -6,6 +6,7 @@ import { openStore } from '../src/store/open.ts';
 import { type BenchResult, compared } from './lib.ts';
 
 export const name = 'store';
+export const withoutMongodb = true;
 
 const COMMITS = 600;
 const ROUNDS = 3;

@@ -4,6 +4,7 @@ import { FLEET_OPTIONS, runFleet } from './fleet.ts';
 import type { BenchResult } from './lib.ts';
 
 export const name = 'takeover';
+export const withoutMongodb = true;
 
 export async function run(): Promise<readonly BenchResult[]> {
   const postgres = await startPostgres();
