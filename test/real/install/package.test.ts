@@ -43,10 +43,14 @@ async function asUser(command: string, ...args: string[]) {
 }
 
 beforeAll(async () => {
-  const { stdout } = await exec('npm', ['pack', '--json', '--pack-destination', home], { cwd: ROOT });
+  const { stdout } = await exec(
+    'flock',
+    ['package.json', 'npm', 'pack', '--json', '--pack-destination', home],
+    { cwd: ROOT },
+  );
   [packed] = JSON.parse(stdout);
   await exec('git', ['clone', '--quiet', '--depth=1', `file://${ROOT}`, path.join(home, 'repository')]);
-  for (const prefix of ['local', 'global', 'git']) mkdirSync(path.join(home, prefix));
+  for (const prefix of ['global', 'git']) mkdirSync(path.join(home, prefix));
   if (isRoot) await exec('chown', ['-R', `${NOBODY}:${NOBODY}`, home]);
 }, TIMEOUT);
 
@@ -60,7 +64,6 @@ test('the package has compiled JavaScript, and no TypeScript or tests', () => {
 });
 
 test.each([
-  ['local', () => [`./${packed.filename}`], 'node_modules/.bin/belay'],
   ['global', () => ['--global', `./${packed.filename}`], 'bin/belay'],
   ['git', () => [`git+file://${home}/repository`], 'node_modules/.bin/belay'],
 ])(

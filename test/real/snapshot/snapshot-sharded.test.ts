@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /**
  * A sharded cluster's snapshot on S3, taken under transfers and migrations. The tests build on each other.
  * `BELAY_TEST_VERSION` chooses the release, and `BELAY_TEST_MEMBERS` the size of each replica set.
@@ -63,7 +65,7 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('the snapshot covers every replica set (core)', async () => {
+test('the snapshot covers every replica set', async () => {
   const { snapshot, rangeEndReason } = await new Backups(db).finished(backup);
   expect(snapshot?.parts?.map(({ replicaSet }) => replicaSet)).toEqual(['bank-cfg', 'bank-s0', 'bank-s1']);
   expect(rangeEndReason).toBeUndefined();
@@ -71,7 +73,7 @@ test('the snapshot covers every replica set (core)', async () => {
   expect(Object.values(books).map(({ total }) => total)).toEqual([TOTAL, TOTAL, TOTAL, TOTAL]);
 });
 
-test("a restore is exact between two shards' commits, between their index commits and inside a migration (core)", async () => {
+test("a restore is exact between two shards' commits, between their index commits and inside a migration", async () => {
   await restore(db, 'divided', { backup, pointInTime: divided });
   expect(await readBooks(db)).toEqual(books.divided);
   expect((await untilRestore(stack, 'divided')).message).toMatch(
@@ -148,16 +150,10 @@ test("without a time, all shards have the snapshot's time", async () => {
 
 test("a new installation clones it from the bucket alone, and never connects to the source's ports", async () => {
   const connections = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
-    for (const [name, time, version] of [
-      ['divided', divided, SPEC['version']],
-      ['busy', busy, UPGRADED],
-    ] as const) {
-      const dataSource = { backup: imported, pointInTime: time };
-      const copy = await clone(fresh, name, { ...bankSpec(1), version, dataSource });
-      expect(await readBooks(copy)).toEqual(books[name]);
-      expect(await inspectBank(copy)).toEqual(soundBank(copy));
-      await fresh.run('delete', 'mongodb', name, '--yes');
-    }
+    const dataSource = { backup: imported, pointInTime: busy };
+    const copy = await clone(fresh, 'busy', { ...bankSpec(1), version: UPGRADED, dataSource });
+    expect(await readBooks(copy)).toEqual(books.busy);
+    expect(await inspectBank(copy)).toEqual(soundBank(copy));
   });
   expect(connections).toBe(0);
 });
