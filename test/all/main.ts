@@ -1,28 +1,54 @@
-/** `npm run test:all`: runs each test file that has no result on this code yet. See CONTRIBUTING.md. */
-import { spawnSync } from 'node:child_process';
-import { globSync } from 'node:fs';
-import path from 'node:path';
+/** `npm run test:all`, `test:area` and `test:ci`: selects whole test files, runs them and sums up. See CONTRIBUTING.md. */
 import { Command } from 'commander';
-import { currentCode, type FileResult, ROOT, readResults } from './record.ts';
-import { partOf, validResults } from './selection.ts';
+import { saveDurations, TAGS, type TestFile, testFiles } from './files.ts';
+import { currentCode, git, readResults } from './record.ts';
+import { runFiles } from './run.ts';
+import { ciFiles, longestFirst, partOf, SHARES, shareOfCommit, validResults } from './selection.ts';
 
-/** Each has a directory in test/ and a script. `npm test` runs all other files. */
-const SLOW_SUITES = ['real', 'kubernetes', 'systemd', 'image'];
+interface Options {
+  readonly tag?: readonly string[];
+  readonly ci?: string | true;
+  readonly part: string;
+  readonly keepPassed?: true;
+  readonly again?: true;
+  readonly status?: true;
+  readonly list?: true;
+  readonly saveDurations?: true;
+}
 
-const program = new Command('test:all')
-  .argument('[text...]', 'only the files whose path contains one of these')
+const program: Command = new Command('test:all').argument(
+  '[text...]',
+  'only the files whose path contains one of these',
+);
+program
+  .addOption(
+    program.createOption('--tag <tags...>', 'only the slow files with one of these tags').choices(TAGS),
+  )
+  .option('--ci [commit]', 'only the files that CI runs for a commit (default: HEAD)')
   .option('--part <k/n>', 'only one of n parts', '1/1')
   .option('--keep-passed', 'count the files that passed on earlier code')
   .option('--again', 'also run the files that have a result')
   .option('--status', 'run nothing')
+  .option('--list', 'print the selected files')
+  .option('--save-durations', 'write the durations of the files that passed to test/all/durations.json')
   .parse();
-const options = program.opts<{ part: string; keepPassed?: true; again?: true; status?: true }>();
+const options = program.opts<Options>();
 
-function selectedFiles(): string[] {
-  const files = globSync('{src,simulator,test,scripts}/**/*.test.ts', { cwd: ROOT })
-    .filter((file) => program.args.length === 0 || program.args.some((text) => file.includes(text)))
-    .sort();
-  if (files.length === 0) program.error(`no test file's path contains ${program.args.join(' or ')}`);
+function shareOf(commit: string | true): number {
+  // A source archive has no commit, and gets the first share.
+  const id =
+    commit === true ? (git('rev-parse', 'HEAD') ?? '0') : git('rev-parse', '--verify', `${commit}^{commit}`);
+  if (id === undefined) program.error(`${commit} is not a commit of this clone`);
+  const share = shareOfCommit(id);
+  console.log(`commit ${id.slice(0, 8)}: npm test, the core and share ${share + 1} of ${SHARES}`);
+  return share;
+}
+
+function selectedFiles(): TestFile[] {
+  const files = (options.ci === undefined ? testFiles() : ciFiles(testFiles(), shareOf(options.ci)))
+    .filter(({ tags }) => options.tag?.some((tag) => tags.includes(tag)) ?? true)
+    .filter(({ path }) => program.args.length === 0 || program.args.some((text) => path.includes(text)));
+  if (files.length === 0) program.error(`no test file matches ${process.argv.slice(2).join(' ')}`);
   try {
     return partOf(files, options.part);
   } catch (error) {
@@ -30,43 +56,40 @@ function selectedFiles(): string[] {
   }
 }
 
-function scriptOf(file: string): string {
-  const suite = SLOW_SUITES.find((name) => file.startsWith(`test/${name}/`));
-  return suite === undefined ? 'test' : `test:${suite}`;
-}
-
-function run(files: readonly string[]): void {
-  const reporters = ['default', path.join(import.meta.dirname, 'reporter.ts')];
-  for (const script of ['test', ...SLOW_SUITES.map((name) => `test:${name}`)]) {
-    const own = files.filter((file) => scriptOf(file) === script);
-    if (own.length === 0) continue;
-    const args = ['run', script, '--', ...own, ...reporters.map((name) => `--reporter=${name}`)];
-    if (spawnSync('npm', args, { cwd: ROOT, stdio: 'inherit' }).signal !== null) return;
-  }
-}
-
-const files = selectedFiles();
-const code = currentCode();
-const recorded = (): Map<string, FileResult> =>
-  validResults(readResults(), code, options.keepPassed ?? false);
-
-if (!options.status) {
+async function runAndReport(files: readonly TestFile[]): Promise<void> {
+  const code = currentCode();
+  const ignored = options.again && !options.status ? readResults().length : 0;
+  const recorded = (): ReturnType<typeof validResults> =>
+    validResults(readResults().slice(ignored), code, options.keepPassed ?? false);
   const done = recorded();
-  run(files.filter((file) => options.again || !done.has(file)));
+  // The reporters record under this id, also if files are edited during the run.
+  process.env['BELAY_TEST_CODE'] = code;
+  const commands = options.status ? [] : await runFiles(files.filter(({ path }) => !done.has(path)));
+
+  const all = recorded();
+  const results = files.flatMap(({ path }) => all.get(path) ?? []);
+  const failed = results.filter((result) => result.failed > 0);
+  const passed = results.filter((result) => result.failed === 0 && result.passed > 0);
+  const missing = files.filter(({ path }) => !all.has(path));
+  const sum = (count: 'passed' | 'failed' | 'skipped'): number =>
+    results.reduce((total, result) => total + result[count], 0);
+  if (options.saveDurations) saveDurations(new Map(passed.map(({ file, seconds }) => [file, seconds])));
+
+  // Errors are repeated here, because a log is often read only from its end.
+  for (const { path } of missing) console.log(`not run: ${path}`);
+  for (const { file, errors = [] } of failed) console.log([`failed: ${file}`, ...errors].join('\n'));
+  for (const command of commands) console.log(`failed: ${command}`);
+  const onEarlierCode = results.filter((result) => result.code !== code).length;
+  console.log(
+    `files: ${results.length - failed.length} passed (${onEarlierCode} on earlier code), ${failed.length} failed, ${missing.length} not run`,
+  );
+  console.log(
+    `${sum('passed')} passed, ${Math.max(sum('failed'), commands.length)} failed, ${sum('skipped')} skipped`,
+  );
+  process.exitCode = failed.length + missing.length + commands.length > 0 ? 1 : 0;
 }
 
-const all = recorded();
-const results = files.flatMap((file) => all.get(file) ?? []);
-const failed = results.filter((result) => result.failed > 0);
-const missing = files.filter((file) => !all.has(file));
-const sum = (count: 'passed' | 'failed' | 'skipped'): number =>
-  results.reduce((total, result) => total + result[count], 0);
-
-for (const file of missing) console.log(`not run: ${file}`);
-for (const { file } of failed) console.log(`failed: ${file}`);
-const onEarlierCode = results.filter((result) => result.code !== code).length;
-console.log(
-  `files: ${results.length - failed.length} passed (${onEarlierCode} on earlier code), ${failed.length} failed, ${missing.length} not run`,
-);
-console.log(`${sum('passed')} passed, ${sum('failed')} failed, ${sum('skipped')} skipped`);
-process.exitCode = failed.length + missing.length > 0 ? 1 : 0;
+if (options.list)
+  for (const { path, seconds, tags } of longestFirst(selectedFiles()))
+    console.log(`${String(seconds).padStart(5)} s  ${path}  ${tags.join(' ')}`);
+else await runAndReport(selectedFiles());

@@ -1,10 +1,19 @@
 /** A Vitest reporter that records each file's result as soon as the file ends. */
 import path from 'node:path';
 import type { Reporter, SerializedError, TestModule } from 'vitest/node';
-import { currentCode, ROOT, saveResult } from './record.ts';
+import { ROOT } from './files.ts';
+import { currentCode, saveResult } from './record.ts';
+
+const describe = (where: string, errors: readonly SerializedError[] = []): string[] =>
+  errors.map(({ stack, message, diff = '' }) => `${where}: ${stack ?? message}\n${diff}`.slice(0, 3000));
+
+const errorsOf = (module: TestModule): string[] => [
+  ...[module, ...module.children.allSuites()].flatMap((suite) => describe('hook', suite.errors())),
+  ...[...module.children.allTests('failed')].flatMap((test) => describe(test.fullName, test.result().errors)),
+];
 
 export default class Recorder implements Reporter {
-  private readonly code = currentCode();
+  private readonly code = process.env['BELAY_TEST_CODE'] ?? currentCode();
 
   onTestModuleEnd(module: TestModule): void {
     this.save(module, module.ok() ? 0 : 1);
@@ -14,10 +23,10 @@ export default class Recorder implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
     for (const module of modules)
       if (errors.some((error) => (error['VITEST_TEST_PATH'] ?? module.moduleId) === module.moduleId))
-        this.save(module, 1);
+        this.save(module, 1, errors);
   }
 
-  private save(module: TestModule, minimumFailed: number): void {
+  private save(module: TestModule, minimumFailed: number, unhandled: readonly SerializedError[] = []): void {
     const count = (state: 'passed' | 'failed' | 'skipped' | 'pending'): number =>
       [...module.children.allTests(state)].length;
     const failed = Math.max(minimumFailed, count('failed'));
@@ -29,6 +38,7 @@ export default class Recorder implements Reporter {
       failed,
       skipped: count('skipped'),
       seconds: Math.round(module.diagnostic().duration / 1000),
+      errors: [...errorsOf(module), ...describe('unhandled error', unhandled)],
     });
   }
 }

@@ -1,5 +1,70 @@
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { partOf, validResults } from './selection.ts';
+import { ROOT, TAGS, type TestFile, testFiles } from './files.ts';
+import {
+  ciFiles,
+  partOf,
+  SHARES,
+  shareOfCommit,
+  sharesOf,
+  stagesOf,
+  totalSeconds,
+  validResults,
+} from './selection.ts';
+
+const read = (name: string) => readFileSync(`${ROOT}/${name}`, 'utf8');
+const file = (path: string, suite: TestFile['suite'], seconds: number): TestFile => ({
+  path,
+  suite,
+  seconds,
+  tags: [],
+});
+const FILES = testFiles();
+const SLOW = FILES.filter(({ suite }) => suite !== 'fast');
+
+test('every real and Kubernetes file, also a new one, is in the core or in exactly one share', () => {
+  const files = [...FILES, file('test/real/restore/new.test.ts', 'real', 150)];
+  const runs = Array.from({ length: SHARES }, (_, share) => new Set(ciFiles(files, share)));
+  expect(SLOW.length).toBeGreaterThan(150);
+  for (const one of files) {
+    const slow = one.tags.includes('core') ? SHARES : 1;
+    const expected = { fast: SHARES, real: slow, kubernetes: slow, systemd: 0, image: 0 }[one.suite];
+    expect(runs.filter((run) => run.has(one)).length, one.path).toBe(expected);
+  }
+});
+
+test('commits reach every share', () => {
+  const ids = Array.from({ length: 1000 }, (_, i) => createHash('sha1').update(`${i}`).digest('hex'));
+  expect(new Set(ids.map(shareOfCommit))).toEqual(new Set(sharesOf([]).keys()));
+});
+
+test('by the recorded durations, the core and any share take two workers at most 24 minutes', () => {
+  for (const share of sharesOf([]).keys())
+    expect(totalSeconds(ciFiles(SLOW, share)) / 2).toBeLessThan(24 * 60);
+});
+
+test('the longest job starts first, and the Kubernetes files are one job', () => {
+  const files = [
+    file('a', 'real', 1),
+    file('b', 'real', 9),
+    file('c', 'kubernetes', 3),
+    file('d', 'kubernetes', 3),
+    file('e', 'fast', 1),
+  ];
+  const jobs = stagesOf(files).flat();
+  expect(jobs.map((job) => job.map(({ path }) => path).join(''))).toEqual(['e', 'b', 'cd', 'a']);
+});
+
+test('tags are known and apply to whole files, so that no test runs without those before it', () => {
+  expect(SLOW.flatMap(({ tags }) => tags).filter((tag) => !TAGS.includes(tag))).toEqual([]);
+  expect(SLOW.filter(({ path }) => /\((core|quick)\)|tags: \[?'core'/.test(read(path)))).toEqual([]);
+});
+
+test('CI names no test file, and CONTRIBUTING.md has the number of shares', () => {
+  expect(read('.ci/run')).not.toContain('.test.ts');
+  expect(read('CONTRIBUTING.md')).toContain(`${SHARES} shares`);
+});
 
 const result = (file: string, code: string, failed = 0) => ({
   file,

@@ -1,3 +1,4 @@
+// @module-tag adoption
 /** One adoption into pods that meets many obstacles, with its key in Vault. The tests build on each other. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Loose, textAt } from '../../src/model/paths.ts';

@@ -1,3 +1,4 @@
+// @module-tag adoption
 /** Adoption into pods under a majority writer, with the commands of the two migration pages. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -118,7 +119,7 @@ describe.each([
       await remove();
     }));
 
-  test(`the page moves the set with one election${shape === 'Bitnami' ? ' (core)' : ''}`, async () => {
+  test(`the page moves the set with one election`, async () => {
     await set.untilPriorityTakeover();
     const expectNoLoss = await startWriter(set);
     const [term, objects, config] = [await set.term(), await set.objects(), await set.config()];

@@ -1,3 +1,5 @@
+// @module-tag backup
+// @module-tag restore
 /** Backups through the custom resources, with PBM in the pods and a real S3 service on the node. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';

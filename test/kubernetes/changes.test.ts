@@ -1,3 +1,4 @@
+// @module-tag changes
 /** Changes to one TLS replica set under a majority writer. The tests build on each other. */
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @module-tag control-plane
 /** Recovers the control plane with the manual's commands, under a majority writer. Each test builds on the previous ones. */
 import { randomBytes } from 'node:crypto';
 import type { MongoClient } from 'mongodb';

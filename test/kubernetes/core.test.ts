@@ -1,3 +1,4 @@
+// @module-tag core
 /** From `helm install` to a replica set that survives scaling and eviction. Each test builds on the previous ones. */
 import path from 'node:path';
 import type { MongoClient } from 'mongodb';

@@ -1,3 +1,4 @@
+// @module-tag manual
 /** Runs the kubectl and helm commands of the manual, with the chart's default values. */
 import { randomBytes } from 'node:crypto';
 import { onTestFinished, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag changes
 /**
  * Reads the effect of each row of the field table back from mongod or the pod. A row without a check fails. The fields
  * share a few databases, which run one after another, with two operator replicas.

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** The data that a restore keeps outlasts the control plane's volume. */
 import { expect, onTestFinished, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';

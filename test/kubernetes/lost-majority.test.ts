@@ -1,3 +1,4 @@
+// @module-tag health
 /** Replica sets in pods lose their majority in the middle of other work. The outages overlap. Only hosts can adopt a set. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -226,7 +227,7 @@ describe.skipIf(ownCluster() === undefined).concurrent(
       });
     });
 
-    test('when two claims are lost, until the advised ForceReconfig (core)', async ({ expect }) => {
+    test('when two claims are lost, until the advised ForceReconfig', async ({ expect }) => {
       const db = await create('wiped');
       const lost = [db.primary, db.secondaries[0]];
       const items = db.client.db('shop').collection('items');

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Restores, drills and the loss of the whole cluster, with kubectl and Helm alone. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Remedy, remedyCommand } from '../../src/model/remedy.ts';

@@ -1,3 +1,4 @@
+// @module-tag rehearsal
 /** A rehearsal in a pod, started from the control plane's pod. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Rehearsal } from '../../src/model/kinds/rehearsal.ts';

@@ -1,3 +1,4 @@
+// @module-tag health
 /** Repairs of a three-member replica set. Apart from causing the damage, the tests paste what the status advises. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

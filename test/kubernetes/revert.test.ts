@@ -1,3 +1,4 @@
+// @module-tag changes
 /** Applies and reverts every field. A quota keeps the pods from being created, so only the generated objects change. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, type ExpectStatic, test } from 'vitest';

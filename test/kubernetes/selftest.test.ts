@@ -1,3 +1,4 @@
+// @module-tag selftest
 /** The manual's commands for `belay selftest` in a pod, with a real S3 service on the node. */
 import { expect, onTestFinished, test } from 'vitest';
 import { ownCluster } from '../support/kubernetes/cluster.ts';

@@ -1,3 +1,4 @@
+// @module-tag sharding
 /** A sharded cluster under a majority writer. Each test continues from the previous one. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';

@@ -1,3 +1,7 @@
+// @module-tag backup
+// @module-tag restore
+// @module-tag snapshot
+// @module-tag sharding
 /** A sharded cluster's snapshot and its restores through the custom resources. The tests build on each other. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';

@@ -1,3 +1,6 @@
+// @module-tag backup
+// @module-tag restore
+// @module-tag snapshot
 /** A snapshot and its restores through the custom resources, with restic in the pod and a real S3 service on the node. */
 import { randomBytes } from 'node:crypto';
 import { MongoClient } from 'mongodb';

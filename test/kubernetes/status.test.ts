@@ -1,3 +1,4 @@
+// @module-tag health
 /** The health of a database in its MongoDB resource. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';

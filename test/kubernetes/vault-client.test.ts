@@ -1,3 +1,4 @@
+// @module-tag security
 /** The operator's reads and writes against a real Vault with Kubernetes auth. No pod runs. */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,3 +1,4 @@
+// @module-tag security
 /** Vault as the secret storage tool, with the manual's commands. Each test builds on the previous ones. */
 import { randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -109,7 +110,7 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
     await Promise.all([vault?.close(), belay?.remove()]);
   });
 
-  test('an installation moves to Vault, keeps its agent key and password, and restarts no member (core)', async () => {
+  test('an installation moves to Vault, keeps its agent key and password, and restarts no member', async () => {
     await belay.apply(mongodb('orders', { members: 1 }));
     const [connection] = await Promise.all([belay.addUser('orders'), follow('Prepare Vault')]);
     await belay.phase('mdb/orders', 'Running');

@@ -1,3 +1,4 @@
+// @module-tag security
 /** X.509 between members in pods, with supplied certificates. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';

@@ -77,7 +77,7 @@ describe.concurrent('killed during a backup:', () => {
   const stored = async (): Promise<number> =>
     (await site.s3.keys()).filter((key) => key.endsWith('.pbm.json')).length;
 
-  test('A2.7 the control plane; the backup succeeds once (core)', IN_ORDER, async () => {
+  test('A2.7 the control plane; the backup succeeds once', IN_ORDER, async () => {
     const { stack, backups } = site;
     const before = await stored();
     await backups.request('server');
@@ -103,7 +103,7 @@ describe.concurrent('killed during a backup:', () => {
     expect((await s3.keys()).join()).not.toContain(failed.pbmName);
   });
 
-  test('A2.7 the agent; the backup succeeds once (core)', IN_ORDER, async () => {
+  test('A2.7 the agent; the backup succeeds once', IN_ORDER, async () => {
     const { stack, backups } = site;
     const before = await stored();
     await backups.start('agent');

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Drills that fail or are cancelled, and a scheduled drill of a sharded cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DrillStatus } from '../../../src/model/kinds/drill.ts';

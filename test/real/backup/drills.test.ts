@@ -1,3 +1,4 @@
+// @module-tag restore
 /** The backup commands, restore drills, and recovery from a bucket. The tests build on each other. */
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Saving the oplog through a rollout, a new mount and a restore. The tests build on each other. */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync } from 'node:fs';

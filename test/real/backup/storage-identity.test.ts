@@ -1,3 +1,4 @@
+// @module-tag restore
 /** A filesystem storage that some hosts have not mounted. The tests build on each other. */
 import { execSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, renameSync } from 'node:fs';

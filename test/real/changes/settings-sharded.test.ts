@@ -1,3 +1,4 @@
+// @module-tag sharding
 /** Changes without restarts on every kind of process, in the oldest and the newest tested series. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Database } from '../../support/database.ts';

@@ -121,7 +121,7 @@ test('the replica set has the name of the config, and its hosts list their datab
   });
 });
 
-test('slow: the goal of a restart is reached only when every member has restarted', async () => {
+test('the goal of a restart is reached only when every member has restarted', async () => {
   const before = await pids();
   const time = new Date().toISOString();
   await request('lastRestart', [0, 1, 2], time);
@@ -181,7 +181,7 @@ test('adding a user leaves backups on, and a backup is listed as a snapshot', as
   expect(Math.round((Date.parse(snapshot.expires) - Date.parse(snapshot.created.date)) / 86_400_000)).toBe(2);
 });
 
-test('slow: the backup restores into a replica set that is not named after its database', async () => {
+test('the backup restores into a replica set that is not named after its database', async () => {
   const items = client.db('shop').collection('items');
   await items.insertOne({ later: true });
   await om.call('PUT', `/groups/${id}/belay/restores/one`, { spec: { backup: 'one' } });
@@ -192,7 +192,7 @@ test('slow: the backup restores into a replica set that is not named after its d
   expect(await items.countDocuments()).toBe(1);
 });
 
-test('slow: while automation is suspended, no change is reported as done', async () => {
+test('while automation is suspended, no change is reported as done', async () => {
   const manualMode = (on: boolean) =>
     om.editTyped(id, (config) => {
       for (const process of config.processes) process.manualMode = on;
@@ -211,7 +211,7 @@ test('slow: while automation is suspended, no change is reported as done', async
   await onMember(await primaryIndex(), (member) => member.connect(), 'carol');
 });
 
-test('slow: a resync of the whole replica set replaces the data of each member, the primary last', async () => {
+test('a resync of the whole replica set replaces the data of each member, the primary last', async () => {
   const uuids = () => Promise.all([0, 1, 2].map(localUuid));
   const [before, primary] = [await uuids(), await primaryIndex()];
   const writer = await MajorityWriter.start(await connect(), 100);

@@ -1,3 +1,4 @@
+// @module-tag sharding
 import { expect, onTestFinished, test } from 'vitest';
 import type { TaskRow } from '../../../src/protocol/responses.ts';
 import { Database } from '../../support/database.ts';

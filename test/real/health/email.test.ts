@@ -43,7 +43,7 @@ async function sendTest(url: string, to = 'dba@example.com'): Promise<string> {
 test.each([
   ['smtp', 'starttls'],
   ['smtps', 'tls'],
-] as const)('%s:// logs in over %s (core)', async (scheme, mode) => {
+] as const)('%s:// logs in over %s', async (scheme, mode) => {
   const { address, mails } = await server({ mode, ca });
   expect
     .soft(await sendTest(`${scheme}://belay:canary-wrong@${address}`))

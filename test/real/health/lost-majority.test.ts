@@ -123,7 +123,7 @@ async function adoptionOutage(
 describe.concurrent('a lost majority on hosts sends one critical notification and one resolution', {
   timeout: OUTAGE_TIME_LIMIT,
 }, () => {
-  test('while new members are created (core)', async ({ expect }) => {
+  test('while new members are created', async ({ expect }) => {
     const db = await create('growing');
     await expectOutageReported(expect, controlPlane(), {
       ...application(db),

@@ -1,3 +1,4 @@
+// @module-tag core
 /** A replica set on three hosts under a majority writer, while the network between the hosts fails. */
 
 import { setTimeout as sleep } from 'node:timers/promises';

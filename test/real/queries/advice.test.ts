@@ -131,7 +131,7 @@ test('every index suggested for generated queries at least halves the documents 
   expect(outcomes.filter((outcome) => outcome === 'suggested').length).toBeGreaterThan((ROUNDS * SHAPES) / 5);
 });
 
-test('(core) misleading queries get the index that helps, or the reason for none', async () => {
+test('misleading queries get the index that helps, or the reason for none', async () => {
   const people = Array.from({ length: 3_000 }, (_, n) => ({
     deleted: false,
     email: `e${n}`,
@@ -185,7 +185,7 @@ test('(core) misleading queries get the index that helps, or the reason for none
   expect(await examined([byContact])).toBeLessThan(5);
 });
 
-test("(core) the fast queries that a profiler's filter logs are not counted", async () => {
+test("the fast queries that a profiler's filter logs are not counted", async () => {
   await shop.collection('sampled').insertOne({});
   await shop.command({ profile: 0, slowms: 200 });
   await shop.command({ profile: 1, filter: { $or: [{ millis: { $gte: 200 } }, { $sampleRate: 1 }] } });
@@ -198,7 +198,7 @@ test("(core) the fast queries that a profiler's filter logs are not counted", as
   expect((await report('sampled')).map(({ shape }) => shape)).toEqual(['{$where: ?}']);
 });
 
-test('(core) an idle transaction is listed and killed, which frees the writer that it blocks', async () => {
+test('an idle transaction is listed and killed, which frees the writer that it blocks', async () => {
   const app = await server.set.connect(APP, { appName: 'till' });
   const stock = app.db('shop').collection<{ _id: number; n: number }>('stock');
   await stock.insertOne({ _id: 1, n: 0 });
@@ -229,7 +229,7 @@ test('the server reports every metric', async () => {
   expect(Object.keys(values)).toEqual(Object.keys(SERVER_METRICS));
 });
 
-test('(core) a member answers again after its first connection failed', async () => {
+test('a member answers again after its first connection failed', async () => {
   server.restartAgent();
   const pid = server.member.process?.pid as number;
   kill(pid, 'SIGSTOP');

@@ -1,3 +1,4 @@
+// @module-tag sharding
 /** Slow queries, unused indexes and current operations on a real sharded cluster. The tests build on each other. */
 import { setTimeout } from 'node:timers/promises';
 import type { Db, MongoClient } from 'mongodb';

@@ -111,7 +111,7 @@ test('without a snapshot, the way to take one is named', async () => {
 describe('with a snapshot', () => {
   beforeAll(async () => void (await new Backups(db).take('first', SNAPSHOT)));
 
-  test('a major upgrade is rehearsed, and its plan shows the result (core)', async () => {
+  test('a major upgrade is rehearsed, and its plan shows the result', async () => {
     const before = await contents();
     const file = `${stack.dir}/orders.json`;
     writeFileSync(file, JSON.stringify(db.document({ version: '8.0' })));

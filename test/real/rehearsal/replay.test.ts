@@ -136,7 +136,7 @@ test.for([
   },
 );
 
-test('no change reports nothing, and each index change reports its queries (core)', async () => {
+test('no change reports nothing, and each index change reports its queries', async () => {
   const rehearsal = new Rehearsal();
   await rehearsal.sample(MONGODB_8, EVERYTHING);
   await rehearsal.withCopy(MONGODB_8, async (copy) => {

@@ -109,7 +109,7 @@ describe(`sampling on ${process.env['BELAY_TEST_VERSION'] ?? MONGODB_8}`, () => 
     await set.stop();
   });
 
-  test('keeps to its rate, restores the settings, and leaves no value in system.profile or in the log that Belay serves (core)', async () => {
+  test('keeps to its rate, restores the settings, and leaves no value in system.profile or in the log that Belay serves', async () => {
     const session = app.startSession();
     // The profiler must not wait for a transaction.
     session.startTransaction();

@@ -1,3 +1,4 @@
+// @module-tag core
 /** A release of PBM that replays the oplog wrongly, and reports success. */
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

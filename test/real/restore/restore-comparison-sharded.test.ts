@@ -1,3 +1,4 @@
+// @module-tag sharding
 /** The restore comparison on two shards, where resharding ends the restorable range. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { OPERATIONS, SHARDED_OPERATIONS } from '../../../src/selftest/operations.ts';

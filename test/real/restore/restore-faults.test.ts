@@ -99,7 +99,7 @@ async function expectFailure(db: Database, name: string, kind: string, hold: str
 
 const KINDS = ['restore', 'clone'];
 
-test.each(KINDS)('A11.5 a %s succeeds although the control plane is killed (core)', async (kind) => {
+test.each(KINDS)('A11.5 a %s succeeds although the control plane is killed', async (kind) => {
   const { db, restore: name } = await startHalfway(kind, `server-${kind}`);
   await crash(stack.server.process);
   stack.server = await stack.startServer('server');

@@ -1,3 +1,4 @@
+// @module-tag sharding
 /** Restores and clones of a cluster with two shards. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/connection/client.ts';

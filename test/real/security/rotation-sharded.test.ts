@@ -1,3 +1,4 @@
+// @module-tag sharding
 import { expect, onTestFinished, test } from 'vitest';
 import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';

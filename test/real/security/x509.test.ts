@@ -117,7 +117,7 @@ test.each([
   },
 );
 
-test('B2.14 (core) members use X.509, and no client certificate passes as a member', async () => {
+test('B2.14 members use X.509, and no client certificate passes as a member', async () => {
   const stack = await started(Stack.start({ env }));
   const db = await Database.create(stack, 'orders', {
     ...REPLICA_SET,

@@ -121,7 +121,7 @@ test('it outlasts an election, and names the restore if PBM skips a part of the 
 });
 
 test.runIf(canMount())(
-  'it names the host without the mount, and cleans up after SIGTERM (core)',
+  'it names the host without the mount, and cleans up after SIGTERM',
   { timeout },
   async ({ expect, onTestFinished }) => {
     const stack = await startWithPassword([]);

@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /**
  * Snapshot restores of the long-lived sharded cluster, which also runs the bank. The time lies after elections, between two
  * shards' commits and their index commits, and inside a migration and movePrimary. `BELAY_TEST_VERSION` chooses the release.
@@ -83,7 +85,7 @@ beforeAll(async () => {
 }, 1_200_000);
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
-test('the source has TLS and a constant sum, and was inside movePrimary (core)', async () => {
+test('the source has TLS and a constant sum, and was inside movePrimary', async () => {
   expect((await fixture.db.status()).connectionString).toContain('tls=true');
   expect({ total: books.total, moving }).toEqual({ total: TOTAL, moving: true });
 });
@@ -113,7 +115,7 @@ test('a sharded collection is restored under another name, and a time series is 
   ).toEqual(books.documents['accounts']);
 });
 
-test('a restore to the time equals the source, and so does its undo (core)', async () => {
+test('a restore to the time equals the source, and so does its undo', async () => {
   await fixture.db.operate({ type: 'StopBalancer' });
   const restored = await restoreToTime(fixture, 'all-up');
   expect.soft(atRest(restored.differences)).toEqual([]);
@@ -122,7 +124,7 @@ test('a restore to the time equals the source, and so does its undo (core)', asy
   expect(await undo(fixture, restored)).toEqual([]);
 }, 1_200_000);
 
-test("a clone from the bucket alone equals the source, and never connects to the source's servers (core)", async () => {
+test("a clone from the bucket alone equals the source, and never connects to the source's servers", async () => {
   const { db, backup } = fixture;
   const connections = await fromBucketAlone(s3, db, backup, async (fresh, imported) => {
     const source = { ...fixture, db: new Database(fresh, db.name, {}), backup: imported };

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** A snapshot on S3 in other databases: a drill, its upgraded source, and a new installation. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { applyS3Storage, Backups } from '../../support/backups.ts';

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Getting one collection back while agents, members and the storage fail. */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';

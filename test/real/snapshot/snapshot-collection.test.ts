@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Getting one collection back under another name. The tests share one database and one snapshot. */
 import { type Db, type MongoClient, Timestamp } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';

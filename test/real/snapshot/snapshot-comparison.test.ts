@@ -1,3 +1,4 @@
+// @module-tag restore
 /** The seeded comparison on snapshots. No restore may be refused. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';

@@ -60,7 +60,7 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-test('a snapshot needs a password, and on a single member the permission to interrupt (core)', async () => {
+test('a snapshot needs a password, and on a single member the permission to interrupt', async () => {
   await expect(stack.run('backup', 'create', 'shop', '--type', 'snapshot')).rejects.toThrow(
     'spec.encryption.passwordSecretKeyRef',
   );
@@ -106,7 +106,7 @@ const FAULTS: Readonly<
 };
 
 test.each(Object.entries(FAULTS))(
-  '%s under fsyncLock: no lock and no snapshot remain (core)',
+  '%s under fsyncLock: no lock and no snapshot remain',
   async (name, [result, fault]) => {
     await backups.request(name, SNAPSHOT);
     const restic = await suspendRestic(stack, LOCKED_PASS);

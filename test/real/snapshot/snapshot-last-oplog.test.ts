@@ -1,3 +1,4 @@
+// @module-tag restore
 /** A restore saves the last oplog itself, while PBM has yet to notice that slicing is off. */
 import { expect, onTestFinished, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Snapshot restores of three members in pods, without Kubernetes, and on XFS if possible. The tests build on each other. */
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';

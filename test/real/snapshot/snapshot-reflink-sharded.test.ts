@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /** Snapshots of sharded clusters on XFS. */
 import { expect, onTestFinished, test } from 'vitest';
 import { GIB } from '../../../src/base/units.ts';

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Snapshots of three members, each on a host with XFS. The tests build on each other. */
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -91,7 +92,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
     await stack?.stop();
   });
 
-  test('with a member down, a snapshot waits for maxWriteStall, and then has the data as of its lock (core)', async () => {
+  test('with a member down, a snapshot waits for maxWriteStall, and then has the data as of its lock', async () => {
     await killHost(stack, hostOf(dead));
     await backups.untilDatabase(({ members = [] }) => members.some(({ health }) => health !== 'healthy'));
     await backups.request('first', SNAPSHOT);

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Snapshot restores onto a damaged replica set on three hosts. The tests build on each other. */
 import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';

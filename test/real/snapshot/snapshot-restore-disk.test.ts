@@ -1,3 +1,4 @@
+// @module-tag restore
 /** A snapshot restore on a disk without room for two copies. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, statfsSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Snapshot restores by an agent whose cgroup has little memory. The tests build on each other. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';

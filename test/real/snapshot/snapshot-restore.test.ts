@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Snapshot restores of three members, under a client that never reconnects. The tests build on each other. */
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /** The schedules and ranges of a sharded cluster's snapshots, while the cluster changes. The tests build on each other. */
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';

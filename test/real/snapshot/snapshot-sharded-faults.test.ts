@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /** Snapshots of a sharded cluster with three members in each replica set, while its processes are killed. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Backups } from '../../support/backups.ts';

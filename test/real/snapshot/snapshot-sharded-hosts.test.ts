@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /** Two shards of one member, with each process on a host of its own, while agents and hosts fail. The tests build on each other. */
 import { globSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';

@@ -1,3 +1,5 @@
+// @module-tag restore
+// @module-tag sharding
 /** One shard with three voters and a member without a vote, on four hosts. The tests build on each other. */
 import { globSync, readFileSync } from 'node:fs';
 import type { Document } from 'mongodb';
