@@ -1,14 +1,10 @@
 /** Asks the members of a database through their agents. */
-import type { Clock } from '../../base/clock.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import { formatLimit, type Millis, SECOND } from '../../base/units.ts';
 import type { MemberRef } from '../../channel/agents.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import type { MissingMember } from '../../protocol/queries.ts';
 import type { IndexPage, IndexUsage } from '../../protocol/queryStatistics.ts';
 import type { AgentMonitor } from '../agentMonitor.ts';
-
-const INDEX_TIME: Millis = 12 * SECOND;
 
 export const holdsData = ({ role, stage }: MemberStatus): boolean =>
   role !== 'router' && role !== 'config' && stage !== 'planned';
@@ -67,21 +63,21 @@ export async function askMembers<T>(
   };
 }
 
-/** Of the collections in `only`, or else of all. */
+/** Of the collections in `only`, or else of all. `soFar` receives each member's growing list. */
 export function askIndexes(
   monitor: AgentMonitor,
-  clock: Clock,
   members: readonly MemberStatus[],
   only: readonly string[] | null,
+  soFar?: Map<string, IndexUsage[]>,
 ): Promise<Answers<IndexUsage[]>> {
-  const end = clock.now() + INDEX_TIME;
-  return askMembers(members, async ({ host, serviceId }) => {
+  return askMembers(members, async ({ host, serviceId }, { name }) => {
     const indexes: IndexUsage[] = [];
+    soFar?.set(name, indexes);
     let after: string | null = null;
     do {
-      if (clock.now() > end)
-        throw new BelayError('NotReady', `its indexes could not be read within ${formatLimit(INDEX_TIME)}`);
       const page: IndexPage = await monitor.ask<'indexes'>(host, { kind: 'indexes', serviceId, only, after });
+      if (page.next !== null && page.next <= (after ?? ''))
+        throw new BelayError('NotReady', 'its agent makes no progress in reading the indexes');
       indexes.push(...page.indexes);
       after = page.next;
     } while (after !== null);

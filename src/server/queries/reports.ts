@@ -1,4 +1,5 @@
 /** Combines the members' answers into the reports of a database. */
+
 import type { Clock } from '../../base/clock.ts';
 import { formatMoment, HOUR, type Millis, SECOND } from '../../base/units.ts';
 import type { MemberStatus, MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
@@ -22,6 +23,7 @@ import {
 } from '../../protocol/queryStatistics.ts';
 import type { AgentMonitor } from '../agentMonitor.ts';
 import { adviseIndexes, type Candidate } from './indexAdvice.ts';
+import { IndexScans } from './indexScans.ts';
 import { type Answers, askIndexes, askMembers, holdsData } from './members.ts';
 import { unusedIndexes } from './unusedIndexes.ts';
 import { rememberUse, type UseStore } from './useRecord.ts';
@@ -70,11 +72,13 @@ export class QueryReports {
   readonly #monitor: AgentMonitor;
   readonly #clock: Clock;
   readonly #store: UseStore;
+  readonly #scans: IndexScans;
 
   constructor(monitor: AgentMonitor, clock: Clock, store: UseStore) {
     this.#monitor = monitor;
     this.#clock = clock;
     this.#store = store;
+    this.#scans = new IndexScans(monitor, clock);
   }
 
   async slowQueries(
@@ -133,7 +137,7 @@ export class QueryReports {
   ): Promise<UnusedIndexReport> {
     const start = this.#clock.now() - period;
     const [indexes, shardKeys] = await Promise.all([
-      askIndexes(this.#monitor, this.#clock, topology.members.filter(holdsData), null),
+      this.#scans.read(topology.members.filter(holdsData)),
       this.#shardKeys(topology.members.filter(({ role }) => role === 'config')),
     ]);
     const missing = [...indexes.missing, ...shardKeys.missing, ...unmanaged(topology)];
@@ -235,7 +239,7 @@ export class QueryReports {
     if (namespaces.length === 0) return bySet;
     for (const primary of [true, false]) {
       const asked = members.filter((m) => (m.state === 'PRIMARY') === primary && !bySet.has(m.replicaSet));
-      const { answers } = await askIndexes(this.#monitor, this.#clock, asked, namespaces);
+      const { answers } = await askIndexes(this.#monitor, asked, namespaces);
       const byLag = answers.toSorted((a, b) => (a.member.lagMillis ?? 0) - (b.member.lagMillis ?? 0));
       for (const { member, value } of byLag)
         if (!bySet.has(member.replicaSet)) bySet.set(member.replicaSet, value);

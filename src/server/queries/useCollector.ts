@@ -41,7 +41,7 @@ export function collectIndexUse({ engine, store, agents, clock, log }: Deps): ()
     const members = (engine.informer.byUid(uid, 'MongoDB')?.status?.members ?? []).filter(
       (member) => holdsData(member) && supports(agents.host(member.hostName ?? '')?.facts, 'indexAdvice'),
     );
-    const indexes = (await askIndexes(monitor, clock, members, null)).answers.flatMap(({ value }) => value);
+    const indexes = (await askIndexes(monitor, members, null)).answers.flatMap(({ value }) => value);
     if (indexes.some(({ history }) => history?.usedAt) && engine.informer.byUid(uid, 'MongoDB') !== null)
       await rememberUse(store, uid, indexes, clock.now());
   };
