@@ -12,6 +12,8 @@ export const RAN_WELL: Millis = 10 * SECOND;
  * a step-down and the quiesce period, 15 s each.
  */
 export const STOP_TIMEOUT: Millis = 45 * SECOND;
+/** A shutdown that is making progress gets this much more time, repeatedly. */
+export const STOP_EXTENSION: Millis = MINUTE;
 /** A process of an earlier agent gives no exit event: it is looked at this often. */
 export const ADOPTED_POLL: Millis = 1 * SECOND;
 /** How often the count of out-of-memory kills is read. A large process takes seconds to exit after its kill. */

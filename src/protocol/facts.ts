@@ -218,6 +218,16 @@ const killFacts = object({
 });
 export type KillFacts = z.output<typeof killFacts>;
 
+const workFacts = object({
+  phase: z.enum(['starting', 'recovering', 'syncing', 'stopping']),
+  /** The latest step in its log. */
+  step: text.exactOptional(),
+  /** Both count from the start of the phase, or of the agent. */
+  cpuMillis: number,
+  ioBytes: number,
+});
+export type WorkFacts = z.output<typeof workFacts>;
+
 const volumeFacts = object({
   id: text,
   /** The size of the underlying file system. */
@@ -274,6 +284,8 @@ export const memberFacts = object({
   commands: list(text).exactOptional(),
   /** How the previous process ended, if it was killed. */
   killed: killFacts.exactOptional(),
+  /** Present while a mongod that does not serve clients is making progress. Absent for older agents. */
+  work: workFacts.exactOptional(),
   pbm: pbmFacts.exactOptional(),
   /** Absent for older agents, which cannot restore snapshots. */
   recoveries: list(recoveryReport).exactOptional(),

@@ -49,7 +49,7 @@ export interface ProcessUsage {
 const TICK: Millis = 10;
 
 /** The totals of a process, and of the children that it has waited for. Null if it is gone. */
-export function usageOf(pid: number): ProcessUsage | null {
+export function usageOf(pid: number): (ProcessUsage & { readonly writtenBytes: Bytes }) | null {
   const stat = readKernelFile(`/proc/${pid}/stat`);
   if (stat === null) return null;
   const times = stat
@@ -61,6 +61,7 @@ export function usageOf(pid: number): ProcessUsage | null {
   return {
     cpuMillis: times.reduce((sum, ticks) => sum + Number(ticks) * TICK, 0),
     ioBytes: bytes('rchar') + bytes('wchar'),
+    writtenBytes: bytes('wchar'),
   };
 }
 

@@ -8,7 +8,7 @@ const CHECK_INTERVAL: Millis = 5 * SECOND;
 const FEWEST_CHECKS = 10;
 /** The background threads of an idle or deadlocked mongod stay below both rates, on average over the window. */
 const BUSY_CPU_SHARE = 0.04;
-const BUSY_BYTES_PER_SECOND: Bytes = 128 * 1024;
+const BUSY_BYTES_PER_SECOND: Bytes = 256 * 1024;
 const USAGE_WINDOW: Millis = 15 * SECOND;
 
 export class NoProgress extends Error {}

@@ -33,6 +33,7 @@ import { signal } from '../process/launch.ts';
 import { localProcess } from '../process/localProcess.ts';
 import { rotateLog } from '../process/logRotation.ts';
 import { type Goal, type RunPlan, Supervisor } from '../process/supervisor.ts';
+import { WorkWatch } from '../process/workWatch.ts';
 import { endSamplingOn, removeSamples } from '../rehearsal/members.ts';
 import { MemberExpiry } from '../settings/memberExpiry.ts';
 import { MemberSettings } from '../settings/memberSettings.ts';
@@ -70,6 +71,7 @@ export class Member {
   /** From the latest config or deployment; undefined for the default. */
   shutdownTimeoutMillis: Millis | undefined;
   readonly #options: MemberOptions;
+  readonly #work: WorkWatch;
   readonly #supervisor: Supervisor;
   readonly #observer: Observer;
   readonly #clients: ClientPool;
@@ -114,9 +116,10 @@ export class Member {
     });
     this.#clients = new ClientPool(clock);
     this.#firstElection = new FirstElection(clock, log);
+    this.#work = new WorkWatch({ clock, logPath: paths.log, changed: () => this.#report() });
     this.#supervisor = new Supervisor({
       serviceId,
-      control: localProcess(serviceId, paths),
+      control: localProcess(serviceId, paths, () => this.shutdownTimeoutMillis),
       clock,
       log,
       changed: () => this.#processChanged(),
@@ -126,6 +129,7 @@ export class Member {
         this.#config?.product === 'mongod' && this.#observer.facts?.kind === 'reachable'
           ? (this.shutdownTimeoutMillis ?? DEFAULT_TIMING.shutdownTimeout)
           : null,
+      extendsShutdown: () => this.shutdownTimeoutMillis === undefined && this.#work.facts !== undefined,
       beforeShutdown: () =>
         this.#config?.product === 'mongod' && this.#observer.client !== null
           ? this.diagnostics.beforeShutdown()
@@ -161,6 +165,7 @@ export class Member {
       directory: `${paths.folder}/pbm`,
       install: options.installPbm,
       mongod: () => options.executables.find('mongod', this.#record?.version ?? ''),
+      pid: () => this.pid,
       mongodVersion: () => this.#supervisor.version,
       config: () => this.#config,
       database: () => this.#observer.facts,
@@ -274,6 +279,7 @@ export class Member {
       ...this.#pbm.facts,
       ...this.#expiry.facts,
       ...this.#supervisor.killed,
+      ...(this.#work.facts && { work: this.#work.facts }),
       data: this.#data.facts,
       recoveries: this.#recoveries.reports,
     };
@@ -487,6 +493,7 @@ export class Member {
   }
 
   #report(): void {
+    if (this.#config?.product === 'mongod') this.#work.follow(this.#supervisor, this.#observer.facts);
     this.#options.changed(this.#options.serviceId);
   }
 
@@ -522,6 +529,7 @@ export class Member {
     const unlocked = this.#pbm.close();
     void this.#recoveries.close();
     this.#supervisor.close();
+    this.#work.close();
     this.#observer.stop();
     this.#clients.clear();
     return unlocked;

@@ -29,6 +29,7 @@ const BUSY_ATTEMPTS = 40;
 /** The member, as a snapshot needs it. */
 export interface SnapshotMember {
   readonly config: () => MemberGoalConfig | null;
+  readonly pid: () => number | null;
   readonly dataPath: () => string;
   readonly restic: () => Promise<ResticBuild>;
   readonly workDirectory: string;

@@ -15,7 +15,7 @@ import { Sidecar, type SidecarOptions } from './sidecar.ts';
 
 interface Options
   extends SidecarOptions,
-    Pick<SnapshotMember, 'dataPath' | 'restic' | 'redirectSecondaries' | 'endSampling'> {
+    Pick<SnapshotMember, 'pid' | 'dataPath' | 'restic' | 'redirectSecondaries' | 'endSampling'> {
   /** A snapshot has released its `fsyncLock`. */
   readonly unlocked: () => void;
   /** A physical restore has ended, so mongod may start. */

@@ -44,7 +44,7 @@ test('with systemd a member is a scope of its own with its limits, so that the a
       '-p',
       'TasksMax=infinity',
       '-p',
-      'TimeoutStopSec=10min',
+      'TimeoutStopSec=30min',
       '--',
     ],
     ...['/usr/bin/mongod', '--config', '/x/mongod.conf'],

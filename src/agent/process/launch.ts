@@ -1,7 +1,7 @@
 /** Starting and ending one process so that it outlives this one. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, constants, existsSync, openSync } from 'node:fs';
-import type { Bytes } from '../../base/units.ts';
+import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
 import { processEnvironment } from '../../system/environment.ts';
 import { readKernelFile } from '../../system/procfs.ts';
 
@@ -14,8 +14,11 @@ export interface LaunchSpec {
   readonly limits: { readonly memoryBytes: Bytes | null; readonly cpus: number | null };
   /** Unit name under systemd. */
   readonly unit: string;
+  readonly shutdownTimeout?: Millis | undefined;
 }
 
+/** systemd cannot see progress. By default it forces a reboot after this time anyway. */
+const SCOPE_STOP_TIMEOUT: Millis = 30 * MINUTE;
 const CAP_NET_ADMIN = 1n << 12n;
 const SETPRIV = '/usr/bin/setpriv';
 
@@ -76,7 +79,7 @@ export function scoped(spec: LaunchSpec, manager: 'system' | 'user'): readonly s
     ...(cpus === null ? [] : [`CPUQuota=${Math.max(1, Math.round(cpus * 100))}%`]),
     // mongod has a thread for each connection.
     'TasksMax=infinity',
-    'TimeoutStopSec=10min',
+    `TimeoutStopSec=${Math.ceil((spec.shutdownTimeout ?? SCOPE_STOP_TIMEOUT) / MINUTE)}min`,
   ];
   return [
     'systemd-run',

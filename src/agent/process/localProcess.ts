@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import type { Millis } from '../../base/units.ts';
 import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from '../../system/files.ts';
 import { findByConfig, identify, isAlive } from '../../system/procfs.ts';
 import { oomKills } from '../host/memory.ts';
@@ -29,7 +30,11 @@ function watchKills(): KillWatch {
 }
 
 /** Controls a member's mongod or mongos on this host. */
-export function localProcess(serviceId: string, paths: ServicePaths): ProcessControl {
+export function localProcess(
+  serviceId: string,
+  paths: ServicePaths,
+  shutdownTimeout?: () => Millis | undefined,
+): ProcessControl {
   const { run, config, log, output } = paths;
   let kills: KillWatch | undefined;
   return {
@@ -41,7 +46,15 @@ export function localProcess(serviceId: string, paths: ServicePaths): ProcessCon
       const unit = `belay-member-${serviceId}`;
       kills = watchKills();
       const { sample, happened } = kills;
-      const child = launch({ executable, args: ['--config', config], output, environment, limits, unit });
+      const child = launch({
+        executable,
+        args: ['--config', config],
+        output,
+        environment,
+        limits,
+        unit,
+        shutdownTimeout: shutdownTimeout?.(),
+      });
       child.once('error', on.error);
       if (child.pid === undefined) return null;
       const timer = setInterval(sample, OOM_SAMPLE).unref();

@@ -9,7 +9,7 @@ import { findByConfig, identify } from '../../system/procfs.ts';
 import { servicePaths } from '../layout.ts';
 import { signal } from './launch.ts';
 import { localProcess } from './localProcess.ts';
-import { type RunPlan, Supervisor } from './supervisor.ts';
+import { type RunPlan, Supervisor, type SupervisorOptions } from './supervisor.ts';
 
 let box: Scratch;
 let clock: ManualClock;
@@ -35,9 +35,7 @@ afterEach(() => {
   box.remove();
 });
 
-function supervise(
-  options: { shutdownTimeout?: () => number | null; redact?: (text: string) => string } = {},
-): Supervisor {
+function supervise(options: Partial<SupervisorOptions> = {}): Supervisor {
   const supervisor = new Supervisor({
     serviceId: 's1',
     control: localProcess('s1', servicePaths(box.path)),
@@ -409,4 +407,18 @@ test('a working mongod keeps its shutdown timeout across a restart of the agent,
     expect([pid, null]).not.toContain(second.pid);
   });
   expect(second.killed).toMatchObject({ killed: { timeoutMillis: 600_000, responsive: true } });
+});
+
+test('a shutdown outlasts its timeout only while it makes progress', async () => {
+  const server = box.script('mongod', `trap "" TERM; : > ${box.path}/ready; while :; do sleep 0.05; done`);
+  let extensions = 5;
+  const supervisor = supervise({ shutdownTimeout: () => 600_000, extendsShutdown: () => extensions-- > 0 });
+  supervisor.setGoal(run(server), true);
+  await until(() => expect(existsSync(join(box.path, 'ready'))).toBe(true));
+  const stopped = supervisor.stop();
+  clock.advance(899_000);
+  expect(supervisor.killed).toEqual({});
+  clock.advance(1_000);
+  await stopped;
+  expect(supervisor.killed).toMatchObject({ killed: { timeoutMillis: 900_000 } });
 });

@@ -9,7 +9,15 @@ import type { Log } from '../../base/log.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { KillFacts, ProcessFacts } from '../../protocol/facts.ts';
 import type { ProcessIdentity } from '../../system/procfs.ts';
-import { ADOPTED_POLL, RAN_WELL, RESTART_CAP, RESTART_FIRST, STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
+import {
+  ADOPTED_POLL,
+  RAN_WELL,
+  RESTART_CAP,
+  RESTART_FIRST,
+  STOP_EXTENSION,
+  STOP_POLL,
+  STOP_TIMEOUT,
+} from '../limits.ts';
 import { EXIT_PORT, type Exit, type ExitCause, judgeExit, namesFullDisk } from './exits.ts';
 
 /** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
@@ -109,6 +117,8 @@ export interface SupervisorOptions {
   readonly beforeShutdown?: () => Promise<void> | undefined;
   /** The time to allow for a shutdown that begins now; null unless the process is a working mongod. */
   readonly shutdownTimeout?: () => Millis | null;
+  /** Asked after that time, until it returns false. */
+  readonly extendsShutdown?: () => boolean;
 }
 
 interface Ended {
@@ -190,6 +200,10 @@ export class Supervisor {
 
   get killed(): { readonly killed?: KillFacts } {
     return this.#killed ? { killed: this.#killed } : {};
+  }
+
+  get stopping(): boolean {
+    return this.#stopping;
   }
 
   get pid(): number | null {
@@ -512,8 +526,13 @@ export class Supervisor {
     if (this.#closed) return;
     const timers: (() => void)[] = [];
     const { clock, control, log, serviceId } = this.#options;
-    const timeoutMillis = shutdownTimeout ?? STOP_TIMEOUT;
+    let timeoutMillis = shutdownTimeout ?? STOP_TIMEOUT;
     const kill = (): void => {
+      if (shutdownTimeout !== null && this.#options.extendsShutdown?.()) {
+        timeoutMillis += STOP_EXTENSION;
+        timers.push(clock.at(clock.now() + STOP_EXTENSION, kill));
+        return;
+      }
       this.#killed = { at: clock.now(), timeoutMillis, responsive: shutdownTimeout !== null };
       log.warn('killing a process that did not shut down in time', {
         service: serviceId,

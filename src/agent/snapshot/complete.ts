@@ -22,9 +22,10 @@ import {
   type SnapshotPart,
 } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
+import { type Progress, whileProgressing } from '../../system/progress.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import type { JobContext, JobResult } from '../pbm/context.ts';
-import { FIRST_PASS } from './take.ts';
+import { FIRST_PASS, withStorageError } from './take.ts';
 
 const POLL: Millis = 250;
 /** Outlasts an election, and the heartbeat with which PBM reports it. */
@@ -32,13 +33,13 @@ const RETRY_LIMIT: Millis = 2 * MINUTE;
 const RETRY: Millis = 3 * SECOND;
 /** For a clock that is behind, and for the outcome of a transaction. */
 const SETTLE_LIMIT: Millis = 5 * MINUTE;
-const JOB_LIMIT: Millis = 12 * HOUR;
+const STALL_LIMIT: Millis = HOUR;
 const LOCAL = { readConcern: { level: 'local' } } as const;
 
 /** Another attempt would not help. */
 class Inconsistent extends Error {}
 
-interface Completion extends JobContext {
+interface Completion extends JobContext, Progress {
   readonly job: ClusterSnapshotJob;
   readonly restic: Restic;
 }
@@ -46,11 +47,14 @@ interface Completion extends JobContext {
 export async function completeSnapshot(context: JobContext, job: ClusterSnapshotJob): Promise<JobResult> {
   const cancelled = new AbortController();
   const timer = setInterval(() => context.entry().cancel && cancelled.abort(), POLL);
-  const signal = AbortSignal.any([context.signal, cancelled.signal, AbortSignal.timeout(JOB_LIMIT)]);
+  const signal = AbortSignal.any([context.signal, cancelled.signal]);
   try {
     const { member } = context;
     const restic = { ...job.repository, build: await member.restic(), workDirectory: member.workDirectory };
-    const metadata = await complete({ ...context, signal, job, restic });
+    const metadata = await whileProgressing(
+      { what: 'saving the oplog', limit: STALL_LIMIT, signal, grace: MINUTE },
+      (progress) => complete({ ...context, ...progress, job, restic }),
+    );
     // Deleting the Backup removes whatever remains.
     await forget(
       restic,
@@ -180,6 +184,7 @@ async function* entriesOf(
   client: MongoClient,
   { replicaSet, lastWrite }: SnapshotPart,
   end: Timestamp,
+  advance: () => void,
 ): AsyncGenerator<RawDocument> {
   const start = new Timestamp({ t: lastWrite.seconds, i: lastWrite.increment });
   const oplog = client.db('local').collection('oplog.rs');
@@ -197,6 +202,7 @@ async function* entriesOf(
     const reason = last === undefined ? null : clusterBreakOf(entry);
     if (reason !== null) throw new Inconsistent(`while the snapshot was taken, ${reason}`);
     last = entry.uint64('ts');
+    advance();
     yield entry;
   }
   if (last !== end.toBigInt()) throw new Error(`the oplog of ${replicaSet} could not be read to its end`);
@@ -209,13 +215,15 @@ function saveOplog(
 ): Promise<{ readonly id: string; readonly addedBytes: number }> {
   const { access, restic, signal, job } = context;
   const rs = part.replicaSet;
-  context.progress(`saving the oplog of ${rs}`);
+  const activity = `saving the oplog of ${rs}`;
+  context.progress(activity);
   return access.withPrimary(rs, async (client) => {
     const end = await settle(context, client, rs, new Timestamp({ t: seconds, i: 0 }));
     const args = ['backup', '--stdin', `--stdin-filename=${PART_OPLOG}`, `--tag=${job.name}`, `--host=${rs}`];
     const messages = await runRestic(restic, args, {
       signal,
-      input: compressed(entriesOf(client, part, end)),
+      input: compressed(entriesOf(client, part, end, context.advance)),
+      onRetry: (error) => context.progress(withStorageError(activity, error)),
     });
     const { snapshot_id: id, data_added_packed: added } = messages.at(-1) ?? {};
     if (typeof id !== 'string') throw new Error('restic did not report a snapshot');

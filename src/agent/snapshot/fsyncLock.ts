@@ -1,4 +1,5 @@
 /** A member's `fsyncLock`. It outlives its connection, so a file records it until mongod has confirmed the unlock. */
+
 import { existsSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Document, MongoClient } from 'mongodb';
@@ -9,9 +10,10 @@ import { codeOf } from '../../driver/command.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { atomicWrite } from '../../system/files.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
+import { NO_TIMEOUT, whileWriting } from './checkpoint.ts';
 
 const NOT_LOCKED = 20;
-/** Above the time that mongod itself waits for running writes. */
+/** Without progress. Above the time that mongod itself waits for running writes. */
 const LOCK_TIMEOUT: Millis = 2 * MINUTE;
 const UNLOCK_TIMEOUT: Millis = 10 * SECOND;
 const RETRY: Millis = SECOND;
@@ -23,6 +25,7 @@ const LONGEST_WAIT: Millis = 5 * SECOND;
 interface Options {
   readonly path: string;
   readonly config: () => MemberGoalConfig | null;
+  readonly pid: () => number | null;
   readonly unlocked: () => void;
   readonly log: Log;
 }
@@ -96,8 +99,19 @@ export class FsyncLock {
 
   async acquire(isPrimary: boolean): Promise<void> {
     if (isPrimary && this.#options.config()?.role !== 'replicaSet') await this.#lockBetweenTransactions();
-    else await this.#client.run({ fsync: 1, lock: true }, LOCK_TIMEOUT);
+    else await this.#lock({});
     this.#held = true;
+  }
+
+  async #lock(options: Document): Promise<void> {
+    try {
+      await whileWriting(this.#options.pid(), 'fsyncLock', LOCK_TIMEOUT, () =>
+        this.#client.run({ fsync: 1, lock: true, ...options }, NO_TIMEOUT),
+      );
+    } catch (error) {
+      this.#client.close();
+      throw error;
+    }
   }
 
   /**
@@ -109,10 +123,7 @@ export class FsyncLock {
     const deadline = performance.now() + LOCK_TIMEOUT;
     for (let wait = FIRST_WAIT; ; wait = Math.min(wait + FIRST_WAIT, LONGEST_WAIT)) {
       try {
-        await this.#client.run(
-          { fsync: 1, lock: true, forBackup: true, fsyncLockAcquisitionTimeoutMillis: wait },
-          LOCK_TIMEOUT,
-        );
+        await this.#lock({ forBackup: true, fsyncLockAcquisitionTimeoutMillis: wait });
         return;
       } catch (error) {
         const later = TRY_LATER.includes(codeOf(error) ?? 0);

@@ -1,14 +1,12 @@
 /** What a snapshot asks of its member and of the primary. */
+
 import type { Document, MongoClient, Timestamp } from 'mongodb';
-import { type Bytes, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, HOUR, type Millis, SECOND } from '../../base/units.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
+import { NO_TIMEOUT } from './checkpoint.ts';
 
 const TIMEOUT: Millis = 10 * SECOND;
-const FLUSH_TIMEOUT: Millis = 10 * MINUTE;
-const QUICK_FLUSH: Millis = 20;
-/** A flush that took more than this share of the previous one is the last. */
-const FLUSH_GAIN = 0.8;
 
 export interface Position {
   readonly ts: Timestamp;
@@ -69,18 +67,7 @@ export class SnapshotServer {
 
   /** Writes the cache to the data files. */
   flush(): Promise<unknown> {
-    return this.#run('', 'admin', { fsync: 1 }, FLUSH_TIMEOUT);
-  }
-
-  /** `fsyncLock` writes the cache too. Each flush leaves it only the changes that were made during that flush. */
-  async flushUntilQuick(): Promise<void> {
-    for (let previous = Number.POSITIVE_INFINITY; ; ) {
-      const began = performance.now();
-      await this.flush();
-      const took = performance.now() - began;
-      if (took < QUICK_FLUSH || took > FLUSH_GAIN * previous) return;
-      previous = took;
-    }
+    return this.#run('', 'admin', { fsync: 1 }, NO_TIMEOUT);
   }
 
   async versions(): Promise<{ readonly mongodbVersion: string; readonly fcv: string }> {

@@ -29,9 +29,11 @@ import {
   type SnapshotProgress,
 } from '../../protocol/snapshot.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
+import { NoProgress, whileProgressing } from '../../system/progress.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import { removeRecordFile, writeRecordFile } from '../databaseSettings/snapshot.ts';
 import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
+import { whileWriting } from './checkpoint.ts';
 import { CloneFailure } from './clone.ts';
 import { exclusionOptions, markChanged } from './files.ts';
 import { startUnlockGuard } from './guardProcess.ts';
@@ -43,7 +45,9 @@ const POLL: Millis = 100;
 const RETRY: Millis = 500;
 /** Rollouts and repairs wait for a running backup, so it must not wait long for its maintenance lock. */
 const PERMISSION_LIMIT: Millis = 3 * MINUTE;
+/** This limit and the next three are times without progress. */
 const REPLICATION_LIMIT: Millis = 5 * MINUTE;
+const FLUSH_LIMIT: Millis = 10 * MINUTE;
 /** restic retries a failed upload for 15 minutes, which is too long for a locked member. */
 const STALL_LIMIT: Millis = 2 * MINUTE;
 /** Above the longest wait for the lock of the repository. */
@@ -53,7 +57,19 @@ const CLEANUP_LIMIT: Millis = 20 * SECOND;
 /** The coarsest modification time of a file system. */
 const TIME_RESOLUTION: Millis = SECOND;
 
+/** A storage that has failed for this long makes the database's backups not ready. */
+const ERROR_PATIENCE: Millis = 15 * SECOND;
+/** Above the time that restic gets to stop. */
+const ABORT_GRACE: Millis = 12 * SECOND;
+const QUICK_FLUSH: Millis = 20;
+const QUICK_CATCH_UP: Millis = 5 * SECOND;
+/** A round that took more than this share of the previous one is the last. */
+const ROUND_GAIN = 0.8;
+
 export const FIRST_PASS = 'first-pass';
+
+export const withStorageError = (activity: string, error: string | null): string =>
+  error === null ? activity : `${activity}; retrying after a storage error: ${error}`;
 
 interface Pass {
   readonly id: string;
@@ -81,6 +97,17 @@ export async function takeSnapshot(context: JobContext, job: SnapshotJob): Promi
   }
 }
 
+/** Repeats work of which each round leaves only what has arrived during that round. */
+async function untilQuick(quick: Millis, round: () => Promise<unknown>): Promise<void> {
+  for (let previous = Number.POSITIVE_INFINITY; ; ) {
+    const began = performance.now();
+    await round();
+    const took = performance.now() - began;
+    if (took < quick || took > ROUND_GAIN * previous) return;
+    previous = took;
+  }
+}
+
 class Snapshot {
   readonly #context: JobContext;
   readonly #member: SnapshotMember;
@@ -88,6 +115,9 @@ class Snapshot {
   readonly #signal: AbortSignal;
   readonly #server = new SnapshotServer(() => this.#config);
   #progress: SnapshotProgress = { stage: 'copying', doneBytes: 0, totalBytes: 0 };
+  #activity = '';
+  /** Set while restic retries a request. */
+  #failing: { readonly error: string; readonly since: Millis } | null = null;
   /** The restic snapshots to forget in the end. */
   #leftovers: { readonly restic: Restic; readonly tags: readonly string[] } | null = null;
 
@@ -109,7 +139,8 @@ class Snapshot {
     const path = await realpath(this.#member.dataPath());
     if (await this.#server.isLocked()) throw new Error('the member is already under fsyncLock');
     await this.#endSampling();
-    await this.#server.flush();
+    this.#report('writing the cache to the data files');
+    await this.#flush();
     // The files that the flush wrote must look older than the first pass.
     await Promise.all([this.#prepare(restic), sleep(TIME_RESOLUTION + POLL)]);
     this.#leftovers = { restic, tags: [name] };
@@ -178,7 +209,7 @@ class Snapshot {
     } catch (error) {
       if (!hasFailed(error, 'noRepository')) throw error;
       await this.#removeUnfinishedRepository();
-      await runRestic(restic, ['init'], { signal: this.#signal });
+      await runRestic(restic, ['init'], this.#waitingRun);
     }
   }
 
@@ -220,7 +251,6 @@ class Snapshot {
     try {
       await clone.prepare();
       await this.#awaitPermission('reflink');
-      await this.#server.flushUntilQuick();
       const signal = AbortSignal.any([this.#signal, clone.watchSpace(ended.signal)]);
       const bound = { guard, limit: stallLimit ?? SNAPSHOT_LOCK_LIMIT, stalls: stallLimit !== undefined };
       const [size, locked] = await this.#underLock({ signal, interrupts, bound }, (lockSignal) =>
@@ -271,7 +301,7 @@ class Snapshot {
 
   /** A permission is for one lock. */
   async #awaitPermission(method: NonNullable<SnapshotProgress['method']>): Promise<void> {
-    await this.#catchUp(PERMISSION_LIMIT);
+    await untilQuick(QUICK_CATCH_UP, () => this.#catchUp(PERMISSION_LIMIT));
     this.#context.save({ mayLock: false });
     this.#report('waiting for a maintenance lock', { stage: 'awaitingLock', method });
     await this.#until(
@@ -280,6 +310,14 @@ class Snapshot {
       async () => this.#context.entry().mayLock === true,
     );
     this.#report('locking the member', { stage: 'locked', doneBytes: 0 });
+    // `fsyncLock` writes the cache too, and blocks writes meanwhile.
+    await untilQuick(QUICK_FLUSH, () => this.#flush());
+  }
+
+  #flush(): Promise<unknown> {
+    return whileWriting(this.#member.pid(), 'fsync', FLUSH_LIMIT, () =>
+      abortable(this.#server.flush(), this.#signal),
+    );
   }
 
   /** A full disk must not prevent a snapshot, which then has its settings but no record to compare a restore with. */
@@ -306,7 +344,12 @@ class Snapshot {
       const primary = primaryIn(status);
       if (primary === undefined || primary.self) return primary !== undefined;
       target ??= await this.#server.lastWriteOf(primary.name);
-      return status.optimes.appliedOpTime.ts.greaterThanOrEqual(target);
+      const applied = status.optimes.appliedOpTime.ts;
+      if (applied.greaterThanOrEqual(target)) return true;
+      this.#report(
+        `waiting for the member to catch up: ${formatDuration((target.t - applied.t) * SECOND)} of writes left`,
+      );
+      return applied;
     });
   }
 
@@ -327,7 +370,7 @@ class Snapshot {
       REPLICATION_LIMIT,
       async () => {
         const committed = (await this.#server.status()).optimes.readConcernMajorityOpTime;
-        if (committed === undefined || committed.ts.lessThan(lastWrite.ts)) return false;
+        if (committed === undefined || committed.ts.lessThan(lastWrite.ts)) return committed?.ts ?? false;
         present = await this.#server.hasEntry(lastWrite);
         return true;
       },
@@ -344,53 +387,66 @@ class Snapshot {
 
   async #pass(activity: string, signal: AbortSignal, stallLimit: Millis, backup: Backup): Promise<Pass> {
     let summary: ResticMessage = {};
-    const stalled = new AbortController();
-    const timer = setTimeout(
-      () => stalled.abort(new Error(`the storage accepted no data for ${formatDuration(stallLimit)}`)),
-      stallLimit,
-    );
-    const onMessage = (message: ResticMessage): void => {
+    const onMessage = (message: ResticMessage, advance: () => void): void => {
       if (message['message_type'] === 'summary') summary = message;
       const doneBytes = Number(message['bytes_done'] ?? message['total_bytes_processed'] ?? 0);
       const totalBytes = Math.max(doneBytes, Number(message['total_bytes'] ?? 0));
       if (doneBytes === 0 || doneBytes === this.#progress.doneBytes) return;
-      timer.refresh();
+      advance();
       this.#report(`${activity}: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`, {
         doneBytes,
         totalBytes,
       });
     };
     this.#report(activity);
-    await backup(['backup', `--tag=${this.#job.name}`, `--host=${this.#config.member}`], {
-      signal: AbortSignal.any([signal, stalled.signal]),
-      onMessage,
-    }).finally(() => clearTimeout(timer));
+    const args = ['backup', `--tag=${this.#job.name}`, `--host=${this.#config.member}`];
+    await whileProgressing(
+      {
+        what: 'the upload to the storage',
+        limit: stallLimit,
+        cause: () => this.#failing?.error ?? null,
+        signal,
+        grace: ABORT_GRACE,
+      },
+      ({ signal, advance }) =>
+        backup(args, { signal, onMessage: (message) => onMessage(message, advance), onRetry: this.#onRetry }),
+    );
     const { snapshot_id: id, data_added_packed: added, total_bytes_processed: restored } = summary;
     if (typeof id !== 'string') throw new Error('restic did not report a snapshot');
     return { id, addedBytes: Number(added), restoredBytes: Number(restored) };
   }
 
-  get #waitingRun(): { readonly signal: AbortSignal; readonly onWait: () => void } {
+  readonly #onRetry = (error: string | null): void => {
+    this.#failing = error === null ? null : { error, since: this.#failing?.since ?? performance.now() };
+    this.#report(this.#activity);
+  };
+
+  get #waitingRun(): ResticRun & { readonly onWait: () => void } {
     const message =
       'waiting for a prune of the repository; the lock of a killed one expires after 30 minutes';
-    return { signal: this.#signal, onWait: () => this.#report(message) };
+    return { signal: this.#signal, onRetry: this.#onRetry, onWait: () => this.#report(message) };
   }
 
-  /** An error counts as not yet. */
+  /** An error counts as not yet, and so does a position. `limit` counts from the last change of that position. */
   async #until(
     failure: string,
     limit: Millis,
-    reached: () => Promise<boolean>,
+    reached: () => Promise<boolean | Position['ts']>,
     signal = this.#signal,
   ): Promise<void> {
-    const deadline = performance.now() + limit;
-    for (;;) {
-      const result = await reached().catch(asBelayError);
-      if (result === true) return;
-      if (performance.now() > deadline) throw new Error(result ? `${failure}: ${result.message}` : failure);
-      await sleep(result ? RETRY : POLL);
-      signal.throwIfAborted();
-    }
+    let [position, cause] = ['', ''];
+    await whileProgressing({ what: failure, limit, signal, measure: () => position }, async ({ signal }) => {
+      while (!signal.aborted) {
+        const result = await reached().catch(asBelayError);
+        if (result === true) return;
+        cause = result instanceof Error ? `: ${result.message}` : '';
+        if (result && !cause) position = result.toString();
+        await sleep(cause ? RETRY : POLL);
+      }
+      throw signal.reason;
+    }).catch((error: unknown) =>
+      Promise.reject(error instanceof NoProgress ? new Error(failure + cause) : error),
+    );
   }
 
   async #withFiles<T>(work: (files: StorageFiles) => Promise<T>): Promise<T> {
@@ -400,6 +456,11 @@ class Snapshot {
 
   #report(message: string, change: Partial<SnapshotProgress> = {}): void {
     this.#progress = { ...this.#progress, ...change };
-    this.#context.progress(message, this.#progress);
+    this.#activity = message;
+    const failing = this.#failing;
+    this.#context.progress(withStorageError(message, failing?.error ?? null), {
+      ...this.#progress,
+      ...(failing && performance.now() - failing.since >= ERROR_PATIENCE && { storageError: failing.error }),
+    });
   }
 }

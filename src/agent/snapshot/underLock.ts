@@ -59,7 +59,7 @@ export async function underLock<T>(
     // The work may take a while to stop, and the member must not wait for that.
     signal.addEventListener('abort', () => void member.lock.release());
     const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
-    void watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
+    void watch(new LockWatch(server, interrupts, lastWrite.ts), interrupts, signal).then((reason) =>
       ended.abort(new Error(`given up: ${reason}`)),
     );
     const result = await work(signal);
@@ -86,7 +86,7 @@ export const unlock = ({ lock }: SnapshotMember): Promise<void> =>
   bounded(systemClock, lock.release(), SILENCE_LIMIT).catch(() => {});
 
 /** Returns why the lock must end. */
-async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string> {
+async function watch(lockWatch: LockWatch, stallsWrites: boolean, signal: AbortSignal): Promise<string> {
   const began = performance.now();
   let answeredAt = began;
   for (await sleep(WATCH_INTERVAL); !signal.aborted; await sleep(WATCH_INTERVAL)) {
@@ -98,7 +98,7 @@ async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string>
       if (performance.now() - answeredAt > SILENCE_LIMIT)
         return `the replica set cannot be observed: ${asBelayError(error).message}`;
     }
-    if (performance.now() - began > SNAPSHOT_LOCK_LIMIT)
+    if (stallsWrites && performance.now() - began > SNAPSHOT_LOCK_LIMIT)
       return `the member was locked for ${formatDuration(SNAPSHOT_LOCK_LIMIT)}`;
   }
   return 'stopped';

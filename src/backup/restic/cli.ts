@@ -174,6 +174,7 @@ export async function runRestic(
   );
   signal.throwIfAborted();
   if (inputErrors.length > 0) throw inputErrors[0];
+  if (code === 0) onRetry?.(null);
   if (code === 0) return messages;
   const reason = killedBy === null ? errors.join('; ') || `exit code ${code}` : `killed by ${killedBy}`;
   throw new ResticError(redactor.message(`restic ${args[0]}: ${reason}`), code);

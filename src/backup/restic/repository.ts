@@ -41,15 +41,11 @@ export async function runUnlocked(
 }
 
 /** Null if the repository is intact; otherwise the packs whose content has changed. */
-async function check(
-  restic: Restic,
-  readData: boolean,
-  signal: AbortSignal,
-): Promise<readonly string[] | null> {
+async function check(restic: Restic, readData: boolean, run: ResticRun): Promise<readonly string[] | null> {
   const summaries: ResticMessage[] = [];
   const args = ['check', '--no-lock', ...(readData ? ['--read-data'] : [])];
   try {
-    await runRestic(restic, args, { signal, onMessage: (message) => summaries.push(message) });
+    await runRestic(restic, args, { ...run, onMessage: (message) => summaries.push(message) });
     return null;
   } catch (error) {
     const summary = summaries.at(-1);
@@ -67,7 +63,7 @@ export async function repairRepository(
   readData: boolean,
   run: UnlockedRun,
 ): Promise<boolean> {
-  const broken = await check(restic, readData, run.signal);
+  const broken = await check(restic, readData, run);
   if (broken === null) return false;
   await runUnlocked(restic, ['repair', 'index'], run);
   if (broken.length === 0) return true;

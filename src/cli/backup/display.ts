@@ -179,6 +179,7 @@ function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field
 }
 
 const restoreFields = ({ status = {} }: ApiObject<'Restore'>): readonly Field[] => [
+  ['Outage', shown(status.outageMillis, formatDuration)],
   ['Undo until', shown(status.undoUntil, moment)],
   ['Safety backup', status.safetyBackup],
   ['PBM name', status.pbmName],

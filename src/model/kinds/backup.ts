@@ -373,6 +373,10 @@ const restoreStatus = z.strictObject({
     .describe(
       'State of the restore. Unknown means that the outcome could not be determined; verify the data.',
     ),
+  outageMillis: z
+    .number()
+    .optional()
+    .describe('Time from the first stage that affected clients to the end of the restore.'),
   rolledBack: z
     .boolean()
     .optional()

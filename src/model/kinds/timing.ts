@@ -8,7 +8,7 @@ const FIELDS = {
   shutdownTimeout: {
     default: '10m',
     range: ['1s', '1d'],
-    text: 'Time for a responsive mongod to shut down before it is killed. A kill halts the rollout',
+    text: 'Time for a responsive mongod to shut down before it is killed. If unset, it gets longer while it makes progress. A kill halts the rollout',
   },
   indexBuildTimeout: {
     default: '6h',
@@ -58,7 +58,7 @@ const FIELDS = {
 } as const;
 
 type Name = keyof typeof FIELDS;
-export type Timing = Readonly<Record<Name, Millis>>;
+export type Timing = Readonly<Record<Name, Millis>> & { readonly shutdownTimeoutSet?: true };
 
 const byField = <T>(value: (name: Name) => T): Record<Name, T> =>
   Object.fromEntries(Object.keys(FIELDS).map((name) => [name, value(name as Name)])) as Record<Name, T>;
@@ -95,7 +95,7 @@ export function timingFrom(spec: Readonly<z.output<typeof timingSchema>> = {}): 
     );
   if (spec.commandRetryMaxDelay === undefined)
     timing.commandRetryMaxDelay = Math.max(timing.commandRetryMaxDelay, timing.commandRetryDelay);
-  return timing;
+  return spec.shutdownTimeout === undefined ? timing : { ...timing, shutdownTimeoutSet: true };
 }
 
 export const DEFAULT_TIMING: Timing = timingFrom();

@@ -69,6 +69,6 @@ async function memberSpec(work: Work, name: string, version: string): Promise<Me
       ...(target.newestRun !== undefined && { hasData: true }),
     },
     resources: { cpus, memoryBytes },
-    ...(desired.timing && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
+    ...(desired.timing?.shutdownTimeoutSet && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
   };
 }

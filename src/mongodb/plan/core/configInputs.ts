@@ -221,7 +221,7 @@ export function configInputs(
     hash: goalHash(goal, member),
     restartToken: restartToken(state, member),
     certificatesOnline: false,
-    ...(desired.timing && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
+    ...(desired.timing?.shutdownTimeoutSet && { shutdownTimeoutMillis: desired.timing.shutdownTimeout }),
     ...(member.data === undefined ? {} : { data: member.data }),
     ...(expiry && { expiry }),
   };

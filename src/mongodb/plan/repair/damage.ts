@@ -13,7 +13,7 @@ import type { MemberDamage } from './types.ts';
 
 /** Longer than an election timeout, so the replica set has given up on the member too. */
 export const UNRESPONSIVE_LIMIT: Millis = 20 * SECOND;
-/** A process that has never answered may be recovering from its journal. */
+/** For a process that has never answered and shows no progress. Older agents do not report the progress of a recovery. */
 const STARTUP_LIMIT: Millis = 15 * MINUTE;
 
 const FROZEN = `the process runs but has not responded for over ${formatDuration(UNRESPONSIVE_LIMIT)}`;
@@ -37,7 +37,8 @@ function isUnresponsive(input: Members, view: MemberView, now: Millis): boolean 
   const { member, facts } = view;
   if (facts === null || facts.database?.kind === 'reachable' || isStopping(view) || hasExpired(member, now))
     return false;
-  const { process } = facts;
+  const { process, work } = facts;
+  if (work !== undefined) return false;
   const started =
     process.kind === 'running' ||
     (process.kind === 'starting' &&
@@ -102,7 +103,9 @@ function nextFailure(input: PlannerInput, view: MemberView): MemberFailure | und
     return reported.persistent ? { ...reported, generation } : reported;
   if (known?.cause === 'Unresponsive') {
     const isSameProcess = 'pid' in process && process.since === known.at && !isStopping(view);
-    return isSameProcess && peerInContact(input, member) === undefined ? known : undefined;
+    return isSameProcess && facts.work === undefined && peerInContact(input, member) === undefined
+      ? known
+      : undefined;
   }
   if (known === undefined || (facts.data?.epoch ?? 0) < (member.data?.epoch ?? 0)) return undefined;
   if ((known.generation ?? generation) === generation || known.cause === 'DataDamaged') return known;

@@ -338,3 +338,13 @@ test.each([
   set.reports.set('orders-0', () => ({ process, database: { kind: 'unreachable', message: '', stuck } }));
   expect([set.steps(25), set.pass()]).toEqual([[], expected]);
 });
+
+test.each([
+  [{ phase: 'starting', cpuMillis: 1, ioBytes: 1 }, 'wait ProcessStarting'],
+  [undefined, 'blocked MemberUnresponsive'],
+])('after an hour of crash recovery, a member is frozen only without progress: %o', (work, expected) => {
+  const set = new Damaged({}, 1);
+  const process = { kind: 'starting', pid: 1, since: -3_600_000 };
+  set.reports.set('orders-0', () => ({ process, work, database: { kind: 'unreachable', message: '' } }));
+  expect([set.steps(25), set.pass()]).toEqual([[], expected]);
+});

@@ -100,3 +100,18 @@ test('an operation that stays open on a converged database becomes Stalled', () 
   expect(set.blockedAt(1)).toBeNull();
   expect(set.blockedAt(16)).toMatch(/^Stalled: .*operation bounce.*belay cancel/);
 });
+
+test('the limit of a recovering member counts from the end of its progress', () => {
+  const set = settled();
+  set.states[2] = 'RECOVERING';
+  const work = { phase: 'recovering', cpuMillis: 1, ioBytes: 1 } as const;
+  set.extraFacts = {
+    members: set
+      .reading()
+      .members.map((m, i) => (i === 2 && m.facts ? { ...m, facts: { ...m.facts, work } } : m)),
+  };
+  expect([set.blockedAt(1), set.blockedAt(100)]).toEqual([null, null]);
+  set.extraFacts = {};
+  expect(set.blockedAt(101)).toBeNull();
+  expect(set.blockedAt(116)).toMatch(/^Stalled/);
+});

@@ -2,6 +2,7 @@
  * Bounds every wait. The status records since when each wait has made no progress; past the limit of its reason, the
  * Blocked condition is `Stalled` and gives advice. Nothing is forced, and reconciling continues.
  */
+
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { DEFAULT_TIMING, timingOf } from '../../../model/kinds/timing.ts';
@@ -10,6 +11,7 @@ import { runningBackup } from '../core/activity/backup.ts';
 import type { Advice, Plan, Subject, WaitReason } from '../core/decisions.ts';
 import { isHealthy } from '../core/interpret.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
+import { workOf } from '../core/memberWork.ts';
 import { type PlannerInput, recover, subjectOf } from '../core/planner.ts';
 import { memberOf } from '../core/state.ts';
 import type { OperationRequest } from '../core/types.ts';
@@ -181,6 +183,7 @@ function timedWaits(input: StallInput): readonly TimedWait[] {
   return (plan.converged ? idleOperation(input) : plan.waits).flatMap((wait) => {
     const policy = POLICIES[wait.on];
     if (typeof policy === 'string' || holderOf(observed, wait.member ?? '') !== null) return [];
+    if (awaitsWork(input, wait, policy)) return [];
     if (policy.indirect && isExplained(input, wait)) return [];
     const limit = wait.on === 'IndexBuildRunning' ? timingOf(input.desired).indexBuildTimeout : policy.limit;
     return [{ ...wait, ...policy, limit, since: sinceOf(input, wait) }];
@@ -197,6 +200,9 @@ function idleOperation(input: StallInput): readonly Wait[] {
   const why = operationWait(input, request) ?? 'it has not finished';
   return [{ on: 'OperationInProgress', detail: `operation ${request.name}: ${why}` }];
 }
+
+const awaitsWork = ({ all }: StallInput, { member }: Wait, { indirect }: Bound): boolean =>
+  all.some((view) => (member === undefined ? indirect : view.member.name === member) && workOf(view));
 
 function isExplained({ plan, observed }: StallInput, wait: Wait): boolean {
   const causes = plan.waits.filter(({ on }) => {

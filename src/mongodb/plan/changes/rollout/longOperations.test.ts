@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { desired } from '../../../../../test/support/plan/fixtures.ts';
+import { desired, requested } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import { DAY, HOUR } from '../../../../base/units.ts';
 import { timingFrom } from '../../../../model/kinds/timing.ts';
@@ -10,7 +10,8 @@ import { withFailure } from '../../core/state.ts';
 import type { Observed } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { preview } from '../../preview/preview.ts';
-import { guard } from '../../steps.ts';
+import { otherWork } from '../../protection/backup/queue.ts';
+import { definitionOf, guard } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
 
 function changing(): Play {
@@ -44,6 +45,23 @@ test('a rollout and its plan wait for an index build on any member', () => {
   expect(preview(building(play), play.desired, play.state, 0)).toMatchObject({ waits, converges: true });
   play.desired = { ...play.desired, timing: timingFrom({ indexBuildTimeout: '0s' }) };
   expect(planned(play, building(play))).toMatchObject(restartOf('orders-2'));
+});
+
+test('the replacement of the primary and its plan wait for an index build, and backups do not wait for them', () => {
+  const play = new Play(desired());
+  play.requests = [
+    requested({ type: 'Replace', mongodbResourceRef: { name: 'orders' }, member: 'orders-0' }),
+  ];
+  const waits = expect.arrayContaining([expect.objectContaining({ on: 'IndexBuildRunning' })]);
+  expect(preview(building(play), play.desired, play.state, 0)).toMatchObject({ waits, converges: true });
+  for (let pass = 0; pass < 40 && play.state.members[3]?.caughtUpSince == null; pass++) play.pass();
+  play.now += 1000;
+  const observed = building(play);
+  const waiting = planned(play, observed);
+  expect(waiting).toMatchObject({ act: null, waits });
+  expect(
+    otherWork({ ...play, observed, all: views(play.state, observed), definitionOf }, waiting),
+  ).toBeNull();
 });
 
 function afterKill(responsive: boolean): Play {

@@ -14,6 +14,7 @@ import { nextVersion } from '../../core/configDelivery.ts';
 import { goalHash } from '../../core/configInputs.ts';
 import type { Decision, Reason, Step } from '../../core/decisions.ts';
 import { awaitsStoppedPeers } from '../../core/guard.ts';
+import { indexBuildsBefore } from '../../core/indexBuilds.ts';
 import {
   hasEnded,
   hasUnacknowledgedConfig,
@@ -56,7 +57,6 @@ import {
   unhealthyText,
 } from './availability.ts';
 import { awaitDriverDiscovery } from './clients.ts';
-import { indexBuildsBefore } from './indexBuilds.ts';
 import { haltedByKill } from './kills.ts';
 import { needsConfigFirst, preflightHold } from './preflight.ts';
 import { needsSettings, restartCause } from './settingsNeed.ts';

@@ -18,6 +18,7 @@ import {
   type Refusal,
   refuse,
 } from '../../core/guard.ts';
+import { indexBuildsBefore } from '../../core/indexBuilds.ts';
 import {
   isHealthy,
   type MemberView,
@@ -63,7 +64,6 @@ import { predictRebound } from '../exposure/steps.ts';
 import { hasNoElectablePeer, isIndispensable, votesWithout, writeProblem } from './availability.ts';
 import { notOfSeries } from './fcv.ts';
 import { guardUnlocked } from './fsyncLock.ts';
-import { indexBuildsBefore } from './indexBuilds.ts';
 import { isDown, isVoluntary } from './rollout.ts';
 import { APPLY_SETTINGS } from './settings.ts';
 import { SWITCHOVER_STEP } from './switchover.ts';

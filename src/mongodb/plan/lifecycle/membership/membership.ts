@@ -3,6 +3,7 @@ import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts'
 import { electableSecondary } from '../../core/availability/peers.ts';
 import { isDamaged } from '../../core/damage.ts';
 import type { Decision, Reason, Step, Wait } from '../../core/decisions.ts';
+import { indexBuildsBefore } from '../../core/indexBuilds.ts';
 import {
   configOf,
   isAboutToRestart,
@@ -237,6 +238,12 @@ function stepDown(
       soon(input),
       `${name} is primary and ${because === 'MemberConfigChanged' ? 'must step down' : 'is being removed'}, but no electable secondary is caught up`,
     );
+  // The build may need the vote of an unhealthy member, whose repair would then wait for this change.
+  const builds = members.every((v) => isHealthy(v, members))
+    ? indexBuildsBefore(input.desired, primary, members)
+    : null;
+  if (builds !== null)
+    return wait('IndexBuildRunning', soon(input), `the step-down of ${name} is waiting for ${builds}`, name);
   const held = backingOff(input, 'stepDown', set.name);
   return (
     held ??

@@ -16,6 +16,7 @@ import {
   primaryOf,
 } from '../../core/interpret.ts';
 import { EXIT_PORT, failureOf } from '../../core/memberFailure.ts';
+import { workText } from '../../core/memberWork.ts';
 import {
   about,
   act,
@@ -322,6 +323,7 @@ function awaitProcess(
     return wait('ProcessStarting', until, `${name} stopped: ${message}; restarting`, name);
   }
   if (process.kind === 'starting' || database === null || database.kind === 'unreachable') {
+    if (facts.work) return wait('ProcessStarting', soon(input), `${name} ${workText(facts.work)}`, name);
     const why = database?.kind === 'unreachable' ? `: ${database.message}` : '';
     const what =
       member.unresponsiveSince === undefined ? unresponsiveText(process, input.now) : NOT_RESPONDING;

@@ -74,8 +74,8 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
   const task =
     observed.maintenance?.[0]?.task ?? observed.handOvers?.[0]?.task ?? observed.backup?.waitingTask;
   if (task != null) return `maintenance task ${task}`;
-  const closed = plan.waits.some(({ on }) => on === 'MaintenanceWindow');
-  if (state.operation !== null && !closed) return `operation ${state.operation.name}`;
+  const idle = plan.waits.some(({ on }) => on === 'MaintenanceWindow' || on === 'IndexBuildRunning');
+  if (state.operation !== null && !idle) return `operation ${state.operation.name}`;
   const member = state.members.find(({ stage }) => stage === 'reloading' || stage === 'upgrading');
   if (member !== undefined) return `a rollout: ${busyText(member)}`;
   if (plan.act?.steps.some((step) => conflicts(input, step))) return `a rollout: ${plan.act.detail}`;

@@ -63,6 +63,15 @@ function started(f = new BackupFixture()): BackupFixture {
   return f;
 }
 
+test('backups are not ready while the running snapshot cannot use its storage', () => {
+  const f = started();
+  const progress = { stage: 'copying', doneBytes: 1, totalBytes: 2, storageError: 'refused' } as const;
+  report(f, 'copying');
+  expect(backupCondition(f.scene()).status).toBe('True');
+  f.requests = f.requests.map((request) => ({ ...request, progress }));
+  expect(backupCondition(f.scene())).toMatchObject({ status: 'False', reason: 'StorageUnavailable' });
+});
+
 describe('the member', () => {
   test('is a secondary, and the one of the previous snapshot unless that is primary now', () => {
     for (const [previous, chosen] of [

@@ -3,6 +3,7 @@
 import { formatDuration, formatMoment, MINUTE, type Millis } from '../../../../base/units.ts';
 import { noPasswordText, shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { lacks } from '../../../../protocol/features.ts';
+import { sentJobs } from '../../core/activity/backup.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
@@ -61,6 +62,17 @@ export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle 
     : refusal(
         `writes to ${desired.sharded === null ? desired.name : stalling.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`,
       );
+}
+
+/** The error that a running snapshot keeps getting from its storage. */
+export function failingUpload({ state, all }: PlannerInput): Obstacle | null {
+  const [error] = sentJobs(state).flatMap(({ via, requestId }) => {
+    const requests = all.find(({ member }) => member.name === via)?.facts?.pbm?.requests;
+    return requests?.find(({ id }) => id === requestId)?.progress?.storageError ?? [];
+  });
+  return error === undefined
+    ? null
+    : { reason: 'StorageUnavailable', message: `the running snapshot cannot use its storage: ${error}` };
 }
 
 /** An older agent would overlook the snapshots when it configures PBM or deletes oplog. */

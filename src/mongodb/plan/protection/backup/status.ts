@@ -34,6 +34,7 @@ import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './sche
 import { stallLimitOf } from './snapshotLock.ts';
 import {
   alwaysStalling,
+  failingUpload,
   isSnapshot,
   outdatedAgent,
   plannedStall,
@@ -177,6 +178,7 @@ export function backupCondition(input: PlannerInput): ConditionDraft {
     foreignAgents(inventoryOf(input)?.foreignAgents?.join(', ')) ??
     mountObstacles(input)[0] ??
     policyObstacle(input) ??
+    failingUpload(input) ??
     lastBackupObstacle(input) ??
     pitrObstacle(input) ??
     snapshotObstacle(input);

@@ -94,6 +94,7 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
         member,
         why: 'fsyncLock for a snapshot',
         mode: 'weak',
+        // A member that is locked for longer counts as unavailable by its lag.
         duration: SNAPSHOT_LOCK_LIMIT + 10 * MINUTE,
         ...(stallsWrites && { stallsWrites }),
       },

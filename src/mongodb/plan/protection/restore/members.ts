@@ -10,6 +10,7 @@ import {
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
 import { type MemberView, primaryOf, runsAssignedConfig } from '../../core/interpret.ts';
+import { workOf, workText } from '../../core/memberWork.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
 import { configRow, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
@@ -18,7 +19,7 @@ import { wantedConfig } from './settings.ts';
 import { keptBy, keptFor, withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories } from './types.ts';
 
-/** After this long, a restore continues without the members that have not started. */
+/** After this long without progress, a restore continues without the members that have not started. */
 const START_LIMIT: Millis = 2 * MINUTE;
 const FAILED_STARTS = 3;
 
@@ -72,17 +73,26 @@ function keepsFailing({ member, facts }: MemberView): boolean {
 }
 
 function notStarted({ state }: PlannerInput, { member, facts }: MemberView): string {
+  if (facts?.work) return `${member.name} ${workText(facts.work)}`;
   const cause =
     state.retries.find((retry) => retry.member === member.name)?.message ??
     (facts?.process.kind === 'exited' ? facts.process.message : '');
   return `${member.name} has not started${cause ? `: ${cause}` : ''}`;
 }
 
+/** A restore never waits for an initial sync. */
+const isWorking = (view: MemberView): boolean => (workOf(view)?.phase ?? 'syncing') !== 'syncing';
+
+/** A member is making progress with its shutdown, start or recovery. */
+export const membersAreWorking = (input: PlannerInput, restore: ActiveRestore): boolean =>
+  participants(input, restore).some(isWorking);
+
 function stillStarting(input: PlannerInput, restore: ActiveRestore): MemberView | undefined {
-  if (input.now - (restore.waitingSince ?? input.now) >= START_LIMIT) return undefined;
-  return participants(input, restore).find(
+  const starting = participants(input, restore).filter(
     (view) => !hasStarted(input, view) && !isUnreachable(input, view) && !keepsFailing(view),
   );
+  const overdue = input.now - (restore.waitingSince ?? input.now) >= START_LIMIT;
+  return starting.find(isWorking) ?? (overdue ? undefined : starting[0]);
 }
 
 /** Every replica set needs one member. The others are waited for while they may still start. */

@@ -165,6 +165,8 @@ export function finish(state: State, restore: ActiveRestore, outcome: RestoreOut
   return withEnded(next, {
     uid,
     startedAt,
+    ...(restore.outageSince !== undefined &&
+      (succeeded || outcome.rolledBack) && { outageMillis: Math.max(0, outcome.at - restore.outageSince) }),
     ...outcome,
     ...(unverified !== undefined && { state: 'Failed' }),
     message: [[summary, ...notes].join('; '), ...(restore.warnings ?? [])].join('; warning: '),

@@ -13,6 +13,7 @@ import {
   absenceNotes,
   awaitsLostHosts,
   hasStarted,
+  membersAreWorking,
   openingFailure,
   participants,
   unopenedSet,
@@ -176,13 +177,16 @@ function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: str
   const { state, now } = input;
   const { stage, waitingSince, outcome } = restore;
   const { limit, tasks, busy } = STAGES[stage];
-  if (busy?.(input)) return waitingSince === null ? state : withActive(state, { waitingSince: null });
+  const refused = state.retries.some((r) => r.action === stage && r.refused !== undefined);
+  const awaitsMembers =
+    restore.touched && outcome === undefined && !refused && membersAreWorking(input, restore);
+  if (busy?.(input) || awaitsMembers)
+    return waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (waitingSince === null) return withActive(state, { waitingSince: now });
   const lost = awaitsLostHosts(input, restore);
   const overdue = now - waitingSince >= limit || lost;
   if (outcome === undefined) {
-    if (state.retries.some((r) => r.action === stage && r.refused !== undefined))
-      return fail(input, restore, obstacle, false);
+    if (refused) return fail(input, restore, obstacle, false);
     if (!overdue) return state;
     // The data is back, and the ordinary repairs can deal with a missing majority.
     if (stage === 'switchBack' && (restore.failure !== undefined || unopenedSet(input) === undefined))
@@ -291,6 +295,7 @@ function nextStage(
   const reachesSave = includesStage(remaining.slice(0, remaining.indexOf(next) + 1), 'saveOplog');
   const warning = reachesSave ? unsavedOplogWarning(input, restore) : null;
   let state = atStage(before, withWarning(restore, warning), stage);
+  if (STAGES[stage].impact) state = withActive(state, { outageSince: restore.outageSince ?? now });
   if (restore.stage === 'createRecoveryUser' && section === 'load')
     state = withRestore(state, { recoveryUser: recoveryUserOf(restore) });
   if (section === 'cleanup' && stage !== 'revokeAccess') state = endExclusion(state);

@@ -39,7 +39,7 @@ interface Task {
 
 interface Stage {
   readonly description: string;
-  /** How long it may wait or fail. A PBM job has no limit while its agent reports it as running. */
+  /** How long it may wait or fail while no member is making progress. A PBM job has no limit while its agent reports it as running. */
   readonly limit: Millis;
   readonly tasks?: (input: PlannerInput, restore: ActiveRestore) => readonly Task[];
   /** What must still be observed after the tasks; null if nothing. */

@@ -27,7 +27,7 @@ const PHASES = {
 export function statusOf(
   state: keyof typeof PHASES,
   message: string,
-  { startedAt, pbmName, at, rolledBack }: Partial<EndedRestore>,
+  { startedAt, pbmName, at, rolledBack, outageMillis }: Partial<EndedRestore>,
 ): Status {
   return {
     state,
@@ -38,6 +38,7 @@ export function statusOf(
     ...(rolledBack ? { rolledBack } : {}),
     ...(pbmName === undefined ? {} : { pbmName }),
     ...(startedAt === undefined ? {} : { startedAt: formatTime(startedAt) }),
+    ...(outageMillis === undefined ? {} : { outageMillis }),
     ...(at === undefined ? {} : { finishedAt: formatTime(at) }),
   };
 }

@@ -17,6 +17,7 @@ import {
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
 import { DATA_STEPS, withUsersReset } from './dataSteps.ts';
+import { preparationOf } from './preparation.ts';
 import { restoreObstacle } from './queue.ts';
 import { openTasks } from './stages.ts';
 import { withActive, withRestore } from './state.ts';
@@ -41,6 +42,11 @@ export const newRestore = (request: StepOf<'beginRestore'>['request'], now: Mill
   exclusive: true,
   touched: false,
 });
+
+function begin(state: State, request: StepOf<'beginRestore'>['request'], now: Millis): State {
+  const startedAt = preparationOf(state, request.uid)?.startedAt ?? now;
+  return withRestore(state, { active: newRestore(request, startedAt) });
+}
 
 const complete = (state: State, { target }: StageStep): State =>
   withActive(state, { completed: [...(state.restore?.active?.completed ?? []), target] });
@@ -121,7 +127,7 @@ export const RESTORE_STEPS: StepTable<RestoreStep> = {
           duration: LOCK_DURATION,
         })),
     ...NO_STATE_UPDATES,
-    onSuccess: (state, { request }, _, { now }) => withRestore(state, { active: newRestore(request, now) }),
+    onSuccess: (state, { request }, _, { now }) => begin(state, request, now),
     // The preview of a MongoDB shows a queued restore as one step.
     predict: (model, { request }) => ({
       ...model,

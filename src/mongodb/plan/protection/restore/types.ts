@@ -216,6 +216,8 @@ export interface RestoreOutcome {
 /** The request is copied when the restore begins, so deleting an object cannot change it. */
 export interface ActiveRestore extends AcceptedRestore {
   readonly startedAt: Millis;
+  /** The start of the first stage that affects clients. */
+  readonly outageSince?: Millis;
   readonly stage: RestoreStage;
   /** The replica sets or members on which this stage is complete. */
   readonly completed: readonly string[];
@@ -261,6 +263,7 @@ export interface ActiveRestore extends AcceptedRestore {
 export interface EndedRestore extends RestoreOutcome {
   readonly uid: string;
   readonly startedAt?: Millis;
+  readonly outageMillis?: Millis;
   readonly pbmName?: string;
 }
 

@@ -1,7 +1,7 @@
-/** A restart discards or delays a member's index builds, and a step-down fails the client's command, so rollouts wait. */
-import { timingOf } from '../../../../model/kinds/timing.ts';
-import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
-import type { Desired } from '../../core/types.ts';
+/** A restart discards or delays a member's index builds, and a step-down fails the client's command, so both wait. */
+import { timingOf } from '../../../model/kinds/timing.ts';
+import { isHealthy, type MemberView, stateOf } from './interpret.ts';
+import type { Desired } from './types.ts';
 
 /** The builds that the member's restart must wait for, in words; null if there are none. */
 export function indexBuildsBefore(
