@@ -1,6 +1,6 @@
 /** Lists and deletes the backups on a storage. */
 
-import { type Bytes, MIB, type Millis } from '../../base/units.ts';
+import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
 import {
   checkChunk,
@@ -15,9 +15,11 @@ import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
 import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
 import { describeSnapshot, type Verdict } from '../restic/stored.ts';
+import { archivedText } from './archive.ts';
 import { DamagedFile } from './documents.ts';
-import type { StorageFiles } from './files.ts';
-import { type OplogFile, parseOplogFiles, readMetadata, sizesOf } from './layout.ts';
+import type { StorageFiles, StoredFile } from './files.ts';
+import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from './layout.ts';
+import { archivedBackup, ListingCache } from './listingCache.ts';
 import { changedFiles, readManifest } from './manifest.ts';
 
 const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`;
@@ -28,11 +30,14 @@ const OWNED_BY_PBM = new RegExp(
 );
 const OF_SNAPSHOTS =
   /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
+const BACKUP_DIRECTORY = new RegExp(String.raw`(?:^|/)(?:${NAME}|\.pbm\.restore)/$`);
+/** One request for each subdirectory would cost more than it saves here, and below the directories of databases. */
+const LISTED_WHOLE = /(?:^|\/)(?:pbmPitr|restic)\/$|^(?:[^/]*\/){4}/;
 const PARALLEL = 16;
 /** A listing reads no more oplog than this. A restore checks its own in any case. */
 const UNREAD_LIMIT: Bytes = 256 * MIB;
 
-async function inBatches<T>(keys: readonly string[], action: (key: string) => Promise<T>): Promise<T[]> {
+export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
   for (let at = 0; at < keys.length; at += PARALLEL)
     results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
@@ -42,12 +47,23 @@ async function inBatches<T>(keys: readonly string[], action: (key: string) => Pr
 export const storedBackup = (meta: BackupMetadata): PbmBackup =>
   backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
 
+/** The non-empty files, except those in the directories of PBM's backups. */
+async function* outline(files: StorageFiles, directory: string): AsyncGenerator<StoredFile> {
+  for await (const file of files.list(directory, { shallow: !LISTED_WHOLE.test(directory) }))
+    if (file.size > 0) yield file;
+    else if (file.key.endsWith('/') && !BACKUP_DIRECTORY.test(file.key)) yield* outline(files, file.key);
+}
+
 /** `check` examines the snapshots directly at the prefix. */
 export async function listBackups(
   files: StorageFiles,
   check?: (sizes: ReadonlyMap<string, number>) => Promise<Verdict>,
+  cache = new ListingCache(),
 ): Promise<readonly StoredBackups[]> {
-  const sizes = await sizesOf(files, '');
+  const listed = new Map<string, StoredFile>();
+  for await (const file of outline(files, '')) listed.set(file.key, file);
+  cache.begin(listed);
+  const sizes = sizesByKey([...listed.values()]);
   const match = (key: string): RegExpExecArray | null =>
     METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key);
   const found: StoredBackups[] = [];
@@ -55,12 +71,17 @@ export async function listBackups(
     [...sizes.keys()].filter(match).sort(),
     (key) => match(key)?.[1] ?? '',
   )) {
-    const described = await inBatches(keys.filter((key) => METADATA.test(key)).reverse(), (key) =>
-      describeBackup(files, key, sizes),
+    const matching = (pattern: RegExp): StoredFile[] =>
+      keys.flatMap((key) => (pattern.test(key) && listed.get(key)) || []);
+    const metadata = matching(METADATA).reverse();
+    const due = cache.dueAmong(metadata);
+    const described = await inBatches(metadata, (file) =>
+      cache.backup(files, file, due.has(file.key), (own) => describeBackup(files, file.key, own)),
     );
-    const snapshots = await inBatches(
-      keys.filter((key) => SNAPSHOT_FILE.test(key)),
-      (key) => describeSnapshot(files, key, sizes),
+    const snapshots = await inBatches(matching(SNAPSHOT_FILE), (file) =>
+      describeSnapshot({ ...files, read: () => cache.read(files, file) }, file.key, sizes).catch(
+        archivedBackup(file.key),
+      ),
     );
     const verdict = prefix === '' && snapshots.length > 0 ? await check?.(sizes) : undefined;
     const backups = [...described, ...snapshots]
@@ -82,10 +103,27 @@ export async function listBackups(
     found.push({
       prefix,
       backups,
-      ...checkedRanges(ranges, oplog),
+      ...checkedRanges(ranges, await withArchivedChunks(files, oplog, matching(CHUNK))),
     });
   }
   return found;
+}
+
+/** Lifecycle rules select by age, so the newest cold chunk stands for the earlier ones. */
+async function withArchivedChunks(
+  files: StorageFiles,
+  check: OplogCheck,
+  chunks: readonly StoredFile[],
+): Promise<OplogCheck> {
+  const cold = parseOplogFiles(chunks.flatMap((file) => (file.cold ? file.key : [])));
+  const [first, last] = [cold[0], cold.at(-1)];
+  if (!first || !last || !(await files.isArchived?.(last.key))) return check;
+  const archived = {
+    from: first.start_ts.t * SECOND,
+    to: last.end_ts.t * SECOND,
+    reason: archivedText(last.key),
+  };
+  return { ...check, breaks: [...check.breaks, archived] };
 }
 
 /** A cluster that was lost has not checked its last chunks, which may end inside a transaction. */

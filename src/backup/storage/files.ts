@@ -5,10 +5,24 @@ import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { MIB } from '../../base/units.ts';
 
+export interface StoredFile {
+  readonly key: string;
+  readonly size: number;
+  /** Changes when the file is written. */
+  readonly version: string;
+  /** Its storage class may be an archive. */
+  readonly cold?: boolean;
+}
+
 /** Keys are paths relative to the storage. */
 export interface StorageFiles {
-  /** All files below a directory, which is empty or ends with a slash. */
-  list(directory: string): AsyncIterable<{ readonly key: string; readonly size: number }>;
+  /**
+   * All files below a directory, which is empty or ends with a slash. With `shallow`, a subdirectory is a single entry whose
+   * key ends with a slash.
+   */
+  list(directory: string, options?: { readonly shallow: boolean }): AsyncIterable<StoredFile>;
+  /** Whether a cold file must be restored in its bucket before it can be read. */
+  isArchived?(key: string): Promise<boolean>;
   /** Null if the file does not exist. */
   read(key: string): Promise<Buffer | null>;
   /** Null if the file does not exist. The caller destroys the stream. */
@@ -35,14 +49,15 @@ export function directoryFiles(root: string, signal: AbortSignal): StorageFiles 
     return join(root, key);
   };
   return {
-    async *list(directory) {
+    async *list(directory, options) {
       const entries = await readdir(pathOf(directory), { withFileTypes: true }).catch(nullIfMissing);
       for (const entry of entries ?? []) {
         signal.throwIfAborted();
         const key = directory + entry.name;
-        if (entry.isDirectory() && entry.name !== 'lost+found') yield* this.list(`${key}/`);
+        if (entry.isDirectory() && entry.name !== 'lost+found')
+          yield* options?.shallow ? [{ key: `${key}/`, size: 0, version: '' }] : this.list(`${key}/`);
         const info = entry.isFile() ? await stat(pathOf(key)).catch(nullIfMissing) : null;
-        if (info !== null) yield { key, size: info.size };
+        if (info !== null) yield { key, size: info.size, version: `${info.size} ${info.ctimeMs}` };
       }
     },
     read: (key) => readFile(pathOf(key), { signal }).catch(nullIfMissing),

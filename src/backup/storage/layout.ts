@@ -1,14 +1,15 @@
 /** PBM's layout on a storage: `NAME.pbm.json`, `NAME/SET/…` and `pbmPitr/SET/DAY/START.END.oplog`. */
 
 import { Timestamp } from 'mongodb';
-import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { RawDocument } from '../oplog/rawDocument.ts';
-import { type BackupMetadata, backupMetadata, type Chunk } from '../pbmMetadata.ts';
+import { type BackupMetadata, backupMetadata, type Chunk, mergeChunks } from '../pbmMetadata.ts';
 import { DamagedFile } from './documents.ts';
-import type { StorageFiles } from './files.ts';
+import type { StorageFiles, StoredFile } from './files.ts';
 
 const OPLOG_FILE = /([^/]+)\/(?:\d{8}|oplog)\/(\d{14}-\d+)\.(\d{14}-\d+)(?:\.oplog)?(\.(?!tmp)\w+)?$/;
+const LISTED_BY_DAY: Millis = 100 * DAY;
 
 /** A chunk, or a part of a backup's own oplog. */
 export interface OplogFile extends Chunk {
@@ -34,11 +35,42 @@ export const parseOplogFiles = (keys: Iterable<string>): OplogFile[] =>
     })
     .sort((a, b) => a.start_ts.compare(b.start_ts) || a.end_ts.compare(b.end_ts));
 
+/** The non-empty files. */
+export async function listFiles(files: StorageFiles, directory: string): Promise<readonly StoredFile[]> {
+  const listed: StoredFile[] = [];
+  for await (const file of files.list(directory)) if (file.size > 0) listed.push(file);
+  return listed;
+}
+
+export const sizesByKey = (listed: readonly StoredFile[]): ReadonlyMap<string, number> =>
+  new Map(listed.map(({ key, size }) => [key, size]));
+
 /** The sizes of the non-empty files, by key. */
-export async function sizesOf(files: StorageFiles, directory: string): Promise<ReadonlyMap<string, number>> {
+export const sizesOf = async (files: StorageFiles, directory: string): Promise<ReadonlyMap<string, number>> =>
+  sizesByKey(await listFiles(files, directory));
+
+/**
+ * The sizes of a replica set's chunks between two times, and possibly of others. A chunk is filed under the day on which it
+ * begins, so the whole history is listed only if the days of the period leave a gap.
+ */
+export async function chunkSizes(
+  files: StorageFiles,
+  set: string,
+  from: Timestamp,
+  to: Millis,
+): Promise<ReadonlyMap<string, number>> {
+  const directory = `pbmPitr/${set}/`;
+  const first = from.t * SECOND;
+  if (to - first > LISTED_BY_DAY) return sizesOf(files, directory);
   const sizes = new Map<string, number>();
-  for await (const { key, size } of files.list(directory)) if (size > 0) sizes.set(key, size);
-  return sizes;
+  for (let day = first - (first % DAY) - DAY; day <= to; day += DAY) {
+    const name = new Date(day).toISOString().slice(0, 10).replaceAll('-', '');
+    for (const [key, size] of await sizesOf(files, `${directory}${name}/`)) sizes.set(key, size);
+  }
+  const covered = mergeChunks(parseOplogFiles(sizes.keys())).some(
+    ({ start_ts, end_ts }) => start_ts.lessThanOrEqual(from) && (end_ts.t + 1) * SECOND > to,
+  );
+  return covered ? sizes : sizesOf(files, directory);
 }
 
 export const oplogFiles = async (files: StorageFiles, directory: string): Promise<OplogFile[]> =>

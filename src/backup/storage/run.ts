@@ -16,6 +16,7 @@ import { Redactor } from '../redact.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
 import { deleteBackups, listBackups } from './backups.ts';
 import { directoryFiles, type StorageFiles } from './files.ts';
+import { listingCacheOf } from './listingCache.ts';
 import { MarkerMissing, requireMarker, runMarkerCommand } from './marker.ts';
 import { verifyBackup } from './verify.ts';
 
@@ -118,7 +119,11 @@ async function dispatch(
   if (command.kind === 'list')
     return {
       ok: true,
-      found: await listBackups(files, repository && ((sizes) => checkSnapshots(tools, repository, sizes))),
+      found: await listBackups(
+        files,
+        repository && ((sizes) => checkSnapshots(tools, repository, sizes)),
+        listingCacheOf(storageLocation(command.storage)),
+      ),
     };
   if (command.kind === 'check') await check(files);
   else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))

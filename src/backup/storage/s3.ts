@@ -6,10 +6,13 @@ import { createSecureContext, getCACertificates } from 'node:tls';
 import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
+import { isArchiveError } from './archive.ts';
 import type { StorageFiles } from './files.ts';
 import { uploadStream, withChecksum } from './s3Upload.ts';
 
 type S3Storage = Extract<PbmStorage, { type: 's3' }>;
+
+const COLD_CLASSES: readonly unknown[] = ['GLACIER', 'DEEP_ARCHIVE', 'INTELLIGENT_TIERING'];
 
 export function s3Client({
   bucket,
@@ -56,14 +59,33 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
   const root = posix.join('/', storage.prefix, '/').slice(1);
   const options = { abortSignal };
   return {
-    async *list(directory) {
-      for await (const page of paginateListObjectsV2(
-        { client },
-        { Bucket, Prefix: root + directory },
-        options,
-      ))
-        for (const { Key = '/', Size = 0 } of page.Contents ?? [])
-          if (!Key.endsWith('/')) yield { key: Key.slice(root.length), size: Size };
+    async *list(directory, { shallow } = { shallow: false }) {
+      const request = { Bucket, Prefix: root + directory, ...(shallow && { Delimiter: '/' }) };
+      for await (const page of paginateListObjectsV2({ client }, request, options)) {
+        for (const { Prefix } of page.CommonPrefixes ?? [])
+          if (Prefix) yield { key: Prefix.slice(root.length), size: 0, version: '' };
+        for (const { Key = '/', Size: size = 0, ETag, StorageClass } of page.Contents ?? []) {
+          const cold = COLD_CLASSES.includes(StorageClass);
+          if (!Key.endsWith('/'))
+            yield { key: Key.slice(root.length), size, version: `${size} ${ETag}`, cold };
+        }
+      }
+    },
+    isArchived: async (key) => {
+      const request = { Bucket, Key: root + key };
+      const { StorageClass, ArchiveStatus } = await client.headObject(request, options);
+      // A read would move the object to a more expensive tier.
+      if (StorageClass === 'INTELLIGENT_TIERING') return ArchiveStatus !== undefined;
+      // It may have a restored copy, and some services can always read these classes.
+      try {
+        await (
+          await client.getObject({ ...request, Range: 'bytes=0-0' }, options)
+        ).Body?.transformToByteArray();
+        return false;
+      } catch (error) {
+        if (isArchiveError(error)) return true;
+        throw error;
+      }
     },
     read: async (key) => {
       try {

@@ -1,0 +1,17 @@
+/** Finds the files that a bucket's lifecycle rule has archived. They are still listed, but cannot be read. */
+
+import type { StorageFiles, StoredFile } from './files.ts';
+
+export const archivedText = (key: string): string =>
+  `${key} is in an archive storage class; restore the objects in the bucket, and exclude backups from its lifecycle rule`;
+
+export const isArchiveError = (error: unknown): boolean => (error as Error).name === 'InvalidObjectState';
+
+/** The key of the first archived file. It sends requests only for cold files. */
+export async function firstArchived(
+  files: StorageFiles,
+  listed: readonly StoredFile[],
+): Promise<string | undefined> {
+  for (const { key, cold } of listed) if (cold && (await files.isArchived?.(key))) return key;
+  return undefined;
+}
