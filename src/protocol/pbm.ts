@@ -65,6 +65,8 @@ export const pbmJob = union('kind', {
     storage,
     pitr: object({ enabled: flag, oplogSpanMin: number.exactOptional(), compression: optionalText }),
     resync: optionalFlag,
+    /** The resync need only find this backup, and its oplog up to `time`. */
+    only: object({ backup: name, time: number.exactOptional() }).exactOptional(),
     /** Saves the oplog without a base backup of PBM's. When the job ends, every later write will be saved. */
     oplogOnly: object({
       /** The data was restored, so the saved oplog must not be continued. */
@@ -102,6 +104,8 @@ export const pbmJob = union('kind', {
     remap: record(text).exactOptional(),
     /** Required for a physical backup: the main storage, where PBM records progress while mongod is down. */
     physical: storage.exactOptional(),
+    /** The lowest memory limit of the members, if they have one. */
+    memoryBytes: number.exactOptional(),
     /** Leaves the oplog and the result as PBM has them. */
     skipChecks: optionalFlag,
   },

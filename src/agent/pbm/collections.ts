@@ -22,6 +22,8 @@ const BOUNDED = { timeoutMS: 10 * SECOND };
 const MAJORITY = { ...BOUNDED, writeConcern: { w: 'majority' } } as const;
 const NEWEST = { sort: { $natural: -1 } } as const;
 const MAX_BACKUPS = 5_000;
+/** These may still be running, and are read for every inventory. */
+const RECENT_BACKUPS = 10;
 /** pbmLog has no index, so only its end is searched. */
 const LOG_WINDOW = 5_000;
 const ERRORS = { s: { $lte: 1 } };
@@ -72,6 +74,7 @@ const ALIAS = /^\.\//;
 export class PbmCollections {
   readonly #primary: () => MongoClient;
   readonly #redactor: Redactor;
+  #backups: { readonly key: string; readonly all: readonly PbmBackup[] } | null = null;
   #chunks: { readonly key: string; readonly merged: readonly Chunk[] } | null = null;
 
   constructor(primary: () => MongoClient, redactor: Redactor) {
@@ -104,6 +107,11 @@ export class PbmCollections {
     for (const { storage } of configs)
       this.#redactor.add(Object.values(bucketOf(storage)?.credentials ?? {}).map(secret));
     return configs;
+  }
+
+  /** Of the main storage; null without one. */
+  async location(): Promise<string | null> {
+    return locationOf((await this.#configs()).find(({ profile }) => !profile));
   }
 
   /** Whether this is the main storage already, with the same keys. */
@@ -297,7 +305,7 @@ export class PbmCollections {
     return (await this.#find<{ status: string }>(name, { opid }, { projection: { status: 1, error: 1 } }))[0];
   }
 
-  async backups(filter: { readonly name?: string } = {}): Promise<readonly PbmBackup[]> {
+  async backups(filter: { readonly name?: string } = {}, limit = MAX_BACKUPS): Promise<readonly PbmBackup[]> {
     const now = await this.#now();
     const projection = {
       conditions: 0,
@@ -313,7 +321,7 @@ export class PbmCollections {
       {
         projection,
         sort: { start_ts: -1 },
-        limit: MAX_BACKUPS,
+        limit,
       },
     );
     return found.map((meta) => backupOf(backupMetadata.parse(meta), now, this.#redactor));
@@ -325,6 +333,16 @@ export class PbmCollections {
       .db('admin')
       .collection('pbmBackups')
       .updateOne({ name, status: { $ne: 'done' } }, { $set: { status: 'error' } }, MAJORITY);
+  }
+
+  /** The older backups are read only after a change. Every resync gives the configuration a new epoch. */
+  async #allBackups(epoch: Timestamp | undefined): Promise<readonly PbmBackup[]> {
+    const recent = await this.backups({}, RECENT_BACKUPS);
+    if (recent.length < RECENT_BACKUPS) return recent;
+    const count = await this.#primary().db('admin').collection('pbmBackups').estimatedDocumentCount(BOUNDED);
+    const key = JSON.stringify([count, epoch, recent]);
+    if (this.#backups?.key !== key) this.#backups = { key, all: await this.backups() };
+    return this.#backups.all;
   }
 
   /** There may be many thousands of chunks, so they are read only after a change. */
@@ -354,7 +372,7 @@ export class PbmCollections {
   async inventory(): Promise<PbmInventory> {
     const configs = await this.#configs();
     const main = configs.find(({ profile }) => !profile);
-    const backups = await this.backups();
+    const backups = await this.#allBackups(main?.epoch);
     const base = backups.find(({ state, profile }) => state === 'succeeded' && profile === undefined);
     // PBM does not know the snapshots, which may have more shards than its last backup.
     const shards = main?.pitr?.oplogOnly ? await this.#shardsAdded() : new Map();

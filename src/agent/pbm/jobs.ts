@@ -1,14 +1,24 @@
 /** PBM jobs that are safe to repeat after an interruption. */
 import { mkdir } from 'node:fs/promises';
 import { requireMarker } from '../../backup/storage/marker.ts';
+import { openStorage } from '../../backup/storage/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../model/pbmSupport.ts';
-import type { PbmJob, PbmStorage } from '../../protocol/pbm.ts';
+import { type PbmJob, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
 import type { ClusterSnapshotJob, SnapshotJob } from '../../protocol/snapshot.ts';
+import { whileProgressing } from '../../system/progress.ts';
 import { pbmTime, type TransferJob } from './cli.ts';
-import { type JobContext, PICKUP_TIMEOUT, poll, STALE_TIMEOUT, sendCommand } from './context.ts';
+import {
+  type JobContext,
+  PICKUP_TIMEOUT,
+  poll,
+  STALE_TIMEOUT,
+  sendCommand,
+  UNREADABLE_TIMEOUT,
+} from './context.ts';
 import { saveRestOfOplog } from './oplogEnd.ts';
 import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
+import { hasLongHistory, presetStorage, recordAll, recordForRestore } from './records.ts';
 import { storageConfig } from './storageConfig.ts';
 
 const RESYNC = ['config', '--force-resync'];
@@ -67,13 +77,43 @@ async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'conf
     storage: await prepare(context, job.storage),
     pitr: { enabled: enabled && !paused, oplogSpanMin, compression, ...(oplogOnly && { oplogOnly: true }) },
   };
+  const recorded = resync && (await writeRecords(context, job, config.storage));
   const resynced = await send(context, ['config', '--file'], config);
   // Newer versions skip the resync when only the keys change, but restore with the keys in each backup's record.
-  if (!resynced && resync) await send(context, RESYNC);
+  if (!resynced && resync && !recorded) await send(context, RESYNC);
   if (!paused) return;
   await slicingStopped(context);
   await startOplogRange(context, oplogOnly);
   await send(context, ['config', `--set=pitr.enabled=${enabled}`]);
+}
+
+/** Does the work of a resync for a restore, and on a storage with a long history. Returns whether it did. */
+async function writeRecords(
+  context: JobContext,
+  { storage, only }: Extract<PbmJob, { kind: 'configure' }>,
+  store: object,
+): Promise<boolean> {
+  const { collections } = context;
+  const limit = { what: 'reading the storage', limit: UNREADABLE_TIMEOUT, signal: context.signal };
+  return whileProgressing(limit, async ({ signal, advance }) => {
+    const files = await openStorage(storage, signal);
+    const progress = (message: string): void => {
+      advance();
+      context.progress(message);
+    };
+    try {
+      if (only === undefined && !(await hasLongHistory(files))) return false;
+      const moved = (await collections.location()) !== storageLocation(storage);
+      await collections.withPrimary(async (client) => {
+        const records = { admin: client.db('admin'), files, store, progress };
+        await presetStorage(records, moved);
+        await (only ? recordForRestore(records, only.backup, only.time) : recordAll(records));
+      });
+      return true;
+    } finally {
+      files.close?.();
+    }
+  });
 }
 
 /** PBM writes world-readable files, so a new directory is made private. */

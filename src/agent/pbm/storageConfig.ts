@@ -29,7 +29,9 @@ export function storageConfig(storage: PbmStorage, pbmVersion: string): object {
     return { type: 'minio', minio: { ...common, ...style, endpoint, secure: scheme === 'https' } };
   }
   const serverSideEncryption = sse && { sseAlgorithm: sse.algorithm, kmsKeyID: sse.kmsKeyId };
-  return { type: 's3', s3: { ...common, endpointUrl, forcePathStyle, serverSideEncryption } };
+  // PBM adds these defaults before it compares a storage with the stored one.
+  const defaults = { maxUploadParts: 10_000, storageClass: 'STANDARD' };
+  return { type: 's3', s3: { ...common, ...defaults, endpointUrl, forcePathStyle, serverSideEncryption } };
 }
 
 /** The inverse of `storageConfig`. */

@@ -172,6 +172,7 @@ async function describeBackup(
     meta && {
       ...storedBackup(meta),
       ...(problem && { problem }),
+      ...(manifest?.origin && { origin: manifest.origin }),
       ...(manifest?.settings && { settings: manifest.settings }),
     }
   );

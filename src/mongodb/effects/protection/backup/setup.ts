@@ -69,7 +69,7 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     if (after === null) backupIndex.backupsNaming(database.metadata).forEach(wake);
   }
 
-  engine.add(new StorageChecks(deps));
+  engine.add(new StorageChecks(deps, (uid) => engine.wake('BackupStorage', uid)));
   engine.add(detachedBackups(deps));
   informer.onChange((change) => {
     const object = change.after ?? change.before;

@@ -11,11 +11,12 @@ import type { PbmStorage, StorageResult, StoredBackups } from '../../../../proto
 import { isUnfinished, timeOf, timeText, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../plan/protection/backup/mounts.ts';
 import { rangeAfter, rangesFor } from '../../../plan/protection/backup/ranges.ts';
-import type { StorageFinding, UnreportedBackup } from '../../../plan/protection/backup/types.ts';
+import type { StorageFinding } from '../../../plan/protection/backup/types.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { storageHosts } from './storageHosts.ts';
 import { type Survey, surveyStorage } from './storageIdentity.ts';
+import { CHECK_INTERVAL, FolderListings, type Listing } from './storageListings.ts';
 import {
   identityOf,
   markerFileOf,
@@ -26,32 +27,31 @@ import {
 } from './storages.ts';
 import { mayHaveFinished, unreportedBackups } from './unreportedBackups.ts';
 
-const CHECK_INTERVAL: Millis = 10 * MINUTE;
 const RETRY_INTERVAL: Millis = 15 * SECOND;
+/** The agent remembers what a listing has read, so the next attempt continues from there. */
 const LIST_LIMIT: Millis = 5 * MINUTE;
+/** A check waits this long for all its listings. After that, it only spaces their starts. */
+const LIST_WAIT: Millis = 10 * SECOND;
+const LIST_SPACING: Millis = 250;
+const NO_HOST = 'no connected host of their database is known to see the storage';
+const IN_RESTORE = 'RestoreInProgress';
 
-/** The last listing of one database's folder. */
-interface Listing {
-  readonly inputs: string;
-  readonly at: Millis;
-  readonly missing: readonly string[];
-  readonly findings: readonly StorageFinding[];
-  readonly unchecked?: readonly string[];
-  readonly unreported?: readonly UnreportedBackup[];
-}
+/** A listing, without the Backups that were deleted since, and with those that it did not look for. */
+type FolderResult = Listing & { readonly unchecked: readonly string[] };
 
 export class StorageChecks implements Reconciler {
   readonly kind = 'BackupStorage';
   readonly #deps: ReconcilerDeps;
-  /** By storage uid and folder, so that one database's backup does not cause all folders to be listed. */
-  readonly #listings = new Map<string, ReadonlyMap<string, Listing>>();
-  /** By storage uid. */
+  readonly #wake: (uid: string) => void;
+  /** Both by storage uid. */
+  readonly #listings = new Map<string, FolderListings>();
   readonly #surveys = new Map<
     string,
     { readonly inputs: string; readonly at: Millis; readonly survey: Survey }
   >();
 
-  constructor(deps: ReconcilerDeps) {
+  constructor(deps: ReconcilerDeps, wake: (uid: string) => void) {
+    this.#wake = wake;
     this.#deps = deps;
   }
 
@@ -92,7 +92,7 @@ export class StorageChecks implements Reconciler {
     );
     let unreported = unreportedOf(object);
     let identity = identityOf(object);
-    let unchecked: readonly string[] = [];
+    let listings: readonly FolderResult[] = [];
     let ready = {
       type: 'Ready',
       status: 'True',
@@ -113,16 +113,16 @@ export class StorageChecks implements Reconciler {
         return storage.type === 'filesystem' && marker ? { ...storage, marker } : storage;
       };
       succeeded(await storages.run({ kind: 'check', storage: await resolve('') }, storageHosts({ users })));
-      const listings = await this.#list(object, backups, doubtful, resolve, now);
+      listings = await this.#list(object, backups, doubtful, resolve, now);
       missing = listings.flatMap((listing) => listing.missing);
       findings = listings.flatMap((listing) => listing.findings);
       unreported = listings.flatMap((listing) => listing.unreported ?? []);
-      unchecked = listings.flatMap((listing) => listing.unchecked ?? []);
     } catch (failure) {
       const { code, message } = asBelayError(failure);
       ready = { ...ready, status: 'False', reason: code, message };
       this.#forget(uid);
     }
+    const unchecked = listings.flatMap((listing) => listing.unchecked);
     const waiting = ['AgentNotConnected', 'SecretMissing'].includes(ready.reason);
     const status = {
       observedGeneration: generation,
@@ -134,11 +134,7 @@ export class StorageChecks implements Reconciler {
           ? []
           : [notMountedText(hostsWithoutMarker, name, identity?.location ?? '')]),
         ...(missing.length === 0 ? [] : [`the files of ${missing.length} of its backups are gone`]),
-        ...(unchecked.length === 0
-          ? []
-          : [
-              `${unchecked.length} of its backups cannot be checked, because no connected host of their database is known to see the storage`,
-            ]),
+        ...listingWarnings(listings),
         ...(passwordSecretOf(object) !== null && (await storages.passwordRevision(object)) === null
           ? [
               'the Secret in spec.encryption does not exist or lacks the key, so no snapshot can be taken or restored',
@@ -200,14 +196,19 @@ export class StorageChecks implements Reconciler {
     doubtful: readonly StoredObject<'Backup'>[],
     resolve: (folder: string) => Promise<PbmStorage>,
     now: Millis,
-  ): Promise<readonly Listing[]> {
-    const { storages, backupIndex, informer, agents } = this.#deps;
+  ): Promise<readonly FolderResult[]> {
+    const { storages, informer, clock } = this.#deps;
     const { metadata } = object;
     const password = await storages.passwordRevision(object);
-    const users = backupIndex.usersOf(metadata);
-    const listings = new Map<string, Listing>();
-    const folderOf = (backup: StoredObject<'Backup'>): string => backup.status?.prefix ?? '';
-    for (const [folder, sought] of Map.groupBy([...backups, ...doubtful], folderOf)) {
+    const listings =
+      this.#listings.get(metadata.uid) ?? new FolderListings(clock, () => this.#wake(metadata.uid));
+    this.#listings.set(metadata.uid, listings);
+    const folders = Map.groupBy([...backups, ...doubtful], folderOf);
+    listings.keepOnly(new Set(folders.keys()));
+    const deadline = clock.now() + LIST_WAIT;
+    const results: FolderResult[] = [];
+    for (const [folder, sought] of folders) {
+      const activity = sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0])));
       const expected = sought.filter((backup) => wasCompleted(backup.status ?? {}));
       const candidates = sought.filter((backup) => !wasCompleted(backup.status ?? {}));
       const inputs = JSON.stringify([
@@ -216,52 +217,69 @@ export class StorageChecks implements Reconciler {
         password,
         expected.map(({ metadata: { uid, annotations } }) => [uid, annotations]),
         candidates.map((backup) => (isUnfinished(backup.status ?? {}) ? now : backup.metadata.uid)),
-        sought[0] && backupActivity(informer.get(databaseKeyOf(sought[0]))),
+        activity,
       ]);
-      let listing = this.#listings.get(metadata.uid)?.get(folder);
-      if (listing?.inputs !== inputs || Math.abs(now - listing.at) >= CHECK_INTERVAL) {
-        const storage = await resolve(folder);
-        const snapshots = hasSnapshots(sought) && {
-          snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
-        };
-        const result = await storages
-          .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
-          .catch(nullIfNoHost);
-        const stored = folderIn(result);
-        // An older agent does not look for the marker, so a directory without backups may only lack its mount.
-        const unsure =
-          !stored?.backups.length &&
-          'marker' in storage &&
-          lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
-        listing =
-          stored === null || unsure
-            ? notListed(object, expected)
-            : {
-                inputs,
-                at: now,
-                ...compare(expected, stored),
-                unreported: unreportedBackups(
-                  candidates,
-                  backupsAmong(users).filter((user) => folderOf(user) === folder),
-                  stored?.backups ?? [],
-                ),
-              };
-      }
-      listings.set(folder, listing);
+      const previous = previousListing(object, expected);
+      const listing = await listings.latest(folder, {
+        inputs,
+        postpone: activity === IN_RESTORE,
+        wait: Math.max(deadline - clock.now(), LIST_SPACING),
+        list: () =>
+          resolve(folder)
+            .then((storage) => this.#listFolder(object, storage, expected, candidates))
+            .catch((failure: unknown) => `listing them failed: ${asBelayError(failure).message}`)
+            // The database keeps its last results, and does not stop the backups of the others.
+            .then((result) =>
+              typeof result === 'string' ? { ...previous, checked: [], failure: result } : result,
+            ),
+      });
+      results.push(resultOf(listing ?? previous, expected));
     }
-    this.#listings.set(metadata.uid, listings);
-    return [...listings.values()];
+    return results;
+  }
+
+  async #listFolder(
+    { metadata }: StoredObject<'BackupStorage'>,
+    storage: PbmStorage,
+    expected: readonly StoredObject<'Backup'>[],
+    candidates: readonly StoredObject<'Backup'>[],
+  ): Promise<Listing | typeof NO_HOST> {
+    const { storages, backupIndex, agents } = this.#deps;
+    const users = backupIndex.usersOf(metadata);
+    const sought = [...expected, ...candidates];
+    const snapshots = hasSnapshots(sought) && {
+      snapshots: await storages.snapshotAccess(metadata.namespace, metadata.name),
+    };
+    const result = await storages
+      .run({ kind: 'list', storage, ...snapshots }, storageHosts({ users, backups: sought }), LIST_LIMIT)
+      .catch(nullIfNoHost);
+    const stored = folderIn(result);
+    // An older agent does not look for the marker, so a directory without backups may only lack its mount.
+    const unsure =
+      !stored?.backups.length &&
+      'marker' in storage &&
+      lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
+    if (stored === null || unsure) return NO_HOST;
+    const neighbours = backupsAmong(users).filter((user) => folderOf(user) === folderOf(sought[0]));
+    return {
+      checked: expected.map(uidOf),
+      ...compare(expected, stored),
+      unreported: unreportedBackups(candidates, neighbours, stored?.backups ?? []),
+    };
   }
 }
 
+const folderOf = (backup: StoredObject<'Backup'> | undefined): string => backup?.status?.prefix ?? '';
+const uidOf = ({ metadata }: StoredObject<'Backup'>): string => metadata.uid;
+
 /** A change is a reason to list the database's folder: PBM may have saved oplog that it can no longer report. */
-export const backupActivity = (database: StorageUser | null): string =>
-  (database?.status?.conditions ?? [])
-    .filter(
-      ({ type, reason }) => type === 'BackupReady' || (type === 'Ready' && reason.startsWith('Restore')),
-    )
-    .map(({ reason }) => reason)
-    .join();
+export function backupActivity(database: StorageUser | null): string {
+  const reasonOf = (condition: string): string =>
+    database?.status?.conditions?.find(({ type }) => type === condition)?.reason ?? '';
+  const ready = reasonOf('Ready');
+  if (ready === 'Restoring' || ready === IN_RESTORE) return IN_RESTORE;
+  return [reasonOf('BackupReady'), ready.startsWith('Restore') && ready].filter(Boolean).join();
+}
 
 function nullIfNoHost(failure: unknown): null {
   if (asBelayError(failure).code === 'AgentNotConnected') return null;
@@ -274,21 +292,40 @@ function folderIn(result: StorageResult | null): StoredBackups | null | undefine
   return succeeded(result).found.find(({ prefix }) => prefix === '');
 }
 
-/** A database whose hosts are all down keeps its last results, and does not stop the backups of the others. */
-function notListed(
+/** What the storage's status says, which outlasts the control plane's process. */
+function previousListing(
   storage: StoredObject<'BackupStorage'>,
   backups: readonly StoredObject<'Backup'>[],
 ): Listing {
-  const { missing = [], findings = [] } = storage.status ?? {};
-  const uids = new Set(backups.map(({ metadata }) => metadata.uid));
+  const {
+    missing = [],
+    findings = [],
+    unchecked = [],
+    lastChecked,
+    phase,
+    observedGeneration,
+  } = storage.status ?? {};
+  const until =
+    phase === 'Ready' && observedGeneration === storage.metadata.generation ? timeOf(lastChecked) : 0;
+  const checked = backups.filter(({ status }) => timeOf(status?.finishedAt) < until).map(uidOf);
+  return { checked: checked.filter((uid) => !unchecked.includes(uid)), missing, findings };
+}
+
+function resultOf(listing: Listing, backups: readonly StoredObject<'Backup'>[]): FolderResult {
+  const [uids, checked] = [new Set(backups.map(uidOf)), new Set(listing.checked)];
   return {
-    inputs: '',
-    at: 0,
-    missing: missing.filter((uid) => uids.has(uid)),
-    findings: findings.filter(({ uid }) => uids.has(uid)),
-    unchecked: [...uids],
+    ...listing,
+    missing: listing.missing.filter((uid) => uids.has(uid)),
+    findings: listing.findings.filter(({ uid }) => uids.has(uid)),
+    unchecked: [...uids].filter((uid) => !checked.has(uid)),
   };
 }
+
+const listingWarnings = (results: readonly FolderResult[]): readonly string[] =>
+  [...Map.groupBy(results, ({ failure }) => failure)].flatMap(([failure, failed]) => {
+    const { length } = failed.flatMap(({ unchecked }) => unchecked);
+    return failure && length > 0 ? `${length} of its backups cannot be checked, because ${failure}` : [];
+  });
 
 function compare(
   expected: readonly StoredObject<'Backup'>[],

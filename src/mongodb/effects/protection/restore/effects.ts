@@ -139,6 +139,7 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     storage: await storageOf(work, sourceOf(restore)),
     pitr: { enabled: false },
     resync: true,
+    only: { backup: sourceOf(restore).pbmName, ...(restore.time !== null && { time: restore.time }) },
   })),
   suspendUsers,
   blockWrites: setWriteBlock(true),

@@ -69,13 +69,13 @@ const canSaveOplog: Condition = (restore, input) =>
 const pbmMayRun: Condition = ({ failure }, { state }) =>
   failure?.state === 'Unknown' || damageOf(state)?.reason === 'RestoreOutcomeUnknown';
 
-const needsStorage: Condition = ({ location, source, switches }, input) => {
+const needsStorage: Condition = ({ location, source, switches, time }, input) => {
   const inventory = inventoryOf(input);
   const backup = inventory?.backups.find(({ name }) => name === source?.pbmName);
   const listed =
     inventory?.storage === location && backup?.state === 'succeeded' && backup.profile === undefined;
-  // PBM's copy of the storage keys is not updated during a hold.
-  return switches || !listed || input.state.restore?.hold !== undefined;
+  // An earlier restore may have recorded only its own oplog. PBM's copy of the storage keys is not updated during a hold.
+  return switches || time !== null || !listed || input.state.restore?.hold !== undefined;
 };
 
 const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
