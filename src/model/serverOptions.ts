@@ -166,6 +166,14 @@ export const UNUSABLE_OPTIONS: ReadonlyMap<string, string> = new Map([
   ],
 ]);
 
+export const ENCRYPTION = 'security.enableEncryption';
+/** Encryption at rest takes its key from one of these. */
+export const KEY_OPTIONS: readonly string[] = [
+  'security.encryptionKeyFile',
+  'security.vault',
+  'security.kmip',
+];
+
 export const JOURNAL_COMPRESSOR = `${ENGINE_CONFIG}.journalCompressor`;
 
 /** Options that determine the format of the data files, with their defaults. mongod exits when one differs from its files. */

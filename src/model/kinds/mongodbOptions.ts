@@ -7,8 +7,10 @@ import type { Warning } from '../problems.ts';
 import { compareSeries, compareVersions, seriesOf } from '../series.ts';
 import {
   CHECKED_RELEASES,
+  ENCRYPTION,
   ENGINE_CONFIG,
   findOption,
+  KEY_OPTIONS,
   LAYOUT_OPTIONS,
   MIN_OPLOG_RESIZE_MB,
   OPLOG_SIZE,
@@ -134,6 +136,12 @@ function conflicts(options: Options, field: string): readonly Problem[] {
     problems.push({
       path: `${field}.${ENGINE_CONFIG}.cacheSizePct`,
       message: 'cannot be combined with cacheSizeGB; keep one of them',
+    });
+  const hasKey = [...options.keys()].some((key) => KEY_OPTIONS.some((name) => key.startsWith(name)));
+  if (options.get(ENCRYPTION) === true && !hasKey)
+    problems.push({
+      path: `${field}.${ENCRYPTION}`,
+      message: `needs a key from one of ${KEY_OPTIONS.join(', ')}; to copy an encrypted database that is gone or uses Vault, apply a MongoDB with spec.dataSource and a key`,
     });
   const disabled = options.get('net.tls.disabledProtocols');
   if (typeof disabled === 'string' && disabled.includes('TLS1_2') && disabled.includes('TLS1_3'))

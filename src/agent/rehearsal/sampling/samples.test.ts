@@ -1,7 +1,9 @@
+import { readFileSync } from 'node:fs';
 import { Double, Long } from 'mongodb';
 import { expect, test } from 'vitest';
+import { scratch } from '../../../../test/support/agent/scratch.ts';
 import { nextRate } from './sample.ts';
-import { sampleOf } from './samples.ts';
+import { SampleReader, SampleWriter, sampleOf } from './samples.ts';
 
 const sampled = (command: object, rest: object = {}): ReturnType<typeof sampleOf> =>
   sampleOf('shop', { op: 'command', ns: 'shop.orders', ts: new Date(0), command, ...rest });
@@ -49,4 +51,20 @@ test("only the applications' queries are samples", () => {
 
 test('the rate follows the load, but not its noise', () => {
   expect([nextRate(null, 20, 0), nextRate(1, 20, 2000), nextRate(0.01, 20, 2200)]).toEqual([1, 0.01, 0.01]);
+});
+
+test('the file of samples does not show their values', ({ onTestFinished }) => {
+  const directory = scratch();
+  onTestFinished(() => directory.remove());
+  const samples = ['secret', 'another secret'].map(
+    (name) =>
+      sampleOf('shop', { op: 'query', command: { find: 'users', filter: { name } }, ts: new Date(0) })!,
+  );
+  const writer = new SampleWriter(directory.path, 10);
+  for (const sample of samples) writer.add(sample);
+  writer.close();
+  expect(readFileSync(`${directory.path}/samples`).includes('secret')).toBe(false);
+  const reader = new SampleReader(directory.path);
+  expect([...reader]).toEqual(samples);
+  reader.close();
 });

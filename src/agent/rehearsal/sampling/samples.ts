@@ -1,10 +1,11 @@
-/** Sampled commands, and their file in the job's directory. They hold user data. */
+/** Sampled commands, and their file in the job's directory. They hold user data, so the file is encrypted. */
 import { createHash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { BSON, type Document } from 'mongodb';
 import { type Bytes, MIB } from '../../../base/units.ts';
 import { PRIVATE } from '../../../system/files.ts';
+import { NONCE_BYTES, newNonce, temporaryCipher } from '../../../system/temporaryCipher.ts';
 import { shapeOf } from '../../monitor/queryShape.ts';
 import { INTERNAL_NAMESPACE, OWN_APP } from '../../monitor/slowEntries.ts';
 
@@ -91,7 +92,7 @@ export function sampleOf(database: string, { op, ns, command: full, ts, appName 
   };
 }
 
-const pathOf = (directory: string): string => join(directory, 'samples.bson');
+const pathOf = (directory: string): string => join(directory, 'samples');
 
 /** Keeps only a digest of each sample in memory. */
 export class SampleWriter {
@@ -121,7 +122,10 @@ export class SampleWriter {
     const digest = digestOf(BSON.serialize({ variant, command }));
     if (this.#seen.has(digest)) return;
     const bytes = BSON.serialize(sample);
-    writeFileSync(this.#file, bytes);
+    const nonce = newNonce();
+    const record = Buffer.concat([Buffer.alloc(4), nonce, temporaryCipher(nonce).update(bytes)]);
+    record.writeInt32LE(record.length);
+    writeFileSync(this.#file, record);
     this.#seen.add(digest);
     this.#variants.set(variant, count + 1);
     this.#bytes += bytes.length;
@@ -174,6 +178,8 @@ export class SampleReader {
   }
 
   #read(offset: Bytes): Sample {
-    return BSON.deserialize(this.#bytes(offset, this.#length(offset)), EXACT_TYPES) as Sample;
+    const record = this.#bytes(offset, this.#length(offset)).subarray(4);
+    const bytes = temporaryCipher(record.subarray(0, NONCE_BYTES)).update(record.subarray(NONCE_BYTES));
+    return BSON.deserialize(bytes, EXACT_TYPES) as Sample;
   }
 }

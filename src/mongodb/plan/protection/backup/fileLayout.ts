@@ -1,11 +1,19 @@
 import type { Backup } from '../../../../model/kinds/backup.ts';
 import { nestConfig } from '../../../../model/managedKeys.ts';
-import { type Loose, mapAt, valueAt } from '../../../../model/paths.ts';
-import { JOURNAL_COMPRESSOR, LAYOUT_OPTIONS } from '../../../../model/serverOptions.ts';
+import { type Loose, listAt, mapAt, valueAt } from '../../../../model/paths.ts';
+import {
+  ENCRYPTION,
+  JOURNAL_COMPRESSOR,
+  KEY_OPTIONS,
+  LAYOUT_OPTIONS,
+} from '../../../../model/serverOptions.ts';
 
-const KEY_OPTIONS = ['security.encryptionKeyFile', 'security.vault', 'security.kmip'];
-
-const ENCRYPTION = 'security.enableEncryption';
+/** Without Vault: a new member adds a version to its secret, which can displace the source's key. */
+const SHARED_ENCRYPTION = [
+  ENCRYPTION,
+  'security.encryptionCipherMode',
+  ...KEY_OPTIONS.filter((name) => name !== 'security.vault'),
+];
 
 type Layout = Readonly<Record<string, string>>;
 type Provenance = NonNullable<Backup['status']>['source'];
@@ -31,27 +39,30 @@ export const layoutChanges = (wanted: Layout, actual: Layout): readonly string[]
  */
 export function withFileLayout(clone: Loose, source: unknown, recorded?: Provenance): Loose {
   const sets = recorded?.replicaSets ?? [];
-  if (!sets.some(({ fileLayout }) => fileLayout !== undefined)) return withLayoutOfSpec(clone, source);
-  const apply = (to: Loose, component: unknown, layout: Layout = {}): Loose =>
+  if (!sets.some(({ fileLayout }) => fileLayout !== undefined))
+    return withOptionsOfSpec(clone, source, [...Object.keys(LAYOUT_OPTIONS), ...KEY_OPTIONS]);
+  const apply = (to: Loose, components: readonly unknown[], layout: Layout = {}): Loose =>
     withOptions(to, {
       ...Object.fromEntries(Object.entries(layout).map(([key, value]) => [key, value === 'true' || value])),
       // A snapshot without a settings record does not say how its journal is compressed.
       ...optionsOf(source, [JOURNAL_COMPRESSOR]),
-      ...(ENCRYPTION in layout && {
-        ...optionsOf(source, KEY_OPTIONS),
-        ...optionsOf(component, KEY_OPTIONS),
-      }),
+      ...(ENCRYPTION in layout &&
+        Object.assign({}, ...components.map((each) => optionsOf(each, KEY_OPTIONS)))),
     });
   const config = sets.find(({ role }) => role === 'configServer');
-  if (config === undefined) return apply(clone, source, sets[0]?.fileLayout);
+  if (config === undefined) return apply(clone, [source], sets[0]?.fileLayout);
   const shardOverrides = sets
     .filter(({ role, fileLayout = {} }) => role === 'shardServer' && Object.keys(fileLayout).length > 0)
     .map(({ shardIndex, fileLayout }) =>
-      apply({ shardIndexes: [shardIndex] }, mapAt(source, 'shard'), fileLayout),
+      apply(
+        { shardIndexes: [shardIndex] },
+        [source, mapAt(source, 'shard'), overrideOf(source, shardIndex)],
+        fileLayout,
+      ),
     );
   return {
     ...clone,
-    configSrv: apply(mapAt(clone, 'configSrv'), mapAt(source, 'configSrv'), config.fileLayout),
+    configSrv: apply(mapAt(clone, 'configSrv'), [source, mapAt(source, 'configSrv')], config.fileLayout),
     ...(shardOverrides.length > 0 && { shardOverrides }),
   };
 }
@@ -70,11 +81,24 @@ export const withOptions = (component: Loose, options: Loose): Loose =>
         additionalMongodConfig: nestConfig({ ...mapAt(component, 'additionalMongodConfig'), ...options }),
       };
 
-function withLayoutOfSpec(clone: Loose, source: unknown): Loose {
-  const copy = (to: Loose, from: unknown): Loose =>
-    withOptions(to, optionsOf(from, [...Object.keys(LAYOUT_OPTIONS), ...KEY_OPTIONS]));
+const overrideOf = (spec: unknown, shardIndex: number | undefined): unknown =>
+  listAt(spec, 'shardOverrides').find((each) => listAt(each, 'shardIndexes').includes(shardIndex));
+
+function withOptionsOfSpec(clone: Loose, source: unknown, keys: readonly string[]): Loose {
+  const copy = (to: Loose, from: unknown): Loose => withOptions(to, optionsOf(from, keys));
+  const shardOverrides = Array.from({ length: Number(clone['shardCount'] ?? 0) }, (_, index) =>
+    copy({ shardIndexes: [index] }, overrideOf(source, index)),
+  ).filter((override) => 'additionalMongodConfig' in override);
   const components = ['shard', 'configSrv']
     .map((name) => [name, copy(mapAt(clone, name), mapAt(source, name))] as const)
     .filter(([, component]) => Object.keys(component).length > 0);
-  return { ...copy(clone, source), ...Object.fromEntries(components) };
+  return {
+    ...copy(clone, source),
+    ...Object.fromEntries(components),
+    ...(shardOverrides.length > 0 && { shardOverrides }),
+  };
 }
+
+/** For a logical backup, which any member could load without encryption. */
+export const withEncryption = (clone: Loose, source: unknown): Loose =>
+  withOptionsOfSpec(clone, source, SHARED_ENCRYPTION);

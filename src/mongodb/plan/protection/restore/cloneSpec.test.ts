@@ -22,3 +22,43 @@ test.each([
 ])('the clone of a sharded cluster %j with --members %s has %j', (sourceSpec, members, expected) => {
   expect(admitted('MongoDB', 'copy', specForBackup(backup, members, sourceSpec, {}))).toMatchObject(expected);
 });
+
+const encrypted = (key: object) => ({
+  additionalMongodConfig: { security: { enableEncryption: true, ...key } },
+});
+const [KEY, OTHER_KEY] = ['/key', '/other'].map((encryptionKeyFile) => encrypted({ encryptionKeyFile }));
+const SET = [{ name: 'orders', role: 'replicaSet' }];
+
+/** Of a backup that recorded encryption at rest. */
+function cloneOf(type: string, sets: readonly { readonly name: string }[], sourceSpec: unknown): unknown {
+  const layout = type !== 'logical' && { fileLayout: { 'security.enableEncryption': 'true' } };
+  const options = { 'security.enableEncryption': true, 'storage.directoryPerDB': true };
+  const status = {
+    ...backup.status,
+    mongodbVersion: '8.0.32-14',
+    source: {
+      ...source,
+      ...(sets === SET && { type: 'ReplicaSet' }),
+      replicaSets: sets.map((set) => ({ ...set, ...layout })),
+    },
+    settings: { replicaSets: sets.map(({ name }) => ({ name, options, members: [] })) },
+  };
+  return admitted('MongoDB', 'copy', specForBackup({ type, status: status as never }, 3, sourceSpec, {}));
+}
+
+test.each(['logical', 'snapshot', 'physical'])(
+  'the clone of an encrypted %s backup is encrypted or refused',
+  (type) => {
+    expect(cloneOf(type, SET, KEY)).toMatchObject({ ...KEY });
+    const parts = { configSrv: KEY, shardOverrides: [{ shardIndexes: [0], ...OTHER_KEY }] };
+    expect(cloneOf(type, replicaSets, { shard: KEY, ...parts })).toMatchObject(parts);
+    for (const sets of [SET, replicaSets])
+      expect(() => cloneOf(type, sets, undefined)).toThrow('needs a key');
+  },
+);
+
+test("the clone of a logical backup does not write to the source's secret in Vault", () => {
+  expect(() => cloneOf('logical', SET, encrypted({ vault: { secret: 'secret/data/orders' } }))).toThrow(
+    'needs a key',
+  );
+});

@@ -3,7 +3,8 @@ import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
 import type { Backup } from '../../../../model/kinds/backup.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/paths.ts';
 import { seriesOf } from '../../../../model/series.ts';
-import { withFileLayout, withOptions } from '../backup/fileLayout.ts';
+import { ENCRYPTION } from '../../../../model/serverOptions.ts';
+import { withEncryption, withFileLayout, withOptions } from '../backup/fileLayout.ts';
 import { cloneShape } from '../backup/selection.ts';
 
 interface Source {
@@ -34,7 +35,11 @@ function withStorageOptions(clone: Loose, { source, settings }: Source['status']
   const optionsOf = (set: string | undefined): Loose =>
     Object.fromEntries(
       Object.entries(settings?.replicaSets.find(({ name }) => name === set)?.options ?? {}).filter(
-        ([name]) => isHarmlessOption(name) && /^(storage|replication)\./.test(name),
+        // If the source's spec supplies no key for the encryption, the clone is refused.
+        ([name, value]) =>
+          name === ENCRYPTION
+            ? value === true
+            : isHarmlessOption(name) && /^(storage|replication)\./.test(name),
       ),
     );
   const sets = source?.replicaSets ?? [];
@@ -95,7 +100,7 @@ export function specForBackup(
   const readable =
     backup.type === 'physical' || backup.type === 'snapshot'
       ? withFileLayout(spec, sourceSpec, backup.status.source)
-      : spec;
+      : withEncryption(spec, sourceSpec);
   return withMechanisms(
     withTags(withStorageOptions(readable, backup.status), backup.status),
     backup.status,
