@@ -45,8 +45,8 @@ export const MODULES: readonly Module[] = [
   { name: 'channel', purpose: 'both ends of the agent channel', imports: [...WITHOUT_PLANNERS, 'net'] },
   {
     name: 'system',
-    purpose: 'durable files, lock files, /proc and time limits',
-    imports: ['base', 'engine'],
+    purpose: 'durable files, lock files, /proc, and limits of time and memory',
+    imports: ['base', 'protocol', 'engine'],
   },
   {
     name: 'install',

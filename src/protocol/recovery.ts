@@ -154,6 +154,8 @@ export const recoveryReport = object({
   fault: recoveryFault.exactOptional(),
   /** It gave up to leave the member enough memory. */
   outOfMemory: flag.exactOptional(),
+  /** The estimated disk space for replaying the oplog. A check reports it, and a job that lacked the space to begin. */
+  replayBytes: number.exactOptional(),
   /** Identifies the last oplog entry in the result. It is equal on members with equal data. */
   position: text.exactOptional(),
   /** How the result differs from the source, such as an index that was still being built. */

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import type { Millis } from '../../base/units.ts';
 import { PUBLIC, readJson, readTail, removeQuietly, writeJson } from '../../system/files.ts';
+import { oomKills } from '../../system/memory.ts';
 import { findByConfig, identify, isAlive } from '../../system/procfs.ts';
-import { oomKills } from '../host/memory.ts';
 import type { ServicePaths } from '../layout.ts';
 import { LOG_TAIL, OOM_SAMPLE } from '../limits.ts';
 import { launch, serviceManager, signal } from './launch.ts';

@@ -9,9 +9,11 @@ import { formatDuration, formatMoment, MINUTE, type Millis } from '../../base/un
 import type { RehearsalJob } from '../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure } from '../snapshotRestore/context.ts';
 import { dropSourceState, removeWriteBlock } from '../snapshotRestore/dataDirectory.ts';
-import { saved, withRecoveredData } from '../snapshotRestore/replay.ts';
-import { OWN_ADDRESS, withMongod } from '../snapshotRestore/scratchMongod.ts';
-import { findOplogSource, liveEntries } from './liveOplog.ts';
+import { saved, spaceToReplay, withRecoveredData } from '../snapshotRestore/replay.ts';
+import { OWN_ADDRESS } from '../snapshotRestore/scratchConfig.ts';
+import { withMongod } from '../snapshotRestore/scratchMongod.ts';
+import { replaySpace } from '../snapshotRestore/space.ts';
+import { findOplogSource, liveEntries, storedSince } from './liveOplog.ts';
 import type { LiveMember } from './members.ts';
 
 const SET_NAME = 'rehearsal';
@@ -45,16 +47,20 @@ async function* entriesUntilNow(
 }
 
 /** Returns the time of the copy's last write. */
-export function restoreCopy(
+export async function restoreCopy(
   context: RecoveryContext,
   job: RehearsalJob,
   members: readonly LiveMember[],
 ): Promise<Millis> {
   const entries = (last: Cursor): AsyncGenerator<RawDocument> => entriesUntilNow(context, job, members, last);
+  const replayBytes =
+    job.time === undefined
+      ? replaySpace(await storedSince(members, job.source.restoreTo))
+      : await spaceToReplay(context, job);
   // The checks would quote documents in their errors.
   return withRecoveredData(
     context,
-    { source: job.source, entries, skipChecks: true },
+    { source: job.source, entries, replayBytes, skipChecks: true },
     async (client, { last }) => {
       // The default write concern may need more members than one.
       await client.db('config').collection<{ _id: string }>('settings').deleteOne({ _id: CONCERNS_ID });

@@ -12,7 +12,7 @@ import { unsampledUse } from './sampling/secondaryUse.ts';
 test('a build that cannot be installed ends the rehearsal without waiting for the sampling', async () => {
   const directory = mkdtempSync(`${tmpdir()}/belay-rehearsal-`);
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const context = { directory, signal: new AbortController().signal, progress() {} };
+  const context = { directory, signal: new AbortController().signal, progress() {}, measures: new Set() };
   const sampling = { durationMillis: 30 * MINUTE, perSecond: 20, maxSamples: 10, primaryOnly: true };
   const config = goalConfig('secret', { port: await freePort(), tlsMode: 'disabled' });
   const rehearsal = runRehearsal(

@@ -8,7 +8,7 @@ import { compareSeries } from '../../model/series.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { RehearsalJob } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
-import { type RecoveryContext, RecoveryFailure } from '../snapshotRestore/context.ts';
+import { measuring, type RecoveryContext, RecoveryFailure } from '../snapshotRestore/context.ts';
 import { restoreCopy, withCopy } from './copy.ts';
 import { changeIndex, checkIndexChange } from './indexChange.ts';
 import { closeMembers, type LiveMember, openMembers } from './members.ts';
@@ -60,7 +60,12 @@ async function sample(
   const readUse = (): ReturnType<typeof useOnSecondaries> =>
     useOnSecondaries(sampling.primaryOnly ? members : [], indexes);
   const before = await readUse();
-  const summary = await sampleWorkload({ members, directory, signal, ...sampling, ...databases });
+  const end = performance.now() + sampling.durationMillis;
+  const summary = await measuring(
+    context,
+    () => Math.min(performance.now(), end),
+    sampleWorkload({ members, directory, signal, ...sampling, ...databases }),
+  );
   return { sampling: summary, missed: unsampledUse(before, await readUse()) };
 }
 
@@ -94,13 +99,18 @@ async function rehearse(
   };
   if (version !== undefined)
     context.progress('files', 0, 0, `looking for MongoDB ${version}, and installing it if necessary`);
-  const upgraded = version && { ...context, version, mongod: await abortable(installed, signal) };
+  // The installation has its own limits.
+  const mongod = await measuring(context, Date.now, abortable(installed, signal));
   context.progress('files');
   const dataAsOf = formatMoment(
     await withMembers(host, job, (members) => restoreCopy(context, job, members)),
   );
   const measured: MeasuredIndex[] = [];
-  await withCopy(context, async (client) => {
+  // All runs get the same cache, so that their times are comparable.
+  const budget = context.memory();
+  const original = { ...context, memory: () => budget };
+  const upgraded = version && { ...original, version, mongod };
+  await withCopy(original, async (client) => {
     await replay(client, BEFORE);
     if (index === undefined) return;
     context.progress('change', 0, 0, 'changing the indexes of the copy');

@@ -2,7 +2,7 @@
 import { Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../backup/oplog/cursor.ts';
 import { RawDocument } from '../../backup/oplog/rawDocument.ts';
-import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { LiveMember } from './members.ts';
 
 const PROBE_TIMEOUT: Millis = 10 * SECOND;
@@ -35,6 +35,20 @@ export async function findOplogSource(
   const sources = (await Promise.all(members.map((member) => probe(member).catch(() => [])))).flat();
   const newest = Math.max(...sources.map((source) => source.newest.t));
   return sources.find((source) => source.newest.t >= newest - MAX_LAG_SECONDS);
+}
+
+/** The disk space of a member's oplog since that time, if the writes were even. Zero if no oplog reaches back that far. */
+export function storedSince(members: readonly LiveMember[], time: Millis): Promise<Bytes> {
+  const options = { timeoutMS: PROBE_TIMEOUT };
+  const probe = async ({ client }: LiveMember): Promise<Bytes> => {
+    const end = async ($natural: 1 | -1): Promise<Millis> =>
+      (await oplogOf(client).findOne({}, { ...options, projection: { ts: 1 }, sort: { $natural } }))?.['ts']
+        .t * SECOND;
+    const [first, last] = [await end(1), await end(-1)];
+    const { storageSize } = await client.db('local').command({ collStats: 'oplog.rs' }, options);
+    return first <= time && time < last ? Math.round((storageSize * (last - time)) / (last - first)) : 0;
+  };
+  return Promise.any(members.map(probe)).catch(() => 0);
 }
 
 /** Yields the entries after `last`, and advances it. Throws if the member no longer has `last`. */

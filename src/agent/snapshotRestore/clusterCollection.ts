@@ -26,6 +26,7 @@ import {
   renameCopy,
   restoreCollection,
   timeSeriesRefusal,
+  whileListed,
   withoutExpiry,
   write,
 } from './collectionCopy.ts';
@@ -134,7 +135,8 @@ export async function restoreClusterCollection(
           to,
           indexes.filter((index) => !isKeyIndex(index)),
         );
-        const found = await db.collection(name).countDocuments({}, { readConcern: { level: 'majority' } });
+        const counting = db.collection(name).countDocuments({}, { readConcern: { level: 'majority' } });
+        const found = await whileListed(context, to, counting);
         if (found !== count)
           throw new RecoveryFailure('transient', `the copy has ${found} of ${count} documents`);
         await renameCopy(context, job, target, to);

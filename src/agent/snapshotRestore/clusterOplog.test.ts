@@ -48,7 +48,12 @@ async function read(target: number, own: readonly RawDocument[]): Promise<readon
       yield* own;
       cursor.ts = own.at(-1)?.uint64('ts') ?? cursor.ts;
     },
-    saved: (last, needsMore) => savedEntries(files, { ...range, last, needsMore }, () => {}),
+    saved: (last, needsMore) =>
+      savedEntries(
+        files,
+        { ...range, last, needsMore },
+        { signal: new AbortController().signal, progress() {}, retrying() {} },
+      ),
   }))
     found.push(`${secondOf(each)} ${each.document('o').names[0] ?? 'noop'}`);
   return found;

@@ -8,8 +8,9 @@ import { formatCount } from '../../base/units.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { RecoveryJob, RouterAccess } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
+import { isSmall } from '../../system/memoryBudget.ts';
 import { dropClient, endpointOf, internalLogin, openClient, refusal } from '../database/mongo.ts';
-import { type RecoveryContext, RecoveryFailure } from './context.ts';
+import { measuring, type RecoveryContext, RecoveryFailure } from './context.ts';
 import {
   BATCH_BYTES,
   BATCH_DOCUMENTS,
@@ -206,7 +207,7 @@ export async function copyDocuments(
     (error: Error) => !error.message.includes('bypassEmptyTsReplacement'),
   );
   async function* documents(): AsyncGenerator<Uint8Array> {
-    const options = { raw: true, ...(context.small && { batchSize: batchSizeFor(size, count) }) };
+    const options = { raw: true, ...(isSmall(context.memory()) && { batchSize: batchSizeFor(size, count) }) };
     for (const query of queries)
       yield* from.db.collection(from.name).find<Uint8Array>({}, { ...query, ...options });
   }
@@ -219,6 +220,21 @@ export async function copyDocuments(
   );
 }
 
+/** The running database has progress as long as it answers, and lists an operation on the copy. */
+export function whileListed<T>(context: RecoveryContext, { db, name }: Copy, work: Promise<T>): Promise<T> {
+  let sightings = 0;
+  const measure = async (): Promise<number> => {
+    const filter = { active: true, ns: `${db.databaseName}.${name}` };
+    const { inprog } = await db.admin().command({ currentOp: 1, ...filter }, { timeoutMS: CLEANUP_TIMEOUT });
+    const phase = (inprog as readonly Document[]).find((op) => op['progress'])?.['msg'];
+    if (phase && context.measures.has(measure))
+      context.progress('indexes', 0, 0, `building the indexes: ${phase.replace(/.*Index Build: /, '')}`);
+    sightings += inprog.length;
+    return sightings;
+  };
+  return measuring(context, measure, work);
+}
+
 export async function createIndexes(
   context: RecoveryContext,
   to: Copy,
@@ -227,12 +243,13 @@ export async function createIndexes(
   if (indexes.length === 0) return;
   context.progress('indexes');
   // By default the build waits for every voting member, also for one that is down.
-  await write(to.db, {
+  const build = write(to.db, {
     createIndexes: to.name,
     indexes,
     collectionUUID: new UUID(to.uuid),
     commitQuorum: 'majority',
   });
+  await whileListed(context, to, build);
 }
 
 export async function renameCopy(

@@ -17,11 +17,23 @@ export interface RecoveryContext {
   readonly environment: Readonly<Record<string, string>>;
   /** The member's mongod options by dotted name, with the source's file layout. */
   readonly options: Readonly<Record<string, unknown>>;
-  /** Memory is short, so the temporary mongod and restic get smaller buffers. */
-  readonly small: boolean;
+  /** The budget of a process that starts now. */
+  readonly memory: () => Bytes;
   readonly signal: AbortSignal;
   readonly progress: (stage: RecoveryStage, doneBytes?: Bytes, totalBytes?: Bytes, message?: string) => void;
+  /** Polled. A changed value is progress, as are more bytes and another stage. */
+  readonly measures: Set<Measure>;
+  /** Shows an error of the storage that is being retried. Null removes it. */
+  readonly retrying: (error: string | null) => void;
   readonly warn: (message: string) => void;
+}
+
+type Measure = () => number | Promise<number>;
+
+/** For work that counts no bytes. */
+export function measuring<T>({ measures }: RecoveryContext, measure: Measure, work: Promise<T>): Promise<T> {
+  measures.add(measure);
+  return work.finally(() => measures.delete(measure));
 }
 
 export function withLayoutOf(

@@ -1,6 +1,6 @@
 /** Turns recovered data into a directory on which a member can start at once. Every member must reach the same result. */
 
-import { open, opendir } from 'node:fs/promises';
+import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../backup/oplog/cursor.ts';
@@ -125,13 +125,16 @@ async function seedReplicaSet(
 }
 
 /** Neither restic nor mongod flushes the files that mongod has not changed. */
-async function syncTree(path: string, isDirectory: boolean, signal: AbortSignal): Promise<void> {
-  signal.throwIfAborted();
-  if (isDirectory)
-    for await (const entry of await opendir(path))
-      await syncTree(join(path, entry.name), entry.isDirectory(), signal);
-  const file = await open(path);
-  await file.sync().finally(() => file.close());
+async function syncFiles(context: RecoveryContext): Promise<void> {
+  const root = dataPathOf(context);
+  const names = ['.', ...(await readdir(root, { recursive: true }))];
+  context.progress('finish', 0, 0, 'flushing the files');
+  context.measures.add(() => names.length);
+  for (let name = names.pop(); name !== undefined; name = names.pop()) {
+    context.signal.throwIfAborted();
+    const file = await open(join(root, name));
+    await file.sync().finally(() => file.close());
+  }
 }
 
 export async function prepareDirectory(
@@ -152,7 +155,7 @@ export async function prepareDirectory(
   });
   // This start also deletes the file of the old oplog, which would otherwise delay the member's.
   await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
-  await syncTree(dataPathOf(context), true, context.signal);
+  await syncFiles(context);
   const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
   return { position, ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }) };
 }

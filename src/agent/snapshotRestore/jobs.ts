@@ -4,39 +4,43 @@ import { createHash } from 'node:crypto';
 import { globSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { Redactor } from '../../backup/redact.ts';
 import type { Log } from '../../base/log.ts';
+import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import {
-  JOB_MEMORY,
-  type RecoveryCommand,
-  type RecoveryJob,
-  type RecoveryReport,
-  type RecoveryStage,
-  type RouterAccess,
+import type {
+  RecoveryCommand,
+  RecoveryJob,
+  RecoveryReport,
+  RecoveryStage,
+  RouterAccess,
 } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
 import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
+import { readMemory } from '../../system/memory.ts';
+import { isSmall, memoryBudget } from '../../system/memoryBudget.ts';
+import { whileProgressing } from '../../system/progress.ts';
 import { done } from '../commands/context.ts';
 import { refusedHere } from '../commands/localRefusals.ts';
 import { refusal } from '../database/mongo.ts';
 import { discardDirectory, setAsideDirectory } from '../host/dataDirectories.ts';
 import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
-import { readMemory } from '../host/memory.ts';
+import { readSpace } from '../host/space.ts';
 import type { MemberData } from '../member/data.ts';
 import { runRehearsal } from '../rehearsal/job.ts';
 import { restoreClusterCollection } from './clusterCollection.ts';
 import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
 import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure, withLayoutOf } from './context.ts';
 import { prepareDirectory } from './dataDirectory.ts';
-import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from './limits.ts';
+import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT, STALL_LIMIT } from './limits.ts';
 import { checkSource } from './replay.ts';
 import { dataPathOf, killOrphans } from './scratchMongod.ts';
-import { watchJob } from './watch.ts';
+import { SpaceShortage } from './space.ts';
+import { runningJobs, watchJob } from './watch.ts';
 
 const STAGES: Readonly<Record<RecoveryStage, string>> = {
   files: 'reading the snapshot',
@@ -69,15 +73,22 @@ interface RecoveryOptions {
 interface Entry {
   report: RecoveryReport;
   copy?: CopyRecord;
-  /** As in `RecoveryContext`. */
-  readonly small?: boolean;
+  /** How many attempts have run out of memory. Each one quarters the budget of the next. */
+  shortages?: number;
+  /** The memory budget of its latest process. */
+  budget?: Bytes;
   run?: { readonly abort: AbortController; readonly ended: Promise<void> };
 }
 
 const keyOf = (requestId: string): string =>
   createHash('sha256').update(requestId).digest('hex').slice(0, 16);
+const whileRemoving = (disk: string, removal: Promise<void>): Promise<void> =>
+  whileProgressing(
+    { what: 'deleting the files', limit: REMOVAL_LIMIT, measure: () => readSpace(disk)?.freeBytes ?? 0 },
+    () => removal,
+  );
 const remove = (path: string): Promise<void> =>
-  bounded(systemClock, rm(path, { recursive: true, force: true, maxRetries: 5 }), REMOVAL_LIMIT);
+  whileRemoving(dirname(path), rm(path, { recursive: true, force: true, maxRetries: 5 }));
 /** False if the job is still removing its files. */
 const hasEnded = ({ run }: Entry): Promise<boolean> =>
   bounded(systemClock, run?.ended ?? Promise.resolve(), ABORT_GRACE + KILL_LIMIT).then(
@@ -107,8 +118,11 @@ export class Recoveries {
     for (const file of globSync('*.json', { cwd: directory })) {
       const entry = readJson(join(directory, file)) as Entry | null;
       if (!entry?.report) continue;
-      if (entry.report.state === 'running')
+      if (entry.report.state === 'running') {
         entry.report = interrupted(entry.report, 'the agent was restarted');
+        // With cgroup v2, the kernel kills a whole container at its limit, and the next one cannot tell.
+        if (readMemory()?.limitBytes !== undefined) entry.shortages = (entry.shortages ?? 0) + 1;
+      }
       this.#entries.set(basename(file, '.json'), entry);
     }
     if (this.#service === null) return;
@@ -147,11 +161,11 @@ export class Recoveries {
     return join(this.#volume.folder, 'recovery', key);
   }
 
-  #save(key: string, { report, copy }: Entry): void {
+  #save(key: string, { report, copy, shortages }: Entry): void {
     // A check is for disks that may be full, and repeating it does no harm.
     if (report.kind === 'check') return;
     makeFolder(this.#options.directory);
-    writeJson(join(this.#options.directory, `${key}.json`), { report, copy }, PRIVATE);
+    writeJson(join(this.#options.directory, `${key}.json`), { report, copy, shortages }, PRIVATE);
   }
 
   #forget(key: string): void {
@@ -185,10 +199,9 @@ export class Recoveries {
       return done();
     if (job.kind === 'directory' && this.#hasDirectory(job.directory))
       return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
-    const available = readMemory()?.availableBytes ?? JOB_MEMORY.normal;
     const stage = job.kind === 'rehearsal' ? 'sample' : 'files';
     const entry: Entry = {
-      small: available < JOB_MEMORY.normal || known?.small === true || known?.report.outOfMemory === true,
+      shortages: (known?.shortages ?? 0) + (known?.report.outOfMemory ? 1 : 0),
       report: {
         requestId,
         kind: job.kind,
@@ -224,7 +237,7 @@ export class Recoveries {
         'transient',
       );
     if (state === 'succeeded' && directory !== undefined && config()?.data?.directory !== directory) {
-      await bounded(systemClock, discardDirectory(this.#volume, directory), REMOVAL_LIMIT);
+      await whileRemoving(this.#volume.folder, discardDirectory(this.#volume, directory));
       data.refresh();
     }
     this.#forget(key);
@@ -247,7 +260,20 @@ export class Recoveries {
       directory =
         job.kind === 'check' ? await mkdtemp(join(tmpdir(), 'belay-check-')).catch(() => onVolume) : onVolume;
       const context = await abortable(this.#context(directory, entry, job, abort.signal), abort.signal);
-      const result = await abortable(this.#perform(context, key, entry, job), abort.signal, ABORT_GRACE);
+      const result = await whileProgressing(
+        {
+          what: 'the job',
+          limit: STALL_LIMIT,
+          measure: async () => {
+            const values = await Promise.all([...context.measures].map((measure) => measure()));
+            return [entry.report.stage, entry.report.doneBytes, ...values].join();
+          },
+          cause: () => entry.report.message,
+          signal: abort.signal,
+          grace: ABORT_GRACE,
+        },
+        ({ signal }) => this.#perform({ ...context, signal }, key, entry, job),
+      );
       report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
       if (job.kind === 'directory') abort.signal.throwIfAborted();
       // The report is saved first, so that after a crash no directory is without its job.
@@ -264,7 +290,8 @@ export class Recoveries {
       report = { ...entry.report, state: 'failed', fault: faultOf(cause), message };
       // The next attempt gets smaller buffers.
       if (cause instanceof MemoryShortage)
-        report = { ...report, outOfMemory: true, fault: entry.small ? 'member' : 'transient' };
+        report = { ...report, outOfMemory: true, fault: isSmall(entry.budget ?? 0) ? 'member' : 'transient' };
+      if (cause instanceof SpaceShortage) report = { ...report, replayBytes: cause.replayBytes };
       log.warn('recovery failed', { request: report.requestId, stage: report.stage, error: message });
       const { aborted } = abort.signal;
       // Work that was given up may still be running.
@@ -300,17 +327,29 @@ export class Recoveries {
     signal.throwIfAborted();
     await remove(dataPathOf({ directory }));
     await mkdir(directory, { recursive: true, mode: 0o700 });
+    let [activity, retried] = [entry.report.message, ''];
+    const show = (change: Partial<RecoveryReport> = {}): void => {
+      if (!signal.aborted) entry.report = { ...entry.report, ...change, message: activity + retried };
+    };
     return {
       directory,
       ...tools,
       version: service.version,
-      small: entry.small === true,
+      memory: () => {
+        entry.budget = memoryBudget(runningJobs() * 4 ** (entry.shortages ?? 0));
+        return entry.budget;
+      },
       environment: service.environment,
       options: withLayoutOf(Object.fromEntries(flattenConfig(config()?.userConfig ?? {})), job.source),
       signal,
       progress: (stage, doneBytes = 0, totalBytes = 0, message = STAGES[stage]) => {
-        if (signal.aborted) return;
-        entry.report = { ...entry.report, stage, message, doneBytes, totalBytes };
+        activity = message;
+        show({ stage, doneBytes, totalBytes });
+      },
+      measures: new Set(),
+      retrying: (error) => {
+        retried = error === null ? '' : ` (retrying after: ${new Redactor().add(job).message(error)})`;
+        show();
       },
       warn: (message) => {
         const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
@@ -324,13 +363,13 @@ export class Recoveries {
     key: string,
     entry: Entry,
     job: RecoveryJob,
-  ): Promise<Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes' | 'rehearsal'>> {
+  ): Promise<
+    Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes' | 'rehearsal' | 'replayBytes'>
+  > {
     if (job.kind === 'directory')
       return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
-    if (job.kind === 'check') {
-      await checkSource(context, job);
-      return { message: 'the snapshot is readable' };
-    }
+    if (job.kind === 'check')
+      return { replayBytes: await checkSource(context, job), message: 'the snapshot is readable' };
     if (job.kind === 'rehearsal') {
       const { config, installMongod: install } = this.#options;
       const rehearsal = await runRehearsal(context, job, { config, install });

@@ -1,15 +1,17 @@
-import { type Bytes, DAY, HOUR, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
-export const JOB_LIMIT: Millis = 2 * DAY;
-/** For a stage that counts its bytes. */
-export const STALL_LIMIT: Millis = HOUR;
+/** A job has no other time limit. */
+export const STALL_LIMIT: Millis = 30 * MINUTE;
+/** The pause before a storage is read again. */
+export const READ_RETRY: Millis = 3 * SECOND;
+/** Each run of restic retries its requests for 15 minutes. */
+export const RESTIC_RUNS = 5;
 /** How long an aborted job may take to end. Above the time that restic gets to stop. */
 export const ABORT_GRACE: Millis = 8 * SECOND;
-/** How long a killed mongod, and the removal of its files, are waited for. */
+/** How long a killed mongod is waited for. */
 export const KILL_LIMIT: Millis = 5 * SECOND;
+/** For a removal of files that frees no space. */
 export const REMOVAL_LIMIT: Millis = 5 * MINUTE;
-/** The last checkpoint of a temporary mongod. */
-export const SHUTDOWN_LIMIT: Millis = HOUR;
 /** How often a job reports progress and checks the free space. */
 export const WATCH_INTERVAL: Millis = SECOND;
 /** A job gives up before it leaves the running member less space than this. */

@@ -11,15 +11,18 @@ import { type CollectionName, checkSample } from '../../backup/oplog/sampleCheck
 import { liveCollections } from '../../backup/settings/liveCatalog.ts';
 import { directoryFiles } from '../../backup/storage/files.ts';
 import { openStorage } from '../../backup/storage/run.ts';
-import type { Millis } from '../../base/units.ts';
+import { type Bytes, formatMoment, type Millis, SECOND } from '../../base/units.ts';
 import type { IndexName, RecoverySource } from '../../protocol/recovery.ts';
 import { PART_OPLOG } from '../../protocol/snapshot.ts';
+import { readTail } from '../../system/files.ts';
 import { clusterEntries } from './clusterOplog.ts';
-import { type RecoveryContext, RecoveryFailure } from './context.ts';
+import { measuring, type RecoveryContext, RecoveryFailure } from './context.ts';
 import { insertRaw } from './rawInsert.ts';
-import { savedEntries, timestampAt } from './savedOplog.ts';
-import { truncatesOplog, withMongod } from './scratchMongod.ts';
-import { checkFiles, restoreFiles, restoreOplog } from './snapshotFiles.ts';
+import { savedEntries, savedSpace, timestampAt } from './savedOplog.ts';
+import { truncatesOplog } from './scratchConfig.ts';
+import { logPathOf, withMongod } from './scratchMongod.ts';
+import { checkFiles, inspect, restoreFiles, restoreOplog } from './snapshotFiles.ts';
+import { replaySpace, withSpace } from './space.ts';
 
 /** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */
 const MARKER = 'belay.replayed';
@@ -43,8 +46,12 @@ const RECOVERY = {
     takeUnstableCheckpointOnShutdown: true,
     // Keeps no history of the replayed writes in the cache.
     startupRecoveryForRestore: true,
+    // Logs each batch.
+    logComponentVerbosity: JSON.stringify({ storage: { recovery: 2 } }),
   },
 };
+const APPLYING = /"Applying operations in batch".*?"firstOpTime":\D*(\d+)/g;
+const LOG_TAIL: Bytes = 64 * 1024;
 const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
 
 interface Target {
@@ -53,6 +60,8 @@ interface Target {
   readonly skipChecks?: boolean;
   /** Replaces the saved oplog. It yields the entries after `last`, and advances `last`. */
   readonly entries?: (last: Cursor) => AsyncGenerator<RawDocument>;
+  /** The disk space for replaying `entries`. */
+  readonly replayBytes?: Bytes;
 }
 
 interface Recovered {
@@ -70,12 +79,20 @@ export async function* saved(
 ): AsyncGenerator<RawDocument> {
   const files = await openStorage(storage, context.signal);
   try {
-    yield* savedEntries(files, { replicaSet, ...range }, (done, total) =>
-      context.progress('oplog', done, total),
-    );
+    yield* savedEntries(files, { replicaSet, ...range }, context);
   } finally {
     files.close?.();
   }
+}
+
+/** The estimated disk space for replaying the saved oplog. */
+export async function spaceToReplay(
+  context: RecoveryContext,
+  { source, time, skipChecks }: Target,
+): Promise<Bytes> {
+  if (time === undefined || skipChecks) return 0;
+  const files = await openStorage(source.storage, context.signal);
+  return savedSpace(files, source.replicaSet, source.restoreTo, time).finally(() => files.close?.());
 }
 
 /** A check, whose cursor has no term, has no room for it and has read it with the files. */
@@ -86,9 +103,10 @@ async function* ownOplog(
 ): AsyncGenerator<RawDocument> {
   if (cursor.term === 0n) return;
   const path = join(context.directory, PART_OPLOG);
-  await restoreOplog(context, source, path);
+  const oplog = await restoreOplog(context, source, path);
+  const files = { ...directoryFiles(context.directory, context.signal), stream: async () => oplog };
   const file = { key: PART_OPLOG, suffix: '.zst', start_ts: new Timestamp(cursor.ts) };
-  yield* entriesAfter(directoryFiles(context.directory, context.signal), file, cursor);
+  yield* entriesAfter(files, file, cursor);
   await rm(path);
 }
 
@@ -204,21 +222,44 @@ async function checkDocuments(client: MongoClient, sample: OplogSample): Promise
     throw new RecoveryFailure('source', `the restored data does not match the saved oplog: ${difference}`);
 }
 
+/** mongod accepts no connection while it recovers, so its log tells how far it is. */
+function showReplay(context: RecoveryContext, last: Cursor): number {
+  const reached = Number([...readTail(logPathOf(context), LOG_TAIL).matchAll(APPLYING)].at(-1)?.[1] ?? 0);
+  const [at, end] = [reached, Number(last.ts >> 32n)].map((seconds) => formatMoment(seconds * SECOND));
+  if (reached > 0) context.progress('replay', 0, 0, `replaying the oplog, at ${at} of ${end}`);
+  return reached;
+}
+
+async function recover(
+  context: RecoveryContext,
+  target: Target,
+  sample: OplogSample,
+): ReturnType<typeof appendOplog> {
+  const contents = await inspect(context, target.source);
+  const replayBytes =
+    target.replayBytes ?? replaySpace(contents.oplogSize, '.zst') + (await spaceToReplay(context, target));
+  return withSpace(context.directory, { filesBytes: contents.size, replayBytes }, async () => {
+    await restoreFiles(context, target.source, contents);
+    context.progress('oplog', 0, 0, 'opening the restored files');
+    const recovered = await withMongod(context, APPEND, (client) =>
+      appendOplog(context, target, client, sample),
+    );
+    context.progress('replay');
+    // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
+    const replay = withMongod(context, RECOVERY, async () => {});
+    await measuring(context, () => showReplay(context, recovered.last), replay);
+    return recovered;
+  });
+}
+
 /** Runs `work` on a standalone mongod that has the data of the target time. */
 export async function withRecoveredData<T>(
   context: RecoveryContext,
   target: Target,
   work: (client: MongoClient, recovered: Recovered) => Promise<T>,
 ): Promise<T> {
-  await restoreFiles(context, target.source);
-  context.progress('oplog');
   const sample = new OplogSample();
-  const recovered = await withMongod(context, APPEND, (client) =>
-    appendOplog(context, target, client, sample),
-  );
-  context.progress('replay');
-  // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
-  await withMongod(context, RECOVERY, async () => {});
+  const recovered = await recover(context, target, sample);
   context.progress('finish');
   return withMongod(context, {}, async (client) => {
     if (!(await client.db('admin').listCollections({ name: MARKER }).hasNext()))
@@ -232,10 +273,21 @@ export async function withRecoveredData<T>(
   });
 }
 
-/** Reads all that a restore would, except that the snapshot's last entry is only known to the second. */
-export async function checkSource(context: RecoveryContext, target: Target): Promise<void> {
+/**
+ * Reads all that a restore would, except that the snapshot's last entry is only known to the second. Returns the disk space
+ * for the replay. The current data is deleted on that estimate, so it is no less than the uncompressed entries.
+ */
+export async function checkSource(context: RecoveryContext, target: Target): Promise<Bytes> {
   await checkFiles(context, target.source);
-  if (target.time === undefined) return;
-  for await (const _ of entries(context, target, { ts: timestampAt(target.source.restoreTo), term: 0n }))
+  if (target.time === undefined) return 0;
+  let size = 0;
+  context.measures.add(() => size);
+  for await (const { bytes } of entries(context, target, {
+    ts: timestampAt(target.source.restoreTo),
+    term: 0n,
+  })) {
     context.signal.throwIfAborted();
+    size += bytes.length;
+  }
+  return Math.max(size, await spaceToReplay(context, target));
 }

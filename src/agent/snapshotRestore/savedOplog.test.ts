@@ -1,16 +1,18 @@
+import { Readable } from 'node:stream';
 import { BSON, Long, Timestamp } from 'mongodb';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Scratch, scratch } from '../../../test/support/agent/scratch.ts';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../../backup/oplog/breaks.ts';
 import { directoryFiles, type StorageFiles } from '../../backup/storage/files.ts';
 import { oplogFiles } from '../../backup/storage/layout.ts';
 import { SECOND } from '../../base/units.ts';
-import { savedEntries } from './savedOplog.ts';
+import { savedEntries, savedSpace } from './savedOplog.ts';
 
 /** A second, or a second and a term. */
 type Entry = number | readonly [number, number];
 let directory: Scratch;
 let files: StorageFiles;
+const reader = { signal: new AbortController().signal, progress() {}, retrying: vi.fn() };
 
 beforeEach(() => {
   directory = scratch();
@@ -35,7 +37,7 @@ async function save(...chunks: readonly (readonly Entry[])[]): Promise<void> {
 async function read(target: number, term = 1n): Promise<readonly number[]> {
   const range = { replicaSet: 'rs', last: { ts: (11n << 32n) + term, term }, time: target * SECOND };
   const seconds: number[] = [];
-  for await (const entry of savedEntries(files, range, () => {}))
+  for await (const entry of savedEntries(files, range, reader))
     seconds.push(Number(entry.uint64('ts') >> 32n));
   return seconds;
 }
@@ -46,6 +48,30 @@ test('each entry before the target second is read once, across elections', async
   expect(await read(13)).toEqual([12]);
   expect(await read(12)).toEqual([]);
   expect(await read(15, 0n)).toEqual([12, 13, 14]);
+});
+
+test.each([0, 10, 37, 80, 120])(
+  'a connection that breaks after %i bytes of each chunk loses and repeats no entry',
+  async (length) => {
+    await save([10, 11, 12, 13], [13, 14, 15, 16]);
+    const [whole, broken] = [files, new Set<string>()];
+    async function* cut(key: string): AsyncGenerator<Buffer> {
+      broken.add(key);
+      yield (await whole.read(key))!.subarray(0, length);
+      throw new Error('socket hang up');
+    }
+    files = {
+      ...whole,
+      stream: async (key) => (broken.has(key) ? whole.stream(key) : Readable.from(cut(key))),
+    };
+    expect(await read(16)).toEqual([12, 13, 14, 15]);
+    expect(reader.retrying.mock.calls.slice(-2)).toEqual([['socket hang up'], [null]]);
+  },
+);
+
+test('only the chunks between the snapshot and the time need space', async () => {
+  await save([10, 11], [11, 13, 15], [15, 20]);
+  expect(await savedSpace(files, 'rs', 12 * SECOND, 14 * SECOND)).toBe(2 * (await files.size(keyOf(11, 15))));
 });
 
 test('overlapping chunks give each entry once', async () => {

@@ -1,25 +1,27 @@
 /** Gets the files of a snapshot. The repository is not locked, so it may be read-only, and a crash leaves nothing in it. */
 
+import { createReadStream, createWriteStream } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
-import { ResticError, type ResticMessage, runRestic } from '../../backup/restic/cli.ts';
+import type { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { ResticError, ResticOutOfMemory, type ResticRun, runRestic } from '../../backup/restic/cli.ts';
 import { MarkerMissing } from '../../backup/storage/marker.ts';
-import { type Bytes, formatBytes } from '../../base/units.ts';
+import type { Bytes } from '../../base/units.ts';
 import type { RecoverySource } from '../../protocol/recovery.ts';
 import { PART_OPLOG } from '../../protocol/snapshot.ts';
-import { readSpace } from '../host/space.ts';
-import { type RecoveryContext, RecoveryFailure } from './context.ts';
-import { SPACE_RESERVE, WORKING_SPACE } from './limits.ts';
+import { processActivity } from '../../system/progress.ts';
+import { newNonce, temporaryCipher } from '../../system/temporaryCipher.ts';
+import { MemoryShortage, measuring, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { RESTIC_RUNS } from './limits.ts';
 import { dataPathOf } from './scratchMongod.ts';
 
 const MISSING = /does not exist|no such file|not found in|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
 
-/** restic's manual recommends these settings of the Go runtime to save memory. */
-const SMALL_HEAP = { GOGC: '20', GOMAXPROCS: '1' };
-
 function classified(error: unknown): unknown {
   if (error instanceof MarkerMissing) return new RecoveryFailure('member', error.message);
+  if (error instanceof ResticOutOfMemory) return new MemoryShortage(error.message);
   if (!(error instanceof ResticError)) return error;
   const { kind, message } = error;
   if (kind === 'wrongPassword')
@@ -32,73 +34,109 @@ function classified(error: unknown): unknown {
     : error;
 }
 
+/** A repeated restore keeps the parts of the files that it has already. */
 async function read(
-  { restic: build, directory, signal, small }: RecoveryContext,
+  context: RecoveryContext,
   { storage, password }: RecoverySource,
   args: readonly string[],
-  onMessage: (message: ResticMessage) => void,
+  reader: Pick<ResticRun, 'onMessage' | 'output'> = {},
 ): Promise<void> {
+  const { restic: build, directory, signal } = context;
   const restic = { build, storage, password, workDirectory: join(directory, 'restic') };
-  const fewConnections = [`--option=${storage.type === 'filesystem' ? 'local' : 's3'}.connections=2`];
-  const run = (): Promise<unknown> =>
-    runRestic(restic, [...args, '--no-lock', '--no-cache', ...(small ? fewConnections : [])], {
+  for (let run = 1; ; run++) {
+    let activity = (): number => 0;
+    let storageFailed = false;
+    const running = runRestic(restic, [...args, '--no-lock', '--no-cache'], {
       signal,
-      onMessage,
-      ...(small && { environment: SMALL_HEAP }),
+      memory: context.memory(),
+      ...reader,
+      onSpawn: (pid) => {
+        activity = processActivity(pid);
+      },
+      onRetry: (error) => {
+        storageFailed = true;
+        context.retrying(error);
+      },
     });
-  await run()
-    // A prune may have moved the data to other packs since the index was read.
-    .catch((error) =>
-      error instanceof ResticError && MISSING.test(error.message) ? run() : Promise.reject(error),
-    )
-    .catch((error) => Promise.reject(classified(error)));
+    try {
+      await measuring(context, () => activity(), running);
+      return;
+    } catch (error) {
+      const failure = classified(error);
+      if (!(error instanceof ResticError)) throw failure;
+      // A prune may have moved the data to other packs since the index was read.
+      const moved = run === 1 && MISSING.test(error.message);
+      if (!moved && !(storageFailed && failure === error && run < RESTIC_RUNS)) throw failure;
+    }
+  }
 }
 
-/** The data directory within the snapshot, and its size. */
-async function inspect(
+interface Contents {
+  /** The data directory within the snapshot. */
+  readonly tree: string;
+  readonly size: Bytes;
+  /** Of the oplog of a sharded cluster's part. */
+  readonly oplogSize: Bytes;
+}
+
+export async function inspect(context: RecoveryContext, source: RecoverySource): Promise<Contents> {
+  const list = async (id: string | undefined): Promise<ReadonlyMap<string, Bytes>> => {
+    const sizes = new Map<string, Bytes>();
+    if (id !== undefined)
+      await read(context, source, ['ls', id], {
+        onMessage: ({ type, path, size = 0 }) => {
+          if (type === 'file') sizes.set(String(path), Number(size));
+        },
+      });
+    return sizes;
+  };
+  const files = await list(source.snapshot);
+  const catalog = [...files.keys()].find((path) => posix.basename(path) === '_mdb_catalog.wt');
+  if (catalog === undefined)
+    throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory');
+  return {
+    tree: `${source.snapshot}:${posix.dirname(catalog)}`,
+    size: [...files.values()].reduce((sum, size) => sum + size, 0),
+    oplogSize: (await list(source.oplog)).get(`/${PART_OPLOG}`) ?? 0,
+  };
+}
+
+export async function restoreFiles(
   context: RecoveryContext,
   source: RecoverySource,
-): Promise<{ readonly tree: string; readonly size: Bytes }> {
-  let root: string | undefined;
-  let total = 0;
-  await read(context, source, ['ls', source.snapshot], ({ type, name, path, size = 0 }) => {
-    if (type === 'file') total += Number(size);
-    if (type === 'file' && name === '_mdb_catalog.wt') root = posix.dirname(String(path));
-  });
-  if (root === undefined) throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory');
-  return { tree: `${source.snapshot}:${root}`, size: total };
-}
-
-export async function restoreFiles(context: RecoveryContext, source: RecoverySource): Promise<void> {
-  const { tree, size } = await inspect(context, source);
-  const needed = size + WORKING_SPACE + SPACE_RESERVE;
-  const free = readSpace(context.directory)?.freeBytes ?? needed;
-  if (free < needed)
-    throw new RecoveryFailure(
-      'member',
-      `the restored files need ${formatBytes(needed)} of disk space, and ${formatBytes(free)} is free`,
-    );
+  { tree, size }: Contents,
+): Promise<void> {
   const target = dataPathOf(context);
   await mkdir(target, { recursive: true, mode: 0o700 });
   context.progress('files', 0, size);
   // restic checks the hash of every block before writing it. --verify would hash the page cache a second time.
   const args = ['restore', tree, `--target=${target}`, '--exclude-xattr=*'];
-  await read(context, source, args, ({ bytes_restored: done }) => {
-    if (typeof done === 'number') context.progress('files', done, size);
+  await read(context, source, args, {
+    onMessage: ({ bytes_restored: done, bytes_skipped: kept = 0 }) => {
+      if (typeof done === 'number') context.progress('files', done + Number(kept), size);
+    },
   });
   await rm(join(target, 'diagnostic.data'), { recursive: true, force: true });
 }
 
-/** Writes the oplog of a sharded cluster's part to a file. */
-export const restoreOplog = (
+/** Writes the oplog of a sharded cluster's part to an encrypted file, and opens that. */
+export async function restoreOplog(
   context: RecoveryContext,
   source: RecoverySource,
   target: string,
-): Promise<void> =>
-  read(context, source, ['dump', source.oplog ?? '', `/${PART_OPLOG}`, `--target=${target}`], () => {});
+): Promise<Readable> {
+  const nonce = newNonce();
+  await read(context, source, ['dump', source.oplog ?? '', `/${PART_OPLOG}`], {
+    output: (stream) => pipeline(stream, temporaryCipher(nonce), createWriteStream(target)),
+  });
+  const decrypted = temporaryCipher(nonce);
+  // Errors surface when the result is read.
+  pipeline(createReadStream(target), decrypted).catch(() => {});
+  return decrypted;
+}
 
 /** restic checks the hash of every block that it reads. */
 export async function checkFiles(context: RecoveryContext, source: RecoverySource): Promise<void> {
-  await read(context, source, ['dump', source.snapshot, '/', '--target=/dev/null'], () => {});
-  if (source.oplog !== undefined) await restoreOplog(context, source, '/dev/null');
+  for (const id of [source.snapshot, source.oplog])
+    if (id !== undefined) await read(context, source, ['dump', id, '/', '--target=/dev/null']);
 }

@@ -6,13 +6,15 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Secret } from '../../base/secret.ts';
-import { type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import { abortable } from '../../system/clock.ts';
 import { processEnvironment } from '../../system/environment.ts';
+import { goLimits, isSmall, memoryBudget, watchMemory, workersWithin } from '../../system/memoryBudget.ts';
 import { Redactor } from '../redact.ts';
 import { inheritedEnvironment } from '../storage/environment.ts';
 import { requireMarker } from '../storage/marker.ts';
@@ -24,6 +26,9 @@ const INTERRUPT_GRACE: Millis = 5 * SECOND;
 const ERROR_LINES = 3;
 const RETRYING = /returned error, retrying after \S+: (.*)/;
 const RETRY_SUCCEEDED = /operation successful after \d+ retries/;
+const THREAD_MEMORY: Bytes = 128 * MIB;
+const CONNECTION_MEMORY: Bytes = 96 * MIB;
+const MAX_CONNECTIONS = 8;
 const SETPRIV = '/usr/bin/setpriv';
 
 export interface Restic {
@@ -37,7 +42,10 @@ export interface Restic {
 export interface ResticRun {
   readonly signal: AbortSignal;
   readonly cwd?: string;
-  readonly environment?: Readonly<Record<string, string>>;
+  /** By default, the budget of one job. */
+  readonly memory?: Bytes;
+  /** Reads the standard output, which then yields no messages. Its error fails the run. */
+  readonly output?: (stream: Readable) => Promise<void>;
   /** restic's standard input. Its error fails the run. */
   readonly input?: AsyncIterable<Buffer>;
   /** Receives each line of JSON. Without it, the lines are collected. */
@@ -46,6 +54,7 @@ export interface ResticRun {
   readonly onText?: (line: string) => void;
   /** Receives each error of the storage that restic retries, and null when a retry has succeeded. */
   readonly onRetry?: (error: string | null) => void;
+  readonly onSpawn?: (pid: number) => void;
 }
 
 export type ResticMessage = Readonly<Record<string, unknown>>;
@@ -62,6 +71,19 @@ export class ResticError extends Error {
     this.kind = EXITS[exitCode as keyof typeof EXITS] ?? 'failed';
     this.killed = exitCode === null;
   }
+}
+
+export class ResticOutOfMemory extends ResticError {}
+
+/** restic's manual recommends these settings to save memory. A filesystem gets two connections by default. */
+function limitsOf(memory: Bytes): { readonly option: string; readonly env: Record<string, string> } {
+  return {
+    option: `--option=s3.connections=${Math.max(2, workersWithin(memory, CONNECTION_MEMORY, MAX_CONNECTIONS))}`,
+    env: {
+      ...goLimits(memory, workersWithin(memory, THREAD_MEMORY)),
+      ...(isSmall(memory) && { GOGC: '20' }),
+    },
+  };
 }
 
 async function repositoryAccess({
@@ -119,32 +141,51 @@ function errorText(line: string): string {
 export async function runRestic(
   restic: Restic,
   args: readonly string[],
-  { signal, cwd = '/', environment, input, onMessage, onText, onRetry }: ResticRun,
+  {
+    signal,
+    cwd = '/',
+    memory = memoryBudget(),
+    input,
+    output,
+    onMessage,
+    onText,
+    onRetry,
+    onSpawn,
+  }: ResticRun,
 ): Promise<readonly ResticMessage[]> {
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
   signal.throwIfAborted();
+  const limits = limitsOf(memory);
   // Where possible, restic ends with an agent that is killed.
   const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=INT', '--'] : [];
-  const [program = '', ...rest] = [...wrapper, restic.build.executable, '--json', ...options, ...args];
+  const [program = '', ...rest] = [
+    ...wrapper,
+    restic.build.executable,
+    '--json',
+    limits.option,
+    ...options,
+    ...args,
+  ];
   const child = spawn(program, rest, {
     cwd,
     stdio: 'pipe',
     env: processEnvironment({
       ...env,
-      ...environment,
+      ...limits.env,
       RESTIC_PASSWORD: restic.password.reveal(),
       RESTIC_CACHE_DIR: join(restic.workDirectory, 'cache'),
       RESTIC_PROGRESS_FPS: '1',
       TMPDIR: restic.workDirectory,
     }),
   });
-  const inputErrors: unknown[] = [];
+  if (child.pid !== undefined) onSpawn?.(child.pid);
+  const streamErrors: unknown[] = [];
   async function* fed(): AsyncGenerator<Buffer> {
     try {
       yield* input ?? [];
     } catch (error) {
-      inputErrors.push(error);
+      streamErrors.push(error);
     }
   }
   // restic's exit status explains a broken pipe.
@@ -152,11 +193,13 @@ export async function runRestic(
   const messages: ResticMessage[] = [];
   const redactor = new Redactor().add(restic.storage).add(restic.password);
   let errors: readonly string[] = [];
-  createInterface({ input: child.stdout }).on('line', (line) => {
-    const message = parse(line);
-    if (message === null) onText?.(line);
-    else (onMessage ?? messages.push.bind(messages))(message);
-  });
+  const consumed = output?.(child.stdout).catch((error: unknown) => streamErrors.push(error));
+  if (output === undefined)
+    createInterface({ input: child.stdout }).on('line', (line) => {
+      const message = parse(line);
+      if (message === null) onText?.(line);
+      else (onMessage ?? messages.push.bind(messages))(message);
+    });
   createInterface({ input: child.stderr }).on('line', (line) => {
     const retried = RETRYING.exec(line)?.[1];
     if (retried !== undefined) onRetry?.(redactor.message(retried));
@@ -168,14 +211,22 @@ export async function runRestic(
     setTimeout(() => child.kill('SIGKILL'), INTERRUPT_GRACE).unref();
   };
   signal.addEventListener('abort', stop);
+  let shortage: string | undefined;
+  const stopWatching = watchMemory((reason) => {
+    shortage = reason;
+    child.kill('SIGKILL');
+  });
   // A process that waits for a hung mount survives SIGKILL.
-  const [code, killedBy] = await abortable(once(child, 'close'), signal, 2 * INTERRUPT_GRACE).finally(() =>
-    signal.removeEventListener('abort', stop),
-  );
+  const [code, killedBy] = await abortable(once(child, 'close'), signal, 2 * INTERRUPT_GRACE).finally(() => {
+    signal.removeEventListener('abort', stop);
+    stopWatching();
+  });
+  await consumed;
   signal.throwIfAborted();
-  if (inputErrors.length > 0) throw inputErrors[0];
+  if (streamErrors.length > 0) throw streamErrors[0];
   if (code === 0) onRetry?.(null);
   if (code === 0) return messages;
+  if (shortage !== undefined) throw new ResticOutOfMemory(`restic ${args[0]}: ${shortage}`, null);
   const reason = killedBy === null ? errors.join('; ') || `exit code ${code}` : `killed by ${killedBy}`;
   throw new ResticError(redactor.message(`restic ${args[0]}: ${reason}`), code);
 }

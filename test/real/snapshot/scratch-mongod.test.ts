@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import type { RecoveryContext } from '../../../src/agent/snapshotRestore/context.ts';
 import { withMongod } from '../../../src/agent/snapshotRestore/scratchMongod.ts';
+import { GIB, MIB } from '../../../src/base/units.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
 
 const NEVER = new Promise<never>(() => {});
@@ -19,7 +20,9 @@ function contextOf(signal = new AbortController().signal): RecoveryContext {
     version: MONGODB_8,
     environment: {},
     options: {},
-    small: true,
+    memory: () => 100 * MIB,
+    measures: new Set(),
+    retrying() {},
     signal,
     progress() {},
     warn() {},
@@ -51,6 +54,19 @@ test('work that never ends is given up when mongod dies', async () => {
     return NEVER;
   });
   await expect(stuck).rejects.toThrow('SIGKILL');
+});
+
+test('spare memory goes to the cache, also on a build that lacks a parameter of its series', async () => {
+  const context = {
+    ...contextOf(),
+    version: MONGODB_7,
+    mongod: `${MONGODB_DIR}/${MONGODB_6}/bin/mongod`,
+    memory: () => 4 * GIB,
+  };
+  const { wiredTiger } = await withMongod(context, {}, (client) =>
+    client.db('admin').command({ serverStatus: 1 }),
+  );
+  expect(wiredTiger.cache['maximum bytes configured']).toBe(2 * GIB);
 });
 
 test.each([MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3])(

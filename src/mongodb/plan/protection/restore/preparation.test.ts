@@ -218,6 +218,30 @@ test('without room, the data is deleted only after a member has read the whole s
   expect(f.scene().state.members[0]?.data).toMatchObject({ discard: true });
 });
 
+test.each([
+  [{}, 45, /needs about 55.7 GiB for snapshot nightly and the oplog to replay.*--previous-data discard/],
+  [{ previousData: 'Discard' }, 55, /oplog to replay, which is more than deleting its data would free/],
+] as const)('an oplog that does not fit fails the restore: %#', (request, size, message) => {
+  const f = new Fixture({ time: 15_000, ...request });
+  f.next();
+  f.report(ALL, { ...FAILED, replayBytes: size * GIB });
+  expect(f.status).toMatchObject({ state: 'Failed', message: expect.stringMatching(message) });
+});
+
+test.each([
+  [45, true],
+  [55, false],
+])('with discard, a check that measures %i GiB for the replay deletes the data: %s', (size, deletes) => {
+  const f = new Fixture({ time: 15_000, previousData: 'Discard' });
+  f.next();
+  f.report(ALL, { ...FAILED, replayBytes: 45 * GIB });
+  expect(f.preparation.checkOnly).toBe(true);
+  f.next();
+  f.report([1], { replayBytes: size * GIB });
+  expect(f.next().includes('beginRestore')).toBe(deletes);
+  expect(f.status.state).toBe(deletes ? 'Running' : 'Failed');
+});
+
 test('a fault in the source fails the restore at once, unless a member has succeeded', () => {
   const gap = { ...FAILED, fault: 'source', message: 'the saved oplog has a gap' } as const;
   const [f, disproved] = [new Fixture(), new Fixture()];

@@ -6,7 +6,14 @@
 import { equalValues } from '../../../../base/equal.ts';
 import { check } from '../../../../base/error.ts';
 import { hash } from '../../../../base/rng.ts';
-import { formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import {
+  type Bytes,
+  formatBytes,
+  formatDuration,
+  MINUTE,
+  type Millis,
+  SECOND,
+} from '../../../../base/units.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { IndexName } from '../../../../protocol/recovery.ts';
 import { type ClusterSeed, RECOVERY_STAGES, type RecoveryReport } from '../../../../protocol/recovery.ts';
@@ -199,9 +206,10 @@ function followMember(
   if (entry.state === 'leftOut') return entry;
   const { now } = input;
   const [{ startedAt }, firstReadyAt] = [preparation, firstReadyFor(preparation, entry)];
-  const { silentSince: _, position: __, ...known } = entry;
-  const leftOut = (reason: string): PreparingMember => ({ ...known, state: 'leftOut', reason });
   const view = viewOf(input, entry);
+  const { replayBytes } = reportOf(preparation, view) ?? {};
+  const { silentSince: _, position: __, ...known } = { ...entry, ...(replayBytes && { replayBytes }) };
+  const leftOut = (reason: string): PreparingMember => ({ ...known, state: 'leftOut', reason });
   if (view === undefined || view.member.lost || view.member.stage === 'removing')
     return leftOut('it was removed or declared lost');
   const job = jobOf(input, preparation, entry);
@@ -292,6 +300,14 @@ export function preparationFailure(preparation: Preparation): string | null {
       (members.some(({ sourceFault }) => sourceFault) && !members.some(isReady)),
   );
   return hopeless.length > 0 ? leftOutReasons(hopeless.flat()).join('; ') : null;
+}
+
+/** Known after a check, and after a replica set has refused to prepare for lack of space. Zero otherwise. */
+export function measuredReplay(preparation: Preparation | undefined): Bytes {
+  if (preparation === undefined || preparation.shards !== undefined) return 0;
+  const { checkOnly, members } = preparation;
+  const refused = members.every(({ state, sourceFault }) => state === 'leftOut' && !sourceFault);
+  return checkOnly || refused ? Math.max(0, ...members.map(({ replayBytes = 0 }) => replayBytes)) : 0;
 }
 
 /** The members that can open the prepared data now. */

@@ -22,6 +22,7 @@ import {
   canPrepare,
   endPreparation,
   followPreparation,
+  measuredReplay,
   preparationFailure,
   preparationOf,
   preparationPending,
@@ -55,7 +56,7 @@ export function trackPreparation(input: PlannerInput): State {
     const { uid } = preparation.request;
     const running = active?.uid === uid && (active.outcome ?? active.failure) === undefined;
     if (!running && !queue.some((request) => request.uid === uid)) return endPreparation(state);
-    return desired.paused ? state : followPreparation(input, preparation);
+    return desired.paused ? state : checkInstead({ ...input, state: followPreparation(input, preparation) });
   }
   const accepted = queue[0] && acceptRestore(input, queue[0]);
   if (!accepted?.ok || desired.deleting !== null || databaseObstacle(input) !== null) return state;
@@ -64,6 +65,18 @@ export function trackPreparation(input: PlannerInput): State {
   const members =
     before === 'check' ? input.all.filter(canPrepare) : membersWithRoom(input, { source, time });
   return startPreparation(input, accepted.value, members, before === 'check');
+}
+
+/** The oplog does not fit beside the current data, and the request allows deleting that data first. */
+function checkInstead(input: PlannerInput): State {
+  const [request] = queuedRestores(input);
+  const preparation = request && preparationOf(input.state, request.uid);
+  if (request === undefined || preparation?.checkOnly || measuredReplay(preparation) === 0)
+    return input.state;
+  const accepted = acceptRestore(input, request);
+  return accepted.ok && accepted.value.before === 'check'
+    ? startPreparation(input, accepted.value, input.all.filter(canPrepare), true)
+    : input.state;
 }
 
 /** The time that a preparation takes does not count as waiting. */
@@ -88,7 +101,9 @@ function rejection(input: PlannerInput, request: RestoreRequest): string | null 
   if (desired.deleting !== null) return DELETED;
   const preparation = preparationOf(state, request.uid);
   const failure = preparation && preparationFailure(preparation);
-  if (failure)
+  const accepted = acceptRestore(input, request);
+  // A refusal for lack of space names more remedies than the agents know.
+  if (failure && (accepted.ok || measuredReplay(preparation) === 0))
     return `could not ${preparation.checkOnly ? 'read the snapshot' : 'prepare the data'} on ${failure}`;
   const { startWithinMillis = Number.POSITIVE_INFINITY } = request;
   // A clone has no data that a late restore could replace.
@@ -96,7 +111,6 @@ function rejection(input: PlannerInput, request: RestoreRequest): string | null 
     const reason = waitReason(input, request);
     return `expired: it could not start within ${formatDuration(startWithinMillis)}${reason === null ? '' : ` (${reason})`}`;
   }
-  const accepted = acceptRestore(input, request);
   return accepted.ok || state.restore?.active?.exclusive ? null : (accepted.error[0]?.message ?? null);
 }
 

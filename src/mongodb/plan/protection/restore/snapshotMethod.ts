@@ -16,23 +16,25 @@ import {
   memoryShortage,
   neighbours,
 } from './jobMemory.ts';
-import { canPrepare, preparationOf, setsToPrepare, turnLimit } from './preparation.ts';
+import { canPrepare, measuredReplay, preparationOf, setsToPrepare, turnLimit } from './preparation.ts';
 import { filesBytesOf, sourceSetOf } from './source.ts';
 import type { RestoreMethod, RestoreRequest, RestoreSource } from './types.ts';
 
-/** The journal and the replayed oplog, and what the running member needs in the meantime. */
+/** The journal, and what the running member needs in the meantime. */
 const SPACE_MARGIN: Bytes = 700 * MIB;
 
 /** For all members on this member's host. */
-const spaceNeeded = (input: PlannerInput, view: MemberView, source: RestoreSource): Bytes =>
+const spaceNeeded = (input: PlannerInput, view: MemberView, { source, replayBytes = 0 }: Load): Bytes =>
   neighbours(input, view)
     .flatMap(({ member }) => sourceSetOf(source, member) ?? [])
-    .reduce((sum, set) => sum + filesBytesOf(source, set) + SPACE_MARGIN, 0);
+    .reduce((sum, set) => sum + filesBytesOf(source, set) + replayBytes + SPACE_MARGIN, 0);
 
 const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
 interface Load extends Pick<RestoreRequest, 'time'> {
   readonly source: RestoreSource;
+  /** Only the agents know the size of the saved oplog. They refuse a job for which it leaves no room. */
+  readonly replayBytes?: Bytes;
 }
 
 const memoryNeeded = ({ time }: Load): Bytes => (time === null ? JOB_MEMORY.withoutReplay : JOB_MEMORY.small);
@@ -49,10 +51,8 @@ interface Shortage {
 }
 
 function diskShortage(input: PlannerInput, view: MemberView, load: Load): Shortage {
-  const [free, needed] = [freeSpace(view), spaceNeeded(input, view, load.source)].map((each) =>
-    formatBytes(each),
-  );
-  const problem = `the disk of ${view.member.name} has ${free} free and needs about ${needed} for snapshot ${load.source.name}`;
+  const [free, needed] = [freeSpace(view), spaceNeeded(input, view, load)].map((each) => formatBytes(each));
+  const problem = `the disk of ${view.member.name} has ${free} free and needs about ${needed} for snapshot ${load.source.name}${load.replayBytes ? ' and the oplog to replay' : ''}`;
   return { problem, remedy: 'free or add disk space' };
 }
 
@@ -63,17 +63,20 @@ const lackOfMemory = (input: PlannerInput, view: MemberView, load: Load): Shorta
 
 /** What the member lacks beside its current data. */
 function shortageOf(input: PlannerInput, view: MemberView, load: Load): Shortage | null {
-  if (freeSpace(view) < spaceNeeded(input, view, load.source)) return diskShortage(input, view, load);
+  if (freeSpace(view) < spaceNeeded(input, view, load)) return diskShortage(input, view, load);
   return hasMemory(input, view, memoryNeeded(load)) ? null : lackOfMemory(input, view, load);
 }
 
-/** What it would still lack without that data. An agent that has not measured its data gets the benefit of the doubt. */
-function shortageAlone(input: PlannerInput, view: MemberView, load: Load): Shortage | null {
-  const space = neighbours(input, view).reduce(
+/** An agent that has not measured its data gets the benefit of the doubt. */
+const fitsAlone = (input: PlannerInput, view: MemberView, load: Load): boolean =>
+  neighbours(input, view).reduce(
     (sum, { facts }) => sum + (facts?.volume?.usedBytes ?? Number.POSITIVE_INFINITY),
     freeSpace(view),
-  );
-  if (space < spaceNeeded(input, view, load.source)) return diskShortage(input, view, load);
+  ) >= spaceNeeded(input, view, load);
+
+/** What it would still lack without that data. */
+function shortageAlone(input: PlannerInput, view: MemberView, load: Load): Shortage | null {
+  if (!fitsAlone(input, view, load)) return diskShortage(input, view, load);
   return hasMemory(input, view, memoryNeeded(load)) || hasMemoryAlone(input, view)
     ? null
     : lackOfMemory(input, view, load);
@@ -113,9 +116,15 @@ export function snapshotMethod(
       field: 'backup',
       message: `the agent on ${outdated.host} cannot restore snapshots; upgrade it, or restore a logical backup`,
     });
-  // The preparation itself uses up the space.
-  const { keeps: chosen, before } = preparationOf(state, uid)?.request ?? {};
-  if (chosen !== undefined && before !== undefined) return ok({ switches: true, keeps: chosen, before });
+  const preparation = preparationOf(state, uid);
+  const load = { source, time, replayBytes: measuredReplay(preparation) };
+  // A running preparation itself uses up the space.
+  const { keeps: chosen, before } = preparation?.request ?? {};
+  const stands =
+    load.replayBytes === 0 ||
+    (before === 'check' && ableMembers(input, load).some((view) => fitsAlone(input, view, load)));
+  if (chosen !== undefined && before !== undefined && stands)
+    return ok({ switches: true, keeps: chosen, before });
   const worthless = awaitsClone(state) || damageOf(state)?.namespaces.length === 0;
   if (previousData === 'Backup' && noBackup !== null)
     return err({
@@ -123,7 +132,6 @@ export function snapshotMethod(
       message: `${noBackup}; to set the current data aside instead, set previousData to Keep (--previous-data keep)`,
     });
   const keeps = previousData === 'Backup' ? 'backup' : awaitsClone(state) ? 'nothing' : 'directories';
-  const load = { source, time };
   const sets = setsToPrepare(input, source).map((name) =>
     ableMembers(input, load).filter(({ member }) => member.replicaSet === name),
   );

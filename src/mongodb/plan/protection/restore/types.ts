@@ -93,6 +93,7 @@ export interface PreparingMember extends JobRecord {
   readonly reason?: string;
   /** As in `RecoveryReport`. */
   readonly position?: string;
+  readonly replayBytes?: Bytes;
   /** It found a fault that any member would find. */
   readonly sourceFault?: boolean;
   /** How many members on its host may work at the same time, if the memory is too small for all. */

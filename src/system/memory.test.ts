@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GIB, MIB } from '../../base/units.ts';
+import { GIB, MIB } from '../base/units.ts';
 import { readMemory, steadyMemory } from './memory.ts';
 
 const HOST = {

@@ -1,7 +1,7 @@
 /** The memory that this agent's processes can still use before the kernel kills one. */
-import { type Bytes, MIB } from '../../base/units.ts';
-import type { MemoryFacts } from '../../protocol/facts.ts';
-import { readKernelFile } from '../../system/procfs.ts';
+import { type Bytes, MIB } from '../base/units.ts';
+import type { MemoryFacts } from '../protocol/facts.ts';
+import { readKernelFile } from './procfs.ts';
 
 type Read = typeof readKernelFile;
 

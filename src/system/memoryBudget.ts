@@ -1,8 +1,8 @@
 /** How much memory a job beside the running members may use, and the watch that ends it before the kernel kills a process. */
 import { availableParallelism } from 'node:os';
-import { type Bytes, formatBytes, GIB, MIB, type Millis, SECOND } from '../../base/units.ts';
-import type { MemoryFacts } from '../../protocol/facts.ts';
-import { JOB_MEMORY, MEMORY_RESERVE } from '../../protocol/recovery.ts';
+import { type Bytes, formatBytes, GIB, MIB, type Millis, SECOND } from '../base/units.ts';
+import type { MemoryFacts } from '../protocol/facts.ts';
+import { JOB_MEMORY, MEMORY_RESERVE } from '../protocol/recovery.ts';
 import { readMemory } from './memory.ts';
 
 /** Memory is checked again before a process could use it up at this rate, in bytes per millisecond. */
@@ -15,6 +15,9 @@ const MIN_BUDGET: Bytes = 96 * MIB;
 /** Half of the available memory, divided among `jobs`. The rest is for the members' growth and the page cache. */
 export const memoryBudget = (jobs = 1, facts: MemoryFacts | null = readMemory()): Bytes =>
   Math.max(MIN_BUDGET, Math.floor((facts?.availableBytes ?? JOB_MEMORY.normal) / 2 / jobs));
+
+/** With such a budget, a job uses its smallest buffers. */
+export const isSmall = (budget: Bytes): boolean => budget < JOB_MEMORY.normal / 2;
 
 /** How many workers of `each` bytes fit into the budget and the CPU limit; at least one. */
 export const workersWithin = (budget: Bytes, each: Bytes, cpus: number = availableParallelism()): number =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { GIB, MIB } from '../../base/units.ts';
+import { GIB, MIB } from '../base/units.ts';
 import { goLimits, memoryBudget, workersWithin } from './memoryBudget.ts';
 
 test.each([

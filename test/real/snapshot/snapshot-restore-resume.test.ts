@@ -1,0 +1,97 @@
+/** One restore from an S3 storage whose connections break. The tests build on each other. */
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { applyS3Storage } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
+import { pbmEnvironment } from '../../support/pbm.ts';
+import { contents, range, restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
+import { startS3, type TestS3 } from '../../support/s3.ts';
+import { nextBackup, snapshotPolicy } from '../../support/snapshotRestores.ts';
+import { applyPassword, ENCRYPTION } from '../../support/snapshots.ts';
+import { Stack } from '../../support/stack.ts';
+
+const RESTORED = { 'shop.orders': range(500), 'shop.marks': [1] };
+let s3: TestS3;
+let stack: Stack;
+let db: Database;
+/** Downloads of these files break off halfway. */
+let breaking: RegExp | null = null;
+
+const proxy = createServer((incoming, response) => {
+  const { method, headers, url: path = '' } = incoming;
+  const forwarded = request(s3.endpointUrl, { method, headers, path }, async (answer) => {
+    response.writeHead(answer.statusCode ?? 502, answer.headers);
+    if (method !== 'GET' || !breaking?.test(path)) return void answer.pipe(response);
+    const body = Buffer.concat(await answer.toArray());
+    response.write(body.subarray(0, body.length / 2), () => response.destroy());
+  });
+  incoming.pipe(forwarded).on('error', () => response.destroy());
+});
+
+beforeAll(async () => {
+  [s3, stack] = await Promise.all([startS3(), Stack.start({ env: await pbmEnvironment() })]);
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  const endpointUrl = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  await applyPassword(stack);
+  await applyS3Storage(stack, s3, 's3', { ...ENCRYPTION, endpointUrl });
+  db = await Database.create(stack, 'orders', {
+    type: 'Standalone',
+    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    maintenance: { interruption: 'Allowed' },
+    ...snapshotPolicy('s3', true),
+  });
+});
+afterAll(async () => {
+  await stack?.stop();
+  proxy.close().closeAllConnections();
+  await s3?.close();
+});
+
+test('it shows the errors, and continues with the files that it has', async () => {
+  const backup = await nextBackup(db);
+  const orders = range(500).map((_id) => ({ _id, payload: randomBytes(8000) }));
+  await db.withClient((client) => client.db('shop').collection<{ _id: number }>('orders').insertMany(orders));
+  const pointInTime = await timeBetweenMarks(db, backup);
+  const untilRetrying = (stage: string) =>
+    untilRestore(stack, 'back', ({ message = '' }) =>
+      message.includes(`reading the ${stage} (retrying after: `),
+    );
+  breaking = /\/restic\/data\//;
+  await stack.apply(restoreDocument(db, 'back', { backup, pointInTime }));
+  await untilRetrying('snapshot');
+  breaking = /\.oplog/;
+  await untilRetrying('oplog');
+  // The snapshot cannot be read a second time.
+  breaking = /\/restic\/data\//;
+  expect(await untilRestore(stack, 'back')).toMatchObject({ state: 'Succeeded' });
+  breaking = null;
+  await db.ready();
+  expect(await contents(db)).toEqual(RESTORED);
+});
+
+test('the member has started once on the restored files, and has altered no table', async () => {
+  const starts = await db.withClient(
+    (client) =>
+      client
+        .db('local')
+        .collection('startup_log')
+        .find({ 'cmdLine.replication': { $exists: true } })
+        .toArray(),
+    'backup',
+  );
+  expect(starts).toHaveLength(1);
+  const { wiredTiger } = await db.command({ serverStatus: 1 });
+  expect(wiredTiger.session['table alter successful calls']).toBe(0);
+});
+
+test('the restored documents and their counts survive a crash', async () => {
+  await db.crash(await db.member({}));
+  expect(await contents(db)).toEqual(RESTORED);
+  expect(
+    await db.withClient((client) => client.db('shop').collection('orders').estimatedDocumentCount()),
+  ).toBe(500);
+});
