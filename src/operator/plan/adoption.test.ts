@@ -57,9 +57,31 @@ test('the patch has what the resource would lose, and the finding ends when it i
     stage: 'Moving',
     ...adoption,
   });
-  expect(adoptionStatus(resourceOf(LACKING, { adoption }), { stage: 'Moving' })).toEqual({
-    stage: 'Moving',
-    findings: [],
+  const patched = adoptionStatus(resourceOf(LACKING, { adoption }), { stage: 'Moving' });
+  expect(patched).toEqual({ stage: 'Moving', findings: [], discovered: DISCOVERED });
+  const reverted = adoptionStatus(resourceOf({}, { adoption: patched }), { stage: 'Moving' });
+  expect(reverted).toEqual({ stage: 'Moving', ...adoption });
+});
+
+const HIDDEN = { hidden: true, priority: 0 };
+
+test.each([
+  [
+    [{}, { tags: { dc: 'a' } }, HIDDEN],
+    [{}, { tags: { dc: 'a' }, priority: 5 }, HIDDEN],
+  ],
+  [
+    [{}, HIDDEN],
+    [{}, HIDDEN],
+  ],
+])('the patch keeps the declared modes and the members %j', (memberConfig, expected) => {
+  const authentication = { modes: ['SCRAM', 'X509'], agents: { mode: 'X509' } };
+  const own = { memberConfig, security: { certsSecretPrefix: 'tls', authentication } };
+  const patched = resourceOf(merge<Loose>(own, comparison(resourceOf(own)).specPatch?.['spec']));
+  expect(check(patched).problems).toEqual([]);
+  expect(patched.spec).toMatchObject({
+    memberConfig: expected,
+    security: { authentication: { ...authentication, modes: ['SCRAM-SHA-256', 'X509', 'MONGODB-CR'] } },
   });
 });
 

@@ -6,6 +6,7 @@ import type { MongoDBSpec } from '../../model/index.ts';
 import { kubectl } from '../../model/kubectl.ts';
 import { isMap, type Loose, listAt, mapAt, textAt, withoutNulls } from '../../model/paths.ts';
 import { seriesOf } from '../../model/series.ts';
+import { merge } from './merge.ts';
 import type { KubeObject } from './objects.ts';
 import { check } from './validate.ts';
 
@@ -59,6 +60,29 @@ function lacking(discovered: Loose, given: unknown, above?: string): Loose | und
   return entries.length === 0 ? undefined : { ...Object.fromEntries(entries), ...agents };
 }
 
+/** A member that the user made unelectable cannot take the discovered priority. */
+function mergedMember(declared: Loose, found: Loose): Loose {
+  const member = merge(declared, found);
+  const unelectable = member['hidden'] || member['secondaryDelaySecs'] || member['votes'] === 0;
+  return unelectable && 'priority' in member ? { ...member, priority: 0 } : member;
+}
+
+/** A merge patch replaces a list, so the patch must repeat the entries of the resource. `SCRAM` is an alias, and is replaced. */
+function withOwnEntries(patch: unknown, own: unknown, field?: string): unknown {
+  const [found, declared] = [listAt(patch), listAt(own)];
+  if (field === 'agents' && (textAt(own, 'mode') ?? 'SCRAM') !== 'SCRAM') return own;
+  if (field === 'modes')
+    return [...new Set([...declared.map((mode) => (mode === 'SCRAM' ? 'SCRAM-SHA-256' : mode)), ...found])];
+  if (field === 'memberConfig')
+    return Array.from({ length: Math.max(found.length, declared.length) }, (_, i) =>
+      mergedMember(mapAt(declared[i]), mapAt(found[i])),
+    );
+  if (!isMap(patch)) return patch;
+  return Object.fromEntries(
+    Object.entries(patch).map(([key, value]) => [key, withOwnEntries(value, mapAt(own)[key], key)]),
+  );
+}
+
 const fieldsOf = (patch: Loose, above: string): readonly string[] =>
   Object.entries(patch).flatMap(([key, value]) =>
     isMap(value) ? fieldsOf(value, `${above}.${key}`) : `${above}.${key}`,
@@ -68,14 +92,14 @@ const SPEC_DIFFERS = 'SpecDiffers';
 
 /** Adds to discovery's findings what the resource would not carry over, as a finding and as a merge patch. */
 export function compared(
-  { metadata: { namespace, name } }: KubeObject,
+  { metadata: { namespace, name }, spec: own }: KubeObject,
   model: MongoDBSpec,
   discovered: Loose,
   findings: readonly Finding[],
-): { readonly findings: readonly Finding[]; readonly specPatch?: Loose } {
+): { readonly findings: readonly Finding[]; readonly discovered: Loose; readonly specPatch?: Loose } {
   const others = findings.filter(({ code }) => code !== SPEC_DIFFERS);
   const spec = lacking(discovered, { replicaSetName: name, ...model });
-  if (spec === undefined) return { findings: others };
+  if (spec === undefined) return { findings: others, discovered: withoutNulls(discovered) as Loose };
   const read = kubectl(namespace, 'get', 'mongodb', name, '-o', 'jsonpath={.status.adoption.specPatch}');
   const finding = {
     // The name cannot be corrected once the database exists.
@@ -85,7 +109,11 @@ export function compared(
     fix: `copy status.adoption.specPatch into your manifest, or run ${commandLine('kubectl', 'patch', 'mongodb', name, '-n', namespace, '--type=merge')} -p "$(${read})"`,
   };
   const all = [finding, ...others].toSorted((a, b) => a.level.localeCompare(b.level));
-  return { findings: all, specPatch: withoutNulls({ spec }) as Loose };
+  return {
+    findings: all,
+    discovered: withoutNulls(discovered) as Loose,
+    specPatch: withoutNulls({ spec: withOwnEntries(spec, own) }) as Loose,
+  };
 }
 
 /** `status.adoption`: the progress that the control plane reports, and the findings from before the start. */
@@ -96,8 +124,10 @@ export function adoptionStatus(resource: KubeObject, progress: Loose | undefined
   if (resource.spec?.['adoption'] == null) return isUnfinished(textAt(known, 'stage')) ? known : undefined;
   const findings = z.array(findingSchema).safeParse(before['findings']).data;
   if (findings === undefined || textAt(known, 'stage') === 'Finished') return known;
+  // Earlier releases stored only the patch.
+  const discovered = mapAt(before['discovered'] ?? mapAt(before, 'specPatch', 'spec'));
   const { object } = check(resource);
   return object?.kind === 'MongoDB'
-    ? { ...known, ...compared(resource, object.spec, mapAt(before, 'specPatch', 'spec'), findings) }
-    : { ...known, findings, specPatch: before['specPatch'] };
+    ? { ...known, ...compared(resource, object.spec, discovered, findings) }
+    : { ...known, findings, discovered, specPatch: before['specPatch'] };
 }
