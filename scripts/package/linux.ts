@@ -105,15 +105,23 @@ export function buildPackage(
     ),
     // The libraries of Node and the SQLite addon, and useradd for belay setup.
     // Limits need the user's service manager, which needs pam_systemd.
+    // restic's archive needs bzip2, and MongoDB's archives need the curl, LDAP and SASL libraries.
     overrides: {
       deb: {
         depends: ['libc6 (>= 2.34)', 'libstdc++6 (>= 11)', 'libgcc-s1', 'passwd'],
-        recommends: ['ca-certificates', 'libpam-systemd'],
+        recommends: [
+          'ca-certificates',
+          'libpam-systemd',
+          'bzip2',
+          'libcurl4',
+          'libldap-2.5-0 | libldap2',
+          'libsasl2-2',
+        ],
         suggests: ['nftables'],
       },
       rpm: {
         depends: ['glibc >= 2.34', 'libstdc++ >= 11', 'libgcc', 'shadow-utils'],
-        recommends: ['ca-certificates', 'systemd-pam'],
+        recommends: ['ca-certificates', 'systemd-pam', 'bzip2', 'libcurl', 'openldap', 'cyrus-sasl-lib'],
         suggests: ['nftables'],
       },
     },

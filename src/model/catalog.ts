@@ -146,6 +146,7 @@ export function preparationCommands(entry: CatalogBuild): readonly PreparationCo
       'install',
       '-y',
       '--no-install-recommends',
+      'bzip2',
       'ca-certificates',
       'curl',
       'gnupg',

@@ -107,9 +107,13 @@ function preparation(version: string): readonly PreparationCommand[] {
   });
   const build = findBuild(version);
   if (build === undefined)
-    return ['apt-get update', 'apt-get install -y --no-install-recommends ca-certificates curl'].map(command);
-  // The package's own service would take the member's port.
-  return [...preparationCommands(build), command('ln -sf /dev/null /etc/systemd/system/mongod.service')];
+    return ['apt-get update', 'apt-get install -y --no-install-recommends bzip2 ca-certificates curl'].map(
+      command,
+    );
+  const mask = (unit: string): PreparationCommand =>
+    command(`ln -sf /dev/null /etc/systemd/system/${unit}.service`);
+  // The package's own mongod would take the member's port.
+  return [...preparationCommands(build), mask('mongod'), mask('percona-telemetry-agent')];
 }
 
 const asRoot = ({ argv, env }: PreparationCommand): string =>

@@ -179,6 +179,7 @@ test('A1.4 A1.5 A4.8 members of one version get the same pinned preparation, and
   );
   expect(commands.filter((line) => !line.includes('PERCONA_TELEMETRY_DISABLE=1'))).toEqual([
     expect.stringContaining('mongod.service'),
+    expect.stringContaining('percona-telemetry-agent.service'),
   ]);
   expect(first?.variables.filter(({ sensitive }) => sensitive)).toMatchObject([
     { content: 'belay_join_1.x' },

@@ -33,6 +33,7 @@ const durationOrNever = z
 const ADDRESS = 'must be an e-mail address without a display name, such as dba@example.com';
 const address = z
   .string({ error: ADDRESS })
+  .max(254, { error: 'must have at most 254 characters' })
   .regex(/^[\w.+'-]+@[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$/, { error: ADDRESS });
 
 const PERCENTAGE = 'must be a percentage from 10% to 99%';
