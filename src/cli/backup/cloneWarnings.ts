@@ -24,7 +24,7 @@ export function cloneWarnings(
       `the clone stops at ${formatMoment(end)}, but ${source?.name} can be restored up to ${formatMoment(reachOf(best.value))}; for that, clone with --backup ${best.value.name} --time latest`,
     );
   if (
-    options['members'] === undefined &&
+    (options['members'] ?? options['filename']) === undefined &&
     ['mongodsPerShardCount', 'configServerCount'].some((field) => Number(spec[field]) < 3)
   )
     warnings.push(

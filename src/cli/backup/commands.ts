@@ -5,10 +5,11 @@ import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../base/units.ts';
 import { API_VERSION } from '../../model/meta.ts';
-import type { Loose } from '../../model/paths.ts';
+import { type Loose, mapAt, textAt } from '../../model/paths.ts';
 import { type Candidate, latestTimeOf } from '../../mongodb/plan/protection/backup/selection.ts';
 import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
+import { cloneRestoreName } from '../../mongodb/plan/protection/restore/source.ts';
 import { untilReady } from '../commands/apply.ts';
 import { print } from '../commands/get.ts';
 import { showPlans } from '../commands/plan.ts';
@@ -23,6 +24,9 @@ import {
 import { type Context, kindOf } from '../context.ts';
 import { type Action, flag, type Options, text } from '../definitions/options.ts';
 import { inLine } from '../display/output.ts';
+import { report, syntaxReports } from '../display/reports.ts';
+import { EXIT, Exit } from '../exit.ts';
+import { readSources } from '../input/documents.ts';
 import { cloneWarnings } from './cloneWarnings.ts';
 import { confirmRestore, planOf } from './confirm.ts';
 import { finishJob, show } from './jobs.ts';
@@ -230,6 +234,25 @@ async function runRestore(context: Context, database: string, options: Options, 
   await runJob(context, document, options);
 }
 
+async function declaredDatabase(context: Context, file: string, name: string): Promise<Loose> {
+  const { documents, problems } = await readSources([file], context.io.stdin);
+  if (problems.length > 0) {
+    await report(context, syntaxReports(problems));
+    throw new Exit(EXIT.refused);
+  }
+  const matches = documents.filter(
+    ({ value }) =>
+      textAt(value, 'kind') === 'MongoDB' &&
+      textAt(value, 'metadata', 'name') === name &&
+      (textAt(value, 'metadata', 'namespace') ?? context.namespace) === context.namespace,
+  );
+  if (matches.length === 1) return mapAt(matches[0]?.value);
+  throw usage(
+    `${file} must declare exactly one MongoDB ${context.namespace}/${name}`,
+    'check the new name and --namespace',
+  );
+}
+
 async function clone(
   context: Context,
   options: Options,
@@ -237,29 +260,31 @@ async function clone(
 ): Promise<void> {
   const backup = await chooseBackup(context, source, options);
   const pointInTime = await pointInTimeOf(context, backup.name, options);
-  const spec = specForBackup(
-    { type: backup.type, status: backup.status },
-    options['members'] as number | undefined,
-    (await findDatabase(context, source))?.spec,
-    {
-      dataSource: { backup: backup.name, pointInTime, pauseExpiry: options['pauseExpiry'] },
-    },
-  );
-  const database = await create(context, {
-    apiVersion: API_VERSION,
-    kind: 'MongoDB',
-    metadata: { name },
-    spec,
-  });
+  const file = text(options, 'filename');
+  const document =
+    file === undefined
+      ? {
+          apiVersion: API_VERSION,
+          kind: 'MongoDB',
+          metadata: { name },
+          spec: specForBackup(
+            { type: backup.type, status: backup.status },
+            options['members'] as number | undefined,
+            (await findDatabase(context, source))?.spec,
+            {},
+          ),
+        }
+      : await declaredDatabase(context, file, name);
+  const dataSource = { backup: backup.name, pointInTime, pauseExpiry: options['pauseExpiry'] };
+  const spec = { ...mapAt(document, 'spec'), dataSource };
+  const database = await create(context, { ...document, spec });
   if (!context.quiet)
     for (const warning of cloneWarnings(await listCandidates(context), backup, spec, options))
       context.terminal.err(inLine(`warning: ${warning}`));
   if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
   await untilReady(context, [database], timeoutOf(options));
   const restores = await listAll(context.client, 'restores', context.namespace);
-  const result = restores.find(
-    ({ metadata }) => metadata.name === `${name}-clone-${database.metadata.uid?.slice(0, 8)}`,
-  );
+  const result = restores.find(({ metadata }) => metadata.name === cloneRestoreName(database.metadata));
   if (!context.quiet && result !== undefined) context.terminal.err(result.status?.message ?? '');
   await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
 }

@@ -156,9 +156,15 @@ export function restoreCommands(program: Command, add: AddSubcommand): void {
         '--members <number>',
         'members of each replica set (default: 3, or fewer like a sharded source)',
         parseCount,
+      )
+      .addOption(
+        new Option(
+          '-f, --filename <file>',
+          'take the settings from the MongoDB <new-name> in this file',
+        ).conflicts('members'),
       ),
     'belay restore clone orders orders-copy --members 1',
-    'belay restore clone orders orders --time latest',
+    'belay restore clone orders orders --time latest -f orders.yaml',
   );
   examples(
     replacing(

@@ -8,7 +8,7 @@ import { BelayError } from '../../base/error.ts';
 import { objectPath } from '../connection/client.ts';
 import { loginProblem } from '../connection/clientCertificate.ts';
 import { type Context, structured } from '../context.ts';
-import { asText } from '../display/output.ts';
+import { asText, inLine } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';
 
 interface Connection {
@@ -18,6 +18,7 @@ interface Connection {
   readonly caPem: string;
   readonly username?: string;
   readonly password?: string;
+  readonly warning?: string;
 }
 
 export interface ConnectOptions {
@@ -51,6 +52,8 @@ export async function connect(context: Context, word: string, options: ConnectOp
     );
     if (problem !== undefined) context.terminal.err(`warning: ${problem}`);
   }
+  if (connection.warning !== undefined && !context.quiet)
+    context.terminal.err(inLine(`warning: ${connection.warning}`));
   const format = structured(context);
   if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
   else if (options.print) context.terminal.out(uri);

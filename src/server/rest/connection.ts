@@ -25,6 +25,8 @@ export interface Connection {
   /** Present when a user was asked for. */
   readonly username?: string;
   readonly password?: string;
+  /** Why the login may not work. */
+  readonly warning?: string;
 }
 
 /** Includes the password if `user` is given. Throws `NotReady` until every member has an address. */
@@ -60,6 +62,7 @@ export async function connectionOf(
     tls,
     ...cas,
     username: login.username,
+    ...(login.warning && { warning: login.warning }),
     ...(login.password === null ? {} : { password: login.password.reveal() }),
   };
 }
@@ -77,6 +80,7 @@ interface FoundLogin {
   readonly username: string;
   readonly db: string;
   readonly password: Secret<string> | null;
+  readonly warning?: string;
 }
 
 /** A MongoDBUser of this cluster by its object name or user name, else one of the system users. */
@@ -98,6 +102,9 @@ export async function findLogin(
       username: found.spec.username,
       db: found.spec.db,
       password: path === null ? null : await deps.secrets.get(path),
+      ...(found.status?.phase === 'Failed' && {
+        warning: `MongoDBUser ${found.metadata.name} has failed, so this login may not work: ${found.status.message}`,
+      }),
     };
   }
   if ((SYSTEM_USERNAMES as readonly string[]).includes(user)) {

@@ -64,7 +64,7 @@ async function applyUser(work: Work, step: Extract<Step, { kind: 'applyUser' }>)
   return { outcome, also: { secretPrefixesToDelete: rows } };
 }
 
-const TAKE_OVER = 'name a Secret with its password in spec.passwordSecretKeyRef';
+const TAKE_OVER = 'name a Secret with its current or a new password in spec.passwordSecretKeyRef';
 
 /** An older agent cannot tell whose a user is. It still creates users, unless another's is known or likely. */
 const mayHarmOther = (
@@ -131,7 +131,7 @@ function withAdvice(outcome: StepOutcome): StepOutcome {
   if (code === 'UserExists')
     return {
       ...outcome,
-      message: `${message}, and Belay did not create it, so it is unchanged; choose another username, or ${TAKE_OVER}, after which Belay sets its password and roles, and drops it with the MongoDBUser`,
+      message: `${message}, and Belay has no record of creating it, so it is unchanged; choose another username, or ${TAKE_OVER}, after which Belay sets its password and roles, and drops it with the MongoDBUser`,
     };
   if (code === 'RoleNotFound')
     return {

@@ -5,12 +5,14 @@
 
 import { createHmac } from 'node:crypto';
 import { type Secret, secret } from '../../../../base/secret.ts';
+import { DAY, type Millis } from '../../../../base/units.ts';
 import { type Informer, isChangeOf, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../../engine/store.ts';
-import { EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
+import { type DataSource, EXTERNAL_DB, type MongoDBUser, SYSTEM_USERNAMES } from '../../../../model/index.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import type { Desired, DesiredUser, State } from '../../../plan/index.ts';
+import { cloneRestoreName } from '../../../plan/protection/restore/source.ts';
 import { userConnectionString } from '../../core/connection.ts';
 import { newPassword } from '../../core/credentials.ts';
 import { FINGERPRINT_KEY, namedSecret, namedSecretPrefix } from '../../core/names.ts';
@@ -19,6 +21,12 @@ type UserSpec = MongoDBUser['spec'];
 
 /** The key in a connection string secret that holds its owner's uid. */
 const OWNER_KEY = '.owner';
+
+/** MongoDBUsers that are applied this soon after the clone of an imported backup count as those of its source. */
+const RECOVERY_PERIOD: Millis = DAY;
+
+const qualifiedName = ({ db, username }: UserSpec): string => `${db}.${username}`;
+const createdAt = ({ metadata }: StoredObject): Millis => Date.parse(metadata.creationTimestamp);
 
 /** A MongoDBUser with derived data. */
 export interface UserObject {
@@ -97,17 +105,39 @@ export class UserIndex {
     return [...(this.#byCluster.get(`${cluster.namespace}/${cluster.name}`)?.values() ?? [])];
   }
 
-  /** The users that Belay managed in the backup that `cluster` is a clone of. */
-  inherited(cluster: StoredObject): readonly UserSpec[] {
-    const source = isKind(cluster, 'MongoDB') ? cluster.spec.dataSource : undefined;
+  /** Whether `cluster` is a clone, and its source had a MongoDBUser for the same database user. */
+  inherits(cluster: StoredObject, user: StoredObject<'MongoDBUser'>): boolean {
+    const source = this.#dataSourceOf(cluster);
     const namespace = source?.namespace ?? cluster.metadata.namespace;
     const backup = source && this.#informer.get({ kind: 'Backup', namespace, name: source.backup });
-    if (!backup) return [];
+    if (!backup) return false;
+    const name = qualifiedName(user.spec);
+    const { managedUsers, uid = '' } = backup.status?.source ?? {};
+    if (managedUsers?.includes(name)) return true;
+    // The source's MongoDBUsers are lost, and the backup knows nothing of users that only the later oplog creates.
+    const isRecovery = uid.startsWith('imported/') && createdAt(user) < createdAt(cluster) + RECOVERY_PERIOD;
+    if (isRecovery) return managedUsers === undefined || !backup.status?.settings?.users.includes(name);
     const ref = backup.spec.mongodbResourceRef;
-    return this.of({ namespace: ref.namespace ?? namespace, name: ref.name })
-      .filter(({ metadata }) => metadata.creationTimestamp <= backup.metadata.creationTimestamp)
-      .filter(({ status }) => !status?.conditions?.some(({ reason }) => reason === 'UserExists'))
-      .map(({ spec }) => spec);
+    const until = Math.max(createdAt(backup), Date.parse(source.pointInTime ?? '') || 0);
+    return this.of({ namespace: ref.namespace ?? namespace, name: ref.name }).some(
+      (other) =>
+        qualifiedName(other.spec) === name &&
+        createdAt(other) <= until &&
+        !other.status?.conditions?.some(({ reason }) => reason === 'UserExists'),
+    );
+  }
+
+  /** The clone's Restore outlasts the removal of `spec.dataSource`. */
+  #dataSourceOf(cluster: StoredObject): DataSource | undefined {
+    if (isKind(cluster, 'MongoDB') && cluster.spec.dataSource) return cluster.spec.dataSource;
+    const { metadata } = cluster;
+    const restore = this.#informer.get({
+      kind: 'Restore',
+      namespace: metadata.namespace,
+      name: cloneRestoreName(metadata),
+    });
+    const { backup, backupNamespace: namespace, pointInTime } = restore?.spec ?? {};
+    return backup === undefined ? undefined : { backup, namespace, pointInTime };
   }
 
   #learn(change: ObjectChanged): void {
@@ -281,17 +311,15 @@ export async function userObjects(
   const objects = [...index.of(cluster.metadata)].sort(byAge);
   const seen = new Map<string, StoredObject<'MongoDBUser'>>();
   const users: UserObject[] = [];
-  const inherited = objects.length === 0 ? [] : index.inherited(cluster);
   for (const object of objects) {
     const { spec } = object;
-    const name = `${spec.db}.${spec.username}`;
+    const name = qualifiedName(spec);
     const other = seen.get(name);
     const refused =
       refusal(spec, other, state) ?? notDropped(object, state) ?? (await foreignSecret(secrets, object));
     if (other === undefined) seen.set(name, object);
     const takesOver =
-      (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined ||
-      inherited.some(({ db, username }) => db === spec.db && username === spec.username);
+      (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined || index.inherits(cluster, object);
     const desired: DesiredUser = {
       ...(await secrets.desired(object, fresh)),
       ...(!takesOver && { keepOther: true }),

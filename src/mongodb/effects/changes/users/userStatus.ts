@@ -2,6 +2,7 @@
 
 import type { StoredObject } from '../../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
+import { unprovenOf } from '../../../plan/changes/users/steps.ts';
 import {
   type AppliedUser,
   type Desired,
@@ -96,6 +97,8 @@ function problemOf(user: UserObject, state: State): UserPhase | null {
   }
   const retry = state.retries.find((r) => r.action === 'applyUser' && r.member === desired.uid);
   if (retry === undefined) return null;
+  // The document has been corrected since that attempt.
+  if (retry.code === 'UserExists' && !(desired.keepOther && unprovenOf(state, desired)?.other)) return null;
   const phase = ['CredentialRepairRequired', 'UserExists'].includes(retry.code) ? 'Failed' : 'Pending';
   return { phase, reason: retry.code, message: retry.message };
 }

@@ -69,3 +69,12 @@ export function sourceOf(
     restorableUntil: restorableUntil === undefined ? null : Date.parse(restorableUntil),
   };
 }
+
+/** The Restore that first filled a clone. */
+export const cloneRestoreName = ({
+  name,
+  uid = '',
+}: {
+  readonly name: string;
+  readonly uid?: string | undefined;
+}): string => `${name}-clone-${uid.slice(0, 8)}`;
