@@ -296,7 +296,7 @@ function changeCommands(program: Command, subcommand: AddSubcommand): void {
       await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), yes: flag(o, 'yes'), waitMillis });
     })
       .addOption(fileOption())
-      .option('-y, --yes', 'skip the confirmation prompt for a Restore')
+      .option('-y, --yes', 'skip the confirmation prompt for a Restore, or for a change that deletes backups')
       .option('--dry-run', 'validate on the server without saving')
       .option(
         '--wait',

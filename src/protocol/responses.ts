@@ -44,6 +44,8 @@ export interface Plan {
   readonly destroys?: string;
   /** The restore keeps that data for an undo. */
   readonly undoable?: boolean;
+  /** The backups and restorable times that retention deletes after the change. A warning names them too. */
+  readonly deletes?: string;
   readonly changes: readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[];
   readonly steps: readonly PlanStep[];
   readonly refusals: readonly { readonly by: string; readonly detail: string; readonly fix: string }[];

@@ -15,7 +15,7 @@ import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/de
 
 let cli: CliRig;
 const run = (line: string, options?: RunOptions): Promise<Ran> => cli.belay(line.split(' '), options);
-const stored = (kind: string, name: string): Promise<StoredObject | null> =>
+const stored = <Kind extends string>(kind: Kind, name: string): Promise<StoredObject<Kind> | null> =>
   cli.api.store.get({ kind, namespace: 'default', name });
 const answers = (...replies: boolean[]): RunOptions => ({ ask: async () => replies.shift() === true });
 const documentOf = (kind: string, name: string, spec = {}): string =>
@@ -79,6 +79,51 @@ test('--time picks the backup, and --plan shows what is destroyed', async () => 
     err: expect.stringContaining('continues in the background'),
   });
   expect((await stored('Restore', 'undo'))?.spec).toMatchObject({ backup: 'good', namespaces: ['shop.a'] });
+});
+
+async function addBackup(name: string, restoreTo: string, spec = {}): Promise<void> {
+  const good = await stored('Backup', 'good');
+  const status = { ...good?.status, restoreTo, restorableUntil: undefined };
+  await cli.api.store.create({
+    kind: 'Backup',
+    namespace: 'default',
+    name,
+    spec: { ...good?.spec, ...spec },
+    status,
+  });
+}
+
+test.each([
+  ['1970-01-01T00:30:00Z', { backup: 'good', pointInTime: '1970-01-01T01:00:00.000Z' }],
+  ['1970-01-01T02:00:00Z', { backup: 'newer' }],
+])('with a newer backup from %s that has no oplog, --time latest restores %o', async (time, expected) => {
+  await addBackup('newer', time);
+  await run('restore create orders --time latest --name last --yes --no-wait');
+  expect((await stored('Restore', 'last'))?.spec).toMatchObject(expected);
+  expect(await run('restore clone orders copy --time latest --no-wait')).toMatchObject({ code: 0, err: '' });
+  expect((await stored('MongoDB', 'copy'))?.spec.dataSource).toEqual(expected);
+  expect((await run('restore clone orders early --backup good --no-wait')).err).toContain(
+    `clone with --backup ${expected.backup} --time latest`,
+  );
+});
+
+test('apply asks on a terminal before a change deletes backups, and warns a script', async () => {
+  const keeping = (keep: number) => ({
+    stdin: `${ORDERS_YAML}  backup: {storage: main, schedules: [{name: daily, cron: '0 2 * * *', keep: ${keep}}]}\n`,
+  });
+  await addBackup('monday', '1970-01-05T02:00:00Z', { schedule: 'daily' });
+  await addBackup('tuesday', '1970-01-06T02:00:00Z', { schedule: 'daily' });
+  for (const backup of (await cli.api.store.list({ kind: 'Backup' })).items)
+    cli.api.control.engine.informer.upsert(backup);
+  expect((await run('apply -f -', { ...keeping(14), ...answers(false) })).code).toBe(0);
+  const loss = expect.stringContaining('permanently deletes 1 backup (monday)');
+  expect((await run('apply -f -', { ...keeping(1), ...answers(false) })).code).toBe(1);
+  expect(await run('plan -q -f -', keeping(1))).toMatchObject({ out: loss });
+  expect(await run('apply -f -', keeping(1))).toMatchObject({
+    code: 0,
+    out: 'mongodb/orders configured\n',
+    err: loss,
+  });
 });
 
 test.each([true, false])(

@@ -4,11 +4,11 @@ import { MINUTE, type Millis } from '../../base/units.ts';
 import type { SourceDocument } from '../../model/index.ts';
 import { textAt } from '../../model/paths.ts';
 import { type Identity, namespacesWith } from '../../security/grants.ts';
-import { confirmRestore } from '../backup/confirm.ts';
+import { confirm, confirmRestore } from '../backup/confirm.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../backup/jobs.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { type Context, kindOf, structured } from '../context.ts';
-import { asText } from '../display/output.ts';
+import { asText, inLine } from '../display/output.ts';
 import { follow } from '../display/progress.ts';
 import {
   clashingNames,
@@ -21,6 +21,7 @@ import {
   titleOf,
   warningsOf,
 } from '../display/reports.ts';
+import { statusOf } from '../display/rows.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { dryRunBody, isResolvedInBatch } from '../input/batchReferences.ts';
 import { readSources } from '../input/documents.ts';
@@ -33,12 +34,14 @@ export interface ApplyResponse {
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly objects: readonly ApiObject[];
   readonly warnings: readonly Problem[];
+  /** As in `Plan`. */
+  readonly deletes?: string;
 }
 
 export interface ApplyOptions {
   readonly files: readonly string[];
   readonly dryRun: boolean;
-  /** Do not ask before a restore. */
+  /** Do not ask before a restore, or before backups are deleted. */
   readonly yes?: boolean;
   /** How long to wait for each object to be Ready, finished or granted. Null does not wait. */
   readonly waitMillis: Millis | null;
@@ -67,7 +70,7 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
     await report(context, reports);
     throw new Exit(EXIT.refused);
   }
-  await confirmRestores(context, documents, options);
+  if (!options.dryRun && !options.yes) await confirmLosses(context, documents, dryRuns);
   const responses: ApplyResponse[] = [];
   for (const [index, document] of documents.entries()) {
     const result = options.dryRun ? dryRuns[index] : await attempt(context, document, false);
@@ -149,14 +152,29 @@ async function printResult(
     terminal.err(noteText(document, 'warning', warning));
 }
 
-async function confirmRestores(
+async function confirmLosses(
   context: Context,
   documents: readonly SourceDocument[],
-  { dryRun, yes }: ApplyOptions,
+  dryRuns: readonly Attempt[],
 ): Promise<void> {
-  if (dryRun || yes) return;
   for (const { value } of documents)
     if (textAt(value, 'kind') === 'Restore') await confirmRestore(context, value);
+  // A script gets only the warning, because earlier releases needed no --yes.
+  if (context.io.ask === null) return;
+  for (const { name, deletes } of dryRuns.flatMap((result) => ('answer' in result ? result.answer : [])))
+    if (deletes !== undefined)
+      await confirm(context, `change of ${name?.name} permanently deletes ${deletes}`, 'add --yes');
+}
+
+/** No retry resolves these. */
+const PERMANENT_USER_FAILURES = ['UserExists', 'ReservedName', 'SecretNotOurs'];
+
+function refuseFailedUser({ terminal }: Context, user: ApiObject | null): void {
+  if (user?.kind !== 'MongoDBUser' || !goalTest('phase=Failed')(user)) return;
+  const failure = statusOf(user).conditions?.find(({ reason }) => PERMANENT_USER_FAILURES.includes(reason));
+  if (failure === undefined) return;
+  terminal.err(inLine(`mongodbusers/${user.metadata.name} ${failure.reason}: ${failure.message}`));
+  throw new Exit(EXIT.failed);
 }
 
 export async function untilReady(
@@ -186,6 +204,7 @@ export async function untilReady(
       timeoutMillis,
       reached: (object) => {
         refuseHeld(context, object);
+        refuseFailedUser(context, object);
         return goalTest('Ready')(object);
       },
       goal,

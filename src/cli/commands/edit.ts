@@ -123,9 +123,12 @@ const identity = (document: Loose): string =>
     '/',
   );
 
-/** On a terminal, a change that interrupts something or would be blocked needs a confirmation. */
+/** On a terminal, a change that interrupts something, deletes backups or would be blocked needs a confirmation. */
 async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean): Promise<boolean> {
-  const harmless = plan.refusals.length === 0 && plan.steps.every(({ impact }) => impact === NO_IMPACT);
+  const harmless =
+    plan.deletes === undefined &&
+    plan.refusals.length === 0 &&
+    plan.steps.every(({ impact }) => impact === NO_IMPACT);
   if (harmless || yes || io.ask === null) return true;
   terminal.err(planText(plan, true));
   return io.ask('Apply this change?');

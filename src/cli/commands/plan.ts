@@ -142,10 +142,10 @@ export function planText(answer: PlanAnswer, quiet = false): string {
 function ending(answer: PlanAnswer): readonly string[] {
   const { steps, refusals, changes, waits = [] } = answer;
   const effect = answer.destroys === undefined ? effectOf(steps) : lossText(answer);
-  const lines: string[] = [];
+  const lines = answer.deletes === undefined ? [] : ['', `This permanently deletes ${answer.deletes}.`];
   for (const refusal of refusals)
     lines.push('', `refused  ${refusal.by}: ${refusal.detail}`, `         ${refusal.fix}`);
-  if (steps.length === 0 && refusals.length === 0 && waits.length === 0)
+  if (steps.length === 0 && lines.length === 0 && waits.length === 0)
     return [changes.length === 0 ? 'nothing to do' : 'only the stored spec changes'];
   if (steps.length > 0)
     lines.push('', `${formatCount(steps.length, 'step')}, ${effect}.`, ...durationLines(steps));

@@ -207,6 +207,14 @@ const backupSummarySchema = z.strictObject({
         name: z.string().describe('Name of the schedule.'),
         next: timestampText().optional().describe('Time of the next run.'),
         skipped: z.int().describe('Runs skipped because the previous backup had not finished.'),
+        since: timestampText()
+          .optional()
+          .describe('Time since which runs of this cron expression are expected.'),
+        lastSuccessful: timestampText()
+          .optional()
+          .describe(
+            'Time of the data in its last usable backup, or in an unscheduled one of the same type and storage.',
+          ),
       }),
     )
     .describe('The active schedules.'),

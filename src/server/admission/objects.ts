@@ -29,6 +29,7 @@ import { pbmProblems } from './pbmVersions.ts';
 import { newRehearsalProblems } from './rehearsals.ts';
 import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
+import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret } from './secretDocuments.ts';
 import {
   certificateProblems,
@@ -51,6 +52,8 @@ export interface Applied {
   readonly previous?: StoredObject;
   readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
   readonly warnings: readonly Warning[];
+  /** As in `Plan`. */
+  readonly deletes?: string;
 }
 
 /** Request preconditions and options. */
@@ -209,15 +212,18 @@ async function applyOver(
       ? await missingReferences(deps, key.namespace, object.spec)
       : await backupWarnings(deps, key, object);
   const unrestored = current === null ? await restoreSettingsWarnings(deps, key, object) : [];
+  const deletes = await deletedByChange(deps, current, dryRunResult(found, current).object);
   const told = (applied: Applied): Applied => {
     const all = withDisks(deps, found, current, applied);
     return {
       ...all,
+      ...(deletes && { deletes }),
       warnings: [
         ...all.warnings,
         ...ungrantable,
         ...missing,
         ...unrestored,
+        ...deletionWarnings(deletes),
         ...oplogWindowWarnings(object, current),
         ...(noCertificates ? missingCertificateWarnings(admitted) : []),
       ],

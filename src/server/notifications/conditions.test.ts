@@ -132,6 +132,16 @@ test('a backup is overdue by its own schedule', () => {
   expect(found(never, { backup: { storage: 's3' } })).toEqual([]);
 });
 
+test.each([
+  [{ since: ago(30 * DAY) }, ['BackupOverdue 1']],
+  [{ since: ago(30 * DAY), lastSuccessful: ago(10 * DAY) }, ['BackupOverdue 1']],
+  [{ since: ago(30 * DAY), lastSuccessful: ago(3 * DAY) }, []],
+  [{ since: ago(DAY), lastSuccessful: ago(10 * DAY) }, []],
+])('beside a recent backup of another schedule, the weekly schedule %o gives %o', (weekly, expected) => {
+  const status = statusWith({}, lastBackup(HOUR, { schedules: [{ name: 'a', ...weekly }] }));
+  expect(found(status, backup('0 2 * * 6'))).toEqual(expected);
+});
+
 test('a drill fails or is overdue', () => {
   const drills = (summary: object) =>
     found(statusWith({}, { drills: summary, ...lastBackup(HOUR) }), backup('0 2 * * *'));

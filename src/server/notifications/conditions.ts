@@ -345,10 +345,21 @@ const backupOverdue: Rule = (database) => {
   const last = status.backup?.lastSuccessful?.restoreTo;
   const from = last ?? conditionOf(database, 'BackupReady')?.lastTransitionTime;
   if (spec.backup?.enabled !== true || from === undefined) return [];
-  const due = Math.min(...spec.backup.schedules.map(({ cron }) => runAfter(cron, from)));
-  if (now < due + database.limits.backupOverdue) return [];
+  const [first] = spec.backup.schedules
+    .map(({ name, cron }) => {
+      const own = status.backup?.schedules?.find((schedule) => schedule.name === name);
+      const { since = from, lastSuccessful = since } = own ?? {};
+      const due = Math.min(
+        runAfter(cron, from),
+        Math.max(runAfter(cron, since), runAfter(cron, lastSuccessful)),
+      );
+      return { name, due, good: own?.since === undefined ? last : own.lastSuccessful };
+    })
+    .sort((a, b) => a.due - b.due);
+  if (first === undefined || now < first.due + database.limits.backupOverdue) return [];
+  const { name, due, good } = first;
   if (status.backup?.running !== undefined && now < due + RUNNING_OVERDUE_AFTER) return ['BackupOverdue'];
-  const message = `a backup was due at ${formatMoment(due)}; ${last === undefined ? 'there is no usable backup' : `the last good one has data as of ${last}`}`;
+  const message = `a backup was due at ${formatMoment(due)} for schedule ${name}; ${good === undefined ? 'it has no usable backup' : `its last good one has data as of ${good}`}`;
   return [{ type: 'BackupOverdue', cause: '', after: FIRE_AFTER, message, remedies: backUp(database) }];
 };
 

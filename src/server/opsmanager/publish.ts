@@ -13,6 +13,7 @@ import { seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
 import { admit } from '../admission/admission.ts';
 import { applyDocument } from '../admission/objects.ts';
+import { deletionWarnings } from '../admission/retention.ts';
 import type { ApiDeps } from '../deps.ts';
 import { configSchema, withDefaults } from './config.ts';
 import { databaseName, readDeployment } from './deployment.ts';
@@ -113,8 +114,8 @@ export async function publish(
     const { requests, problems } = nextRequests(project, current.config, next.config, deps.clock.now());
     problems.push(...unsupportedChanges(current.config, input));
     if (problems.length > 0) throw invalidConfig(problems);
-    if (translation !== null) await checkAdmission(deps, project, translation, requests);
-    const goal = { ...nextGoal(project, translation, next), requests };
+    const deletions = translation === null ? [] : await checkAdmission(deps, project, translation, requests);
+    const goal = { ...nextGoal(project, translation, next, deletions), requests };
     await deps.secrets.put(configSecret(id, goal), secret(JSON.stringify(next)));
     return { goal, database: translation?.name ?? project.database };
   });
@@ -150,6 +151,7 @@ function nextGoal(
   { goal, status }: Project,
   translation: Translation | null,
   { resources }: Published,
+  deletions: readonly Problem[],
 ): Goal {
   const { processes = [], warnings = [], featureCompatibilityVersion = null } = translation ?? {};
   const former = [...goal.processes, ...(status.achieved.version === goal.version ? [] : goal.removed)];
@@ -164,18 +166,19 @@ function nextGoal(
     featureCompatibilityVersion,
     ...(translation !== null && { deployment: translation.deployment }),
     warnings: [
-      ...warnings.map(problemText),
+      ...[...warnings, ...deletions].map(problemText),
       ...rotations.map((name) => `${name}: has no effect: ${LOG_ROTATION}`),
     ],
   };
 }
 
+/** Returns the warnings about backups that the config deletes. */
 async function checkAdmission(
   deps: ApiDeps,
   project: Project,
   translation: Translation,
   requests: readonly ProcessRequest[],
-): Promise<void> {
+): Promise<readonly Problem[]> {
   const { name, document, exactVersion, origins, users } = translation;
   const current = await ownObject(deps.store, project, 'MongoDB', name);
   checkSequence(project, translation, current);
@@ -183,12 +186,14 @@ async function checkAdmission(
   // Admission would describe another tenant's backup, so references come first.
   const references = await referenceProblems(deps.store, project, document['spec'], current === null);
   let admitted: StoredObject<'MongoDB'> | null = null;
+  let deletions: readonly Problem[] = [];
   const refused =
     references.length > 0
       ? references
       : await problemsOf(async () => {
-          const { object } = await applyDocument(deps, document, project.namespace, conditions);
+          const { object, deletes } = await applyDocument(deps, document, project.namespace, conditions);
           if (isKind(object, 'MongoDB')) admitted = object;
+          deletions = deletionWarnings(deletes);
         });
   const problems = [
     ...(await operationProblems(deps, project, admitted, translation.processes, requests)),
@@ -208,6 +213,7 @@ async function checkAdmission(
       message: `the removed database ${name} was retained and would be resumed; for a new one, choose another name, or discard the old one with Belay's CLI, for example in the control plane's pod: ${belay(project.namespace, 'delete', 'mongodb', name, '--keep-backups', '--yes')}`,
     });
   if (problems.length > 0) throw invalidConfig(problems);
+  return deletions;
 }
 
 /** The reconciler carries out only the latest version, so a removal must be applied before another deployment follows. */

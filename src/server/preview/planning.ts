@@ -53,6 +53,7 @@ export async function planDocument(
     name: name.name,
     // The defaults in the spec of a watched set do not describe it.
     changes: current === null || isWatched(current) !== isWatched(object) ? [] : changes,
+    ...(applied.deletes && { deletes: applied.deletes }),
     warnings: applied.warnings,
   };
   const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;

@@ -267,5 +267,6 @@ export async function apply(stored: ApiDeps, call: Call): Promise<unknown> {
   if (mode === 'plan') return planDocument(deps, applied, current);
   noteChange(call, applied);
   const objects = applied.object === null ? [] : [presentObject(applied.object)];
-  return { outcome: applied.outcome, name: applied.name, objects, warnings: applied.warnings };
+  const { outcome, name, warnings, deletes } = applied;
+  return { outcome, name, objects, warnings, deletes };
 }

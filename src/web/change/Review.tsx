@@ -73,7 +73,7 @@ export function Review({ query, namespace, name, label, outdated, apply }: Props
     );
   if (plan === undefined) return <Loading />;
   const text = typed.plan === plan ? typed.text : '';
-  const destructive = plan.destroys !== undefined || plan.steps.some(isDestructive);
+  const destructive = (plan.destroys ?? plan.deletes) !== undefined || plan.steps.some(isDestructive);
   const blocked = plan.refusals.length > 0;
   const busy = outdated || query.isFetching;
   return (

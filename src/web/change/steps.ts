@@ -46,6 +46,7 @@ export function needsNewReview(reviewed: Plan, fresh: Plan): boolean {
     if (!accepted.includes(risk)) return true;
     accepted.splice(accepted.indexOf(risk), 1);
   }
+  if (fresh.deletes !== undefined && fresh.deletes !== reviewed.deletes) return true;
   return reviewed.destroys !== fresh.destroys || !equalValues(reviewed.changes, fresh.changes);
 }
 

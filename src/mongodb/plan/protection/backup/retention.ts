@@ -14,6 +14,7 @@ import {
 } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { rangeEndOf } from './ranges.ts';
+import { failedRuns } from './scheduleResults.ts';
 import { isSnapshot, outdatedAgent } from './snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, PbmTask } from './types.ts';
@@ -30,13 +31,30 @@ export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'
     : Number.POSITIVE_INFINITY;
 }
 
-export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
+/** The reasons for which retention waits. */
+export interface Safeguards {
+  /** Only these backups count for `keep`. */
+  readonly confirmed: readonly BackupRequest[];
+  /** These stay with their oplog, also if they have expired. */
+  readonly held: readonly (BackupRequest | undefined)[];
+}
+
+/** A backup replaces an older one only after a storage check has found its files. */
+const safeguardsOf = (input: PlannerInput): Safeguards => ({
+  confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
+  held: [...pitrBases(input), ...backupsOf(input).filter(({ neededBy }) => neededBy !== null)],
+});
+
+export function expiredBackups(
+  input: PlannerInput,
+  { confirmed, held }: Safeguards = safeguardsOf(input),
+): readonly BackupRequest[] {
   const live = backupsOf(input).filter(({ deleting }) => !deleting);
   const failed = live.filter(
     ({ spec, status }) =>
       spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
   );
-  const start = windowStart(input);
+  const start = windowStart(input, confirmed);
   const expired = new Set([
     ...live.filter((backup) => expiryOf(backup) <= input.now),
     ...live.filter(({ name }) =>
@@ -44,7 +62,7 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
     ),
     ...failed.slice(0, -FAILED_KEPT),
     ...failed.filter(({ status }) => input.now - timeOf(status.finishedAt) > FAILED_AGE),
-    ...scheduleRuns(input).flatMap(({ name, runs, keep }) => [
+    ...scheduleRuns(input, confirmed).flatMap(({ name, runs, keep }) => [
       ...runs.slice(0, -keep),
       ...storedBackups(input).filter(
         ({ spec, status }) =>
@@ -57,15 +75,14 @@ export function expiredBackups(input: PlannerInput): readonly BackupRequest[] {
       ({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start,
     ),
   ]);
-  const bases = pitrBases(input);
-  return [...expired].filter((backup) => backup.neededBy === null && !bases.includes(backup));
+  const unresolved = failedRuns(input);
+  return [...expired].filter((backup) => !held.includes(backup) && !unresolved.includes(backup));
 }
 
-/** A backup replaces an older one only after a storage check has found its files. */
 function scheduleRuns(
   input: PlannerInput,
+  confirmed: readonly BackupRequest[],
 ): readonly { readonly name: string; readonly runs: readonly BackupRequest[]; readonly keep: number }[] {
-  const confirmed = goodBackups(input).filter((backup) => wasChecked(input, backup));
   return (input.desired.backup?.schedules ?? []).map(({ name, keep }) => ({
     name,
     keep,
@@ -74,8 +91,8 @@ function scheduleRuns(
 }
 
 /** The oldest backup that the schedules keep on the main storage; 0 until one of them has its full count. */
-function windowStart(input: PlannerInput): Millis {
-  const kept = scheduleRuns(input).map(({ runs, keep }) => ({
+function windowStart(input: PlannerInput, confirmed: readonly BackupRequest[]): Millis {
+  const kept = scheduleRuns(input, confirmed).map(({ runs, keep }) => ({
     keep,
     runs: runs.slice(-keep).filter(({ status }) => status.storage === input.desired.backup?.storage),
   }));
@@ -96,14 +113,16 @@ function pitrBases(input: PlannerInput): readonly (BackupRequest | undefined)[] 
   ];
 }
 
-/** An old on-demand backup stays restorable, but does not keep the oplog from being pruned. */
-export function oplogPruning(input: PlannerInput): PbmTask | null {
-  const start = windowStart(input);
-  const bases = pitrBases(input);
-  const oldest = mainBackups(input).find(
-    (backup) =>
-      timeOf(backup.status.restoreTo) >= start || backup.neededBy !== null || bases.includes(backup),
+/** The backup from which the oplog is kept. An older on-demand backup stays restorable, but loses its oplog. */
+export function oldestBase(input: PlannerInput, { confirmed, held }: Safeguards): BackupRequest | undefined {
+  const start = windowStart(input, confirmed);
+  return mainBackups(input).find(
+    (backup) => timeOf(backup.status.restoreTo) >= start || held.includes(backup),
   );
+}
+
+export function oplogPruning(input: PlannerInput): PbmTask | null {
+  const oldest = oldestBase(input, safeguardsOf(input));
   const olderThan = timeOf(oldest?.status.restoreTo);
   const first = inventoryOf(input)?.pitr.ranges[0];
   if (first === undefined || olderThan <= backupState(input.state).oplogPrunedTo) return null;

@@ -44,8 +44,8 @@ export function updateSchedules(input: PlannerInput): State {
   const { state, desired, now } = input;
   const schedules = (desired.backup?.schedules ?? []).map(({ name, cron }): ScheduleState => {
     const known = backupState(state).schedules.find((s) => s.name === name && s.cron === cron);
-    if (known === undefined) return { name, cron, next: nextCronRun(cron, now), skipped: 0 };
-    if (known.next > now) return known;
+    if (known === undefined) return { name, cron, next: nextCronRun(cron, now), skipped: 0, since: now };
+    if (known.next > now) return known.since === undefined ? { ...known, since: now } : known;
     const due = backupName(input, name, known.next);
     const overlaps = unfinishedBackups(input).some(
       (backup) => backup.spec.schedule === name && backup.name !== due,

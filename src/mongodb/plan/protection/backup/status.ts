@@ -30,6 +30,7 @@ import { activeBackup, deletionTask } from './plan.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
+import { failedRuns, finishedBackups, lastGoodRun } from './scheduleResults.ts';
 import { awaitsBaseCheck, BASE_ATTEMPTS, needsBase, SLICING_START } from './schedules.ts';
 import { stallLimitOf } from './snapshotLock.ts';
 import {
@@ -149,11 +150,16 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable: restorableRanges(input),
       pitr: pitrState(input),
-      schedules: backupState(input.state).schedules.map(({ name, next, skipped }) => ({
-        name,
-        next: timeText(next),
-        skipped,
-      })),
+      schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
+        const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
+        return {
+          name,
+          next: timeText(next),
+          skipped,
+          ...(since && { since: timeText(since) }),
+          ...(lastSuccessful && { lastSuccessful }),
+        };
+      }),
     },
   };
 }
@@ -181,7 +187,8 @@ export function backupCondition(input: PlannerInput): ConditionDraft {
     failingUpload(input) ??
     lastBackupObstacle(input) ??
     pitrObstacle(input) ??
-    snapshotObstacle(input);
+    snapshotObstacle(input) ??
+    scheduleObstacle(input);
   if (obstacle !== null) {
     const failure =
       obstacle.reason === 'Starting'
@@ -295,11 +302,21 @@ function policyObstacle(input: PlannerInput): Notice | null {
     : null;
 }
 
-function lastBackupObstacle(input: PlannerInput): Obstacle | null {
-  const last = backupsOf(input)
-    .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
-    .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt))
-    .at(-1);
+const lastBackupObstacle = (input: PlannerInput): Obstacle | null =>
+  backupObstacle(finishedBackups(input).at(-1));
+
+function scheduleObstacle(input: PlannerInput): Obstacle | null {
+  const [run] = failedRuns(input);
+  const obstacle = backupObstacle(run);
+  return (
+    obstacle && {
+      ...obstacle,
+      message: `schedule ${run?.spec.schedule} needs a new backup of its type on its storage: ${obstacle.message}`,
+    }
+  );
+}
+
+function backupObstacle(last: BackupRequest | undefined): Obstacle | null {
   const state = last?.status.problem?.reason ?? last?.status.state;
   if (last === undefined || state === 'Succeeded') return null;
   return { reason: `LastBackup${state}`, message: `backup ${last.name}: ${last.status.message}` };

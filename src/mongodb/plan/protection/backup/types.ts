@@ -159,6 +159,8 @@ export interface ScheduleState {
   readonly cron: string;
   readonly next: Millis;
   readonly skipped: number;
+  /** When the schedule got this `cron`. */
+  readonly since?: Millis;
 }
 
 /** Tracks the backup that the saved oplog continues from. */

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../test/support/plan/backups.ts';
+import { DAY, SECOND } from '../../../base/units.ts';
+import type { DesiredBackup } from '../protection/backup/types.ts';
+import { retentionLoss } from './retention.ts';
+
+type Keep = Readonly<Record<string, number>>;
+
+const schedules = (keep: Keep): DesiredBackup['schedules'] =>
+  Object.entries(keep).map(([name, keep]) => ({ name, keep, cron: '0 2 1 1 *', type: 'logical' }));
+
+/** One backup a day from 12 April, with oplog until 16 April. */
+function history(): BackupFixture {
+  const f = new BackupFixture({ pitr: true, schedules: schedules({ weekly: 4, daily: 3 }) });
+  const start = f.now;
+  for (const [i, schedule] of ['weekly', 'daily', 'daily', 'daily'].entries()) {
+    f.now += DAY - SECOND;
+    f.add(`${schedule}-${i}`, 'Succeeded', { schedule });
+  }
+  f.now += DAY;
+  f.inventory = { ...f.inventory, pitr: { enabled: true, running: true, ranges: [{ start, end: f.now }] } };
+  return f;
+}
+
+const until = (day: number): string =>
+  `the restorable time from 1970-04-12T00:00:00Z to 1970-04-${day}T00:00:00Z`;
+
+test.each<[Keep, string | undefined]>([
+  [{ weekly: 1, daily: 9 }, undefined],
+  [{}, undefined],
+  [{ weekly: 4, daily: 2 }, '1 backup (daily-1)'],
+  [{ daily: 3 }, until(13)],
+  [{ renamed: 4, daily: 1 }, `2 backups (daily-1, daily-2) and ${until(15)}`],
+])('the schedules %j delete %s', (keep, expected) => {
+  const f = history();
+  const desired = { ...f.desired, backup: { ...f.desired.backup!, schedules: schedules(keep) } };
+  expect(retentionLoss(f.scene(), desired)).toBe(expected);
+  f.storage = { problem: { reason: 'StorageUnavailable', message: 'down' } };
+  expect(retentionLoss(f.scene(), desired)).toBe(expected);
+  Object.assign(f, { storage: {}, desired });
+  expect(f.expired()).toEqual(expected?.match(/daily-\d/g) ?? []);
+});

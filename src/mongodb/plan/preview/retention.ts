@@ -1,0 +1,64 @@
+/** The backups and restorable times that retention deletes because of a change to `spec.backup`. */
+import { formatCount, formatMoment, type Millis } from '../../../base/units.ts';
+import type { PlannerInput } from '../core/planner.ts';
+import type { Desired } from '../core/types.ts';
+import { goodBackups, mainBackups, storedBackups, timeOf } from '../protection/backup/catalog.ts';
+import { rangeEndOf } from '../protection/backup/ranges.ts';
+import { expiredBackups, oldestBase } from '../protection/backup/retention.ts';
+import type { BackupRequest } from '../protection/backup/types.ts';
+
+const NAMED = 20;
+
+interface Span {
+  readonly from: Millis;
+  readonly to: Millis;
+}
+
+/** Ignores what only delays a deletion: a storage that is down, a running restore, and the wait for the next oplog chunk. */
+function retained(input: PlannerInput): {
+  readonly backups: readonly BackupRequest[];
+  readonly spans: readonly Span[];
+} {
+  const main = mainBackups(input);
+  const newest = [main.at(-1), main.findLast(({ status }) => status.problem === undefined)];
+  const safeguards = { confirmed: goodBackups(input), held: input.desired.backup?.pitr ? newest : [] };
+  const expired = new Set(expiredBackups(input, safeguards));
+  const oplogStart = timeOf(oldestBase(input, safeguards)?.status.restoreTo);
+  const backups = storedBackups(input).filter((backup) => !expired.has(backup));
+  const spans: Span[] = [];
+  for (const backup of backups) {
+    const [from, to] = [timeOf(backup.status.restoreTo), timeOf(rangeEndOf(input, backup).restorableUntil)];
+    if (to <= from || backup.status.problem || (from < oplogStart && main.includes(backup))) continue;
+    const joined = from <= (spans.at(-1)?.to ?? 0) ? spans.pop() : undefined;
+    spans.push({ from: joined?.from ?? from, to: Math.max(to, joined?.to ?? 0) });
+  }
+  return { backups, spans };
+}
+
+const without = (spans: readonly Span[], cut: Span): readonly Span[] =>
+  spans
+    .flatMap(({ from, to }) => [
+      { from, to: Math.min(to, cut.from) },
+      { from: Math.max(from, cut.to), to },
+    ])
+    .filter(({ from, to }) => from < to);
+
+const listed = (items: readonly string[]): string =>
+  items.length > NAMED
+    ? `${items.slice(0, NAMED - 1).join(', ')}, and ${items.length - NAMED + 1} more up to ${items.at(-1)}`
+    : items.join(', ');
+
+/** Completes "This change deletes …". Undefined if it deletes nothing. */
+export function retentionLoss(input: PlannerInput, desired: Desired): string | undefined {
+  const [before, after] = [retained(input), retained({ ...input, desired })];
+  const kept = new Set(after.backups.map(({ uid }) => uid));
+  const names = before.backups.flatMap(({ uid, name }) => (kept.has(uid) ? [] : name));
+  const times = after.spans
+    .reduce(without, before.spans)
+    .map(({ from, to }) => `${formatMoment(from)} to ${formatMoment(to)}`);
+  const losses = [
+    ...(names.length === 0 ? [] : [`${formatCount(names.length, 'backup')} (${listed(names)})`]),
+    ...(times.length === 0 ? [] : [`the restorable time from ${listed(times)}`]),
+  ];
+  return losses.join(' and ') || undefined;
+}

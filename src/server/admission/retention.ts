@@ -1,0 +1,25 @@
+import { equalValues } from '../../base/equal.ts';
+import type { Problem } from '../../base/error.ts';
+import { isKind, type StoredObject } from '../../engine/store.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
+import { desiredFrom, views } from '../../mongodb/plan/index.ts';
+import { retentionLoss } from '../../mongodb/plan/preview/retention.ts';
+import type { ApiDeps } from '../deps.ts';
+import { sceneOf } from './operationDocuments.ts';
+
+/** The backups and restorable times that replacing `current` with `next` deletes. */
+export async function deletedByChange(
+  deps: ApiDeps,
+  current: StoredObject | null,
+  next: StoredObject | null,
+): Promise<string | undefined> {
+  if (!isKind(current, 'MongoDB') || !isKind(next, 'MongoDB') || isWatched(current)) return undefined;
+  if (equalValues(current.spec.backup, next.spec.backup)) return undefined;
+  const scene = await sceneOf(deps, current);
+  return retentionLoss({ ...scene, all: views(scene.state, scene.observed) }, desiredFrom(next));
+}
+
+export const deletionWarnings = (deletes: string | undefined): readonly Problem[] =>
+  deletes === undefined
+    ? []
+    : [{ path: 'spec.backup', message: `this change permanently deletes ${deletes}` }];
