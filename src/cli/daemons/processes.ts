@@ -18,7 +18,7 @@ import { type ZeropsFlags, zeropsOf } from '../definitions/zeropsFlags.ts';
 import { ownVersion } from '../version.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
-import { untilSignal } from './signals.ts';
+import { shutDown, untilSignal } from './signals.ts';
 
 export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, ZeropsFlags, SignInFlags {
   readonly data: string;
@@ -63,7 +63,7 @@ export async function server(options: ServerFlags): Promise<void> {
     tokenFile: running.tokenFile,
   });
   await untilSignal().stopped;
-  await running.close();
+  await shutDown(running);
 }
 
 export interface AgentFlags extends InstallFlags, NetworkFlags {
@@ -101,7 +101,7 @@ export async function agent(options: AgentFlags): Promise<void> {
     }),
   );
   await untilSignal().stopped;
-  await running.close();
+  await shutDown(running);
 }
 
 function labelsOf(pairs: readonly string[]): Readonly<Record<string, string>> {

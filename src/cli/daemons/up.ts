@@ -25,7 +25,7 @@ import { packageFile } from '../packageFile.ts';
 import { ownVersion } from '../version.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
-import { untilSignal } from './signals.ts';
+import { shutDown, untilSignal } from './signals.ts';
 
 export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags, SignInFlags {
   readonly data?: string;
@@ -245,7 +245,7 @@ export async function up(options: UpOptions, io: Io): Promise<void> {
   );
   await untilSignal().stopped;
   terminal.err('stopping; databases keep running');
-  await local.close();
+  await shutDown(local);
 }
 
 /** Saves the profile for other terminals or, without a writable home, prints the settings that replace it. */
