@@ -121,7 +121,9 @@ export function planText(answer: PlanAnswer, quiet = false): string {
   const widest = Math.max(0, ...answer.changes.map((c) => c.path.length));
   for (const { path, from, to } of answer.changes)
     lines.push(`  ${path.padEnd(widest)}   ${valueText(from)} → ${valueText(to)}`);
-  if (!quiet) for (const { path, message } of answer.warnings) lines.push(`  warning  ${path}  ${message}`);
+  // The ending names the deleted backups.
+  const warnings = answer.warnings.filter(({ message }) => !(answer.deletes && message.endsWith(answer.deletes)));
+  if (!quiet) for (const { path, message } of warnings) lines.push(`  warning  ${path}  ${message}`);
   const steps = answer.steps.map((s) => ({ ...s, verb: stepName(s.verb), at: s.targets.join(', ') }));
   const verb = Math.max(0, ...steps.map((s) => s.verb.length));
   const targets = Math.min(TARGETS_WIDTH, Math.max(0, ...steps.map((s) => s.at.length)));

@@ -94,12 +94,13 @@ const SPEC_DIFFERS = 'SpecDiffers';
 export function compared(
   { metadata: { namespace, name }, spec: own }: KubeObject,
   model: MongoDBSpec,
-  discovered: Loose,
+  found: Loose,
   findings: readonly Finding[],
 ): { readonly findings: readonly Finding[]; readonly discovered: Loose; readonly specPatch?: Loose } {
+  const discovered = withoutNulls(found) as Loose;
   const others = findings.filter(({ code }) => code !== SPEC_DIFFERS);
   const spec = lacking(discovered, { replicaSetName: name, ...model });
-  if (spec === undefined) return { findings: others, discovered: withoutNulls(discovered) as Loose };
+  if (spec === undefined) return { findings: others, discovered };
   const read = kubectl(namespace, 'get', 'mongodb', name, '-o', 'jsonpath={.status.adoption.specPatch}');
   const finding = {
     // The name cannot be corrected once the database exists.
@@ -111,7 +112,7 @@ export function compared(
   const all = [finding, ...others].toSorted((a, b) => a.level.localeCompare(b.level));
   return {
     findings: all,
-    discovered: withoutNulls(discovered) as Loose,
+    discovered,
     specPatch: withoutNulls({ spec: withOwnEntries(spec, own) }) as Loose,
   };
 }

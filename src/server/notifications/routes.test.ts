@@ -181,6 +181,7 @@ test.each([
   [{ ...MAIL, url: `smtp://bot:a/${URL_SECRET}@127.0.0.1` }, 'url', 'percent-encoded'],
   [{ ...MAIL, url: `smtp://${URL_SECRET}@127.0.0.1` }, 'url', 'both a user and a password'],
   [{ ...MAIL, from: 'a@example.com\r\nBcc: b@example.com' }, 'from', 'e-mail address'],
+  [{ ...MAIL, from: `${'a'.repeat(243)}@example.com` }, 'from', '254 characters'],
   [{ ...MAIL, to: ['a@example.com, b@example.com'] }, 'to', 'e-mail address'],
   [{ url: HTTP, format: 'pagerduty' }, 'routingKey', 'is required'],
   [{ url: HTTP, routingKey: URL_SECRET }, 'routingKey', '32 letters'],
