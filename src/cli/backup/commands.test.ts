@@ -107,6 +107,25 @@ test.each([
   );
 });
 
+test.each([
+  ['default/lost-0123abcd', 'created from backup'],
+  ['default/lost-4567abcd', 'several databases named lost'],
+])('a clone with imports from a second storage in %s: %s', async (second, expected) => {
+  const { spec, status } = (await stored('Backup', 'good'))!;
+  for (const [name, prefix] of Object.entries({ first: 'default/lost-0123abcd', second })) {
+    const source = { ...status?.source, name: 'lost', uid: `imported/${name}/${prefix}` };
+    await cli.api.store.create({
+      kind: 'Backup',
+      namespace: 'default',
+      name,
+      spec,
+      status: { ...status, prefix, source },
+    });
+  }
+  const { out, err } = await run('restore clone lost lost --time latest --no-wait');
+  expect(out + err).toContain(expected);
+});
+
 test('apply asks on a terminal before a change deletes backups, and warns a script', async () => {
   const keeping = (keep: number) => ({
     stdin: `${ORDERS_YAML}  backup: {storage: main, schedules: [{name: daily, cron: '0 2 * * *', keep: ${keep}}]}\n`,
@@ -142,6 +161,7 @@ test('commands report results and mistakes with their exit codes', async () => {
     ['restore create orders --backup good --collection shop.a --plan', 10, 'from a safety backup'],
     ['restore create orders --backup good --previous-data discard --keep-for 1h --yes', 4, 'has no effect'],
     ['restore create orders --backup good --start-within 1s --yes', 4, 'between 10s and 7d'],
+    ['restore clone orders copy -f examples/backup.yaml', 2, 'exactly one MongoDB default/copy'],
     ['wait backup good', 0, 'backups/good Succeeded'],
     ['wait backup bad --for Ready', 1, 'Failed: disk full'],
     ['wait backup bad --for Done', 2, 'states:'],

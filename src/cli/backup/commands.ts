@@ -27,6 +27,7 @@ import { inLine } from '../display/output.ts';
 import { report, syntaxReports } from '../display/reports.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { readSources } from '../input/documents.ts';
+import { candidateOf, listCandidates } from './candidates.ts';
 import { cloneWarnings } from './cloneWarnings.ts';
 import { confirmRestore, planOf } from './confirm.ts';
 import { finishJob, show } from './jobs.ts';
@@ -81,15 +82,6 @@ const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoD
     if (error instanceof BelayError && error.code === 'NotFound') return null;
     throw error;
   });
-
-const candidateOf = ({ metadata, spec, status = {} }: ApiObject<'Backup'>): Candidate => ({
-  name: metadata.name,
-  type: spec.type,
-  status,
-});
-
-const listCandidates = async ({ client, namespace }: Context): Promise<readonly Candidate[]> =>
-  (await listAll(client, 'backups', namespace)).map(candidateOf);
 
 /** The value of --time, with `latest` resolved for this backup. */
 async function pointInTimeOf(

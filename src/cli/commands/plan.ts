@@ -122,7 +122,9 @@ export function planText(answer: PlanAnswer, quiet = false): string {
   for (const { path, from, to } of answer.changes)
     lines.push(`  ${path.padEnd(widest)}   ${valueText(from)} → ${valueText(to)}`);
   // The ending names the deleted backups.
-  const warnings = answer.warnings.filter(({ message }) => !(answer.deletes && message.endsWith(answer.deletes)));
+  const warnings = answer.warnings.filter(
+    ({ message }) => !(answer.deletes && message.endsWith(answer.deletes)),
+  );
   if (!quiet) for (const { path, message } of warnings) lines.push(`  warning  ${path}  ${message}`);
   const steps = answer.steps.map((s) => ({ ...s, verb: stepName(s.verb), at: s.targets.join(', ') }));
   const verb = Math.max(0, ...steps.map((s) => s.verb.length));

@@ -56,6 +56,13 @@ test.skipIf(noMongosh)('ten slow shapes are found, and their suggested indexes w
   expectUsefulAdvice(db, shop, 1),
 );
 
+test('the API lists slow inserts by default, and the CLI only with --all', async () => {
+  const hasInserts = ({ queries }: Pick<SlowQueryReport, 'queries'>): boolean =>
+    queries.some(({ operation }) => operation === 'insert');
+  expect(hasInserts(await completeReport<SlowQueryReport>(db, 'slow-queries?limit=200'))).toBe(true);
+  expect(hasInserts(await queriesOf(db))).toBe(false);
+});
+
 test('no value of a query reaches the control plane', () => expectNoLiterals(db));
 
 test('viewers read statistics, operators see and kill operations, other namespaces get nothing', async () => {
