@@ -113,7 +113,10 @@ async function throughput(stack: Stack, orders: Orders): Promise<BenchResult> {
 async function counted(stack: Stack): Promise<number> {
   let total = 0;
   await until('the end of the log', async () => {
-    const report = await stack.server.api.get<SlowQueryReport>(`${ORDERS}/slow-queries`, { limit: '1000' });
+    const report = await stack.server.api.get<SlowQueryReport>(`${ORDERS}/slow-queries`, {
+      limit: '1000',
+      all: 'false',
+    });
     total = report.queries.reduce((sum, { count }) => sum + count, report.dropped);
     return report.missing.length === 0;
   });
