@@ -61,10 +61,12 @@ export class Redactor {
 
   /** One bounded line, for facts. Request ids are removed so that a repeated error is not a change. */
   message(raw: string): string {
-    return this.text(withoutDocuments(raw))
+    const line = this.text(withoutDocuments(raw))
       .replace(/(?:RequestID|HostID): [^,\s]*, /g, '')
       .replace(/\s+/g, ' ')
-      .trim()
-      .slice(0, MAX_MESSAGE);
+      .trim();
+    // A chain of errors ends with its cause.
+    const half = MAX_MESSAGE / 2;
+    return line.length > MAX_MESSAGE ? `${line.slice(0, half - 1)}…${line.slice(-half)}` : line;
   }
 }

@@ -1,6 +1,13 @@
 /** Records the application data of a database, and compares two records. It shares no code with backups and restores. */
 import { createHash } from 'node:crypto';
-import { BSON, type Collection, type Document, type FindOptions, type MongoClient } from 'mongodb';
+import {
+  BSON,
+  type ClientSession,
+  type Collection,
+  type Document,
+  type FindOptions,
+  type MongoClient,
+} from 'mongodb';
 
 /** One text for each property, such as `shop.orders documents`. */
 export type RecordedState = Readonly<Record<string, string>>;
@@ -35,8 +42,11 @@ async function documentsText(
   collection: Collection,
   ordered: boolean,
   omitted?: ReadonlySet<string>,
+  session?: ClientSession,
 ): Promise<string> {
-  const hashes = (await documentHashes(collection)).filter((hash) => !omitted?.has(hash));
+  const hashes = (await documentHashes(collection, session && { session })).filter(
+    (hash) => !omitted?.has(hash),
+  );
   return `${hashes.length} ${digest((ordered ? hashes : hashes.sort()).join())}`;
 }
 
@@ -45,6 +55,7 @@ export async function recordData(
   client: MongoClient,
   omitted?: ReadonlyMap<string, ReadonlySet<string>>,
   unreadable: readonly string[] = [],
+  session?: ClientSession,
 ): Promise<RecordedState> {
   const state: Record<string, string> = {};
   const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
@@ -61,6 +72,7 @@ export async function recordData(
         db.collection(name),
         options['capped'] === true,
         omitted?.get(namespace),
+        session,
       );
       for (const index of await db.collection(name).indexes())
         state[`${namespace} index ${index.name}`] = optionsText(index);
@@ -69,9 +81,9 @@ export async function recordData(
   return state;
 }
 
-/** The application's data, users, roles and shard keys. */
-export async function recordState(client: MongoClient): Promise<RecordedState> {
-  const state: Record<string, string> = { ...(await recordData(client)) };
+/** The application's data, users, roles and shard keys. The documents are read in `session`. */
+export async function recordState(client: MongoClient, session?: ClientSession): Promise<RecordedState> {
+  const state: Record<string, string> = { ...(await recordData(client, undefined, [], session)) };
   const admin = client.db('admin');
   for (const kind of ['users', 'roles'])
     for await (const account of admin.collection(`system.${kind}`).find({ db: { $ne: 'admin' } }))

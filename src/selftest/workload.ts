@@ -7,6 +7,19 @@ import { type RecordedState, recordState } from './state.ts';
 
 const DATABASES = ['shop', 'crm'] as const;
 
+export const CONCURRENT_WRITES: Readonly<Record<string, Operation>> = Object.fromEntries(
+  [
+    'insert',
+    'insert unordered',
+    'update numbers',
+    'update pop',
+    'update fields',
+    'delete one',
+    'delete many',
+    '$out',
+  ].map((label) => [label, OPERATIONS[label]!]),
+);
+
 export interface Moment {
   /** A whole second, after all writes so far and before any later one. */
   readonly time: string;
@@ -46,24 +59,15 @@ export class Workload {
   }
 
   /** Writes to every collection, and replaces one with $out, until `work` ends. */
-  async writeDuring<T>(work: Promise<T>, pauseMillis = 0): Promise<T> {
+  async writeDuring<T>(work: Promise<T>, pauseMillis = 0, operations = CONCURRENT_WRITES): Promise<T> {
     let ended = false;
     const write = async (): Promise<void> => {
-      const labels = [
-        'insert',
-        'insert unordered',
-        'update numbers',
-        'update pop',
-        'update fields',
-        'delete one',
-        'delete many',
-        '$out',
-      ];
+      const labels = Object.keys(operations);
       while (!ended)
         for (const target of await this.#targets('shop')) {
           const [label = ''] = this.#shuffled(labels);
           if (ended) return;
-          await this.#attempt(label, OPERATIONS[label]!, { ...target, other: 'report' });
+          await this.#attempt(label, operations[label]!, { ...target, other: 'report' });
           if (pauseMillis > 0) await sleep(pauseMillis);
         }
     };

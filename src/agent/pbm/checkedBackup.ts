@@ -8,6 +8,7 @@ import type { BackupMetadata } from '../../backup/pbmMetadata.ts';
 import { liveCollections, liveIndexes } from '../../backup/settings/liveCatalog.ts';
 import { DamagedFile } from '../../backup/storage/documents.ts';
 import { repairDumpIndex } from '../../backup/storage/dumpIndex.ts';
+import { removeDuplicates } from '../../backup/storage/duplicates.ts';
 import type { StorageFiles } from '../../backup/storage/files.ts';
 import { readMetadata, sizesOf } from '../../backup/storage/layout.ts';
 import { type Manifest, readManifest, writeManifest } from '../../backup/storage/manifest.ts';
@@ -22,12 +23,31 @@ import { runTransfer } from './transfer.ts';
 /** The index options that PBM leaves out of a logical backup. */
 const OMITTED = ['hidden', 'prepareUnique', 'originalSpec'];
 
+/** PBM's errors that a snapshot avoids. */
+const LIMITS: readonly (readonly [RegExp, string])[] = [
+  [/sharded timeseries/, 'a logical backup cannot copy a sharded time series collection; use type: snapshot'],
+  [
+    /file name too long/,
+    "a collection's name is too long for a file of a logical backup; rename it, or use an S3 storage or type: snapshot",
+  ],
+  [
+    /CappedPositionLost/,
+    'a capped collection was overwritten faster than PBM read it; enlarge it, or use type: snapshot',
+  ],
+];
+
+function withAdvice(message: string): string {
+  const advice = LIMITS.find(([error]) => error.test(message))?.[1];
+  return advice === undefined ? message : `${advice}; PBM reported: ${message}`;
+}
+
 export async function runCheckedBackup(
   context: JobContext,
   job: Extract<TransferJob, { kind: 'backup' }>,
 ): Promise<JobResult> {
   const result = await runTransfer(context, job);
   const { state, backup } = result;
+  if (state === 'failed') return { ...result, message: withAdvice(result.message) };
   if (state !== 'succeeded' || backup === undefined) return result;
   context.progress('checking the backup');
   // A backup without a manifest is still usable. It is checked in full before a restore.
@@ -70,6 +90,8 @@ async function record(
           )),
         );
     }
+    for (const set of sets) await removeDuplicates({ files, meta, set, progress: context.progress });
+    manifest.deduplicated = true;
     refuseSkipped({ meta }, manifest.skipped);
   } catch (error) {
     if (!isRefusal(error)) throw error;

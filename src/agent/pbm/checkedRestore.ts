@@ -18,13 +18,16 @@ import { OplogSample } from '../../backup/oplog/sample.ts';
 import { checkSample } from '../../backup/oplog/sampleCheck.ts';
 import { DamagedFile } from '../../backup/storage/documents.ts';
 import { repairDumpIndex } from '../../backup/storage/dumpIndex.ts';
+import { removeDuplicates } from '../../backup/storage/duplicates.ts';
 import { readMetadata } from '../../backup/storage/layout.ts';
+import { readManifest } from '../../backup/storage/manifest.ts';
 import { asBelayError } from '../../base/error.ts';
 import { MINUTE } from '../../base/units.ts';
 import { withholdWriteConcern } from '../databaseSettings/logical.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
 import { type JobContext, type JobResult, poll } from './context.ts';
+import { applyDeferredWrites } from './deferredWrites.ts';
 import { repairCatalog } from './repair.ts';
 import { completeRestore } from './restoredSettings.ts';
 import { runTransfer } from './transfer.ts';
@@ -90,7 +93,7 @@ const inspect = (
       const sets = new Map<string, InspectedSet>();
       for (const { name } of skipChecks ? [] : meta.replsets) {
         const sample = new OplogSample((db, collection) => isSelected(target, db, collection));
-        const corrections = await inspectRestore(files, target, name, sample);
+        const corrections = await inspectRestore(files, target, name, { sample });
         if (corrections !== null) sets.set(name, { corrections, sample });
       }
       return { target, sets };
@@ -110,6 +113,9 @@ async function prepare(context: JobContext, { target, sets }: Inspection, direct
   await retrying(context, () =>
     context.access.withStorage(async (files) => {
       for (const set of sets.keys()) await repairDumpIndex(files, name, set);
+      if (!(await readManifest(files, name))?.deduplicated)
+        for (const set of sets.keys())
+          await removeDuplicates({ files, ...target, set, progress: context.progress });
       const withheld =
         sets.size > 0 && !target.namespaces?.length && (await withholdWriteConcern(files, target.meta, true));
       // PBM fails on a write to the balancer's settings if it has not restored their collection.
@@ -162,17 +168,21 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
     const { target, sets } = inspection ?? (await inspect(context, job));
     const targets = new Map(Object.entries(job.remap ?? {}).map(([to, from]) => [from, to]));
     const onEachPrimary = async (
-      work: (client: MongoClient, set: InspectedSet) => Promise<void>,
+      work: (client: MongoClient, set: InspectedSet, name: string) => Promise<void>,
     ): Promise<void> => {
       const results = await Promise.allSettled(
         [...sets].map(([name, set]) =>
           retrying(context, () =>
-            context.access.withPrimary(targets.get(name) ?? name, (client) => work(client, set)),
+            context.access.withPrimary(targets.get(name) ?? name, (client) => work(client, set, name)),
           ),
         ),
       );
       for (const result of results) if (result.status === 'rejected') throw result.reason;
     };
+    if (!context.entry().deferredApplied) {
+      await onEachPrimary((client, _, name) => applyDeferredWrites(context, client, target, name, sets));
+      context.save({ deferredApplied: true });
+    }
     context.progress('comparing collections and indexes');
     await onEachPrimary((client, { corrections }) =>
       repairCatalog(client, target, corrections, context.progress),

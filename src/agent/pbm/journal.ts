@@ -25,6 +25,8 @@ export interface JournalEntry {
   readonly corrected?: boolean;
   /** The restore uses a copy of the backup's own oplog files, joined into one. */
   readonly joined?: boolean;
+  /** The writes that are too large for PBM have been applied. */
+  readonly deferredApplied?: boolean;
   /** The restored documents have passed their check, and the repairs that follow may delete some. */
   readonly documentsChecked?: boolean;
   readonly cancel?: boolean;

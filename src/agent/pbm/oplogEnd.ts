@@ -3,9 +3,9 @@
  * if slicing was interrupted or had not resumed.
  */
 import { type MongoClient, Timestamp } from 'mongodb';
-import { compressed } from '../../backup/oplog/copy.ts';
 import { reopensData, startsRestore } from '../../backup/oplog/operation.ts';
 import { RawDocument } from '../../backup/oplog/rawDocument.ts';
+import { compressed } from '../../backup/storage/compress.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import type { JobContext } from './context.ts';

@@ -5,12 +5,12 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type MongoClient, Timestamp } from 'mongodb';
-import { compressed } from '../../backup/oplog/copy.ts';
 import { clusterBreakOf } from '../../backup/oplog/operation.ts';
 import { RawDocument } from '../../backup/oplog/rawDocument.ts';
 import { type Restic, runRestic } from '../../backup/restic/cli.ts';
 import { readSnapshotMetadata, snapshotBackup, writeSnapshotMetadata } from '../../backup/restic/metadata.ts';
 import { forget } from '../../backup/restic/repository.ts';
+import { compressed } from '../../backup/storage/compress.ts';
 import type { StorageFiles } from '../../backup/storage/files.ts';
 import { openStorage } from '../../backup/storage/run.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';

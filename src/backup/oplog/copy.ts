@@ -2,35 +2,14 @@
  * Writes the oplog that PBM replays after a dump as one file. PBM replays the files of a directory in the order of its
  * listing, which is random since PBM 2.11.
  */
-import { pipeline } from 'node:stream';
-import { createZstdCompress } from 'node:zlib';
-import { type Bytes, MIB } from '../../base/units.ts';
+import { compressed } from '../storage/compress.ts';
 import { documentsOf } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import type { OplogFile } from '../storage/layout.ts';
 import { RawDocument } from './rawDocument.ts';
 
-const BATCH_SIZE: Bytes = MIB;
 /** PBM requires two timestamps in the name, but does not use them. */
 const NAME = '19700101000001-1.19700101000001-1.zst';
-
-async function* batches(entries: AsyncIterable<RawDocument>): AsyncGenerator<Buffer> {
-  let batch: Buffer[] = [];
-  let size = 0;
-  for await (const { bytes } of entries) {
-    batch.push(bytes);
-    size += bytes.length;
-    if (size < BATCH_SIZE) continue;
-    yield Buffer.concat(batch);
-    [batch, size] = [[], 0];
-  }
-  yield Buffer.concat(batch);
-}
-
-/** With Zstandard. Errors surface when the result is read. */
-export async function* compressed(entries: AsyncIterable<RawDocument>): AsyncGenerator<Buffer> {
-  yield* pipeline(batches(entries), createZstdCompress({ chunkSize: BATCH_SIZE }), () => {});
-}
 
 /** `directory` ends with a slash. */
 export async function removeCopy(files: StorageFiles, directory: string): Promise<void> {

@@ -1,12 +1,12 @@
 /**
- * Edits the oplog so that PBM replays it correctly. No document is changed. Index commands are removed, and options that
+ * Edits the oplog so that PBM replays it correctly. The resulting documents are the same. Index commands are removed, and options that
  * would reject or delete replayed writes are suspended; pbm/repair.ts sets both from the catalog afterwards.
  */
 
 import { type Document, Timestamp, UUID } from 'mongodb';
 import { SettingsChanges, writesBalancerSettings } from '../settings/changes.ts';
-import { SupersededBuckets } from './buckets.ts';
 import type { Catalog, Collection } from './catalog.ts';
+import { idOf } from './documentId.ts';
 import {
   INDEX_COMMANDS,
   isApplicationDatabase,
@@ -17,7 +17,9 @@ import {
   publicName,
   splitNamespace,
 } from './operation.ts';
+import { DeferredWrites, splitEntry } from './oversized.ts';
 import { RawDocument } from './rawDocument.ts';
+import { SupersededUpdates } from './superseded.ts';
 
 const MAX_CAPPED_SIZE = 2 ** 50;
 
@@ -51,9 +53,27 @@ function suspension({ name, options }: Collection, duringBackup: boolean): Docum
   };
 }
 
+/**
+ * A replayed document overwrites its later version from the dump. In a capped collection it would get that version's place,
+ * and MongoDB 7.0 refuses if their `_id` values are equal only by the collation. So that version is deleted first.
+ */
+function overwriting(write: RawDocument, { name, options }: Collection): readonly RawDocument[] {
+  const op = write.text('op');
+  const needed = options.has('capped')
+    ? op === 'i'
+    : options.has('collation') && !isBuckets(name) && op !== 'd' && write.document('o').has('_id');
+  const id = needed && idOf(write);
+  if (!id) return [write];
+  const shared = [...write.rawFields()].filter((field) => ['ts', 'v', 'ns', 'ui', 'o'].includes(field.name));
+  const as = (op: string): RawDocument =>
+    RawDocument.of([...RawDocument.from({ op }).rawFields(), ...shared]);
+  return [as('d').with('o', RawDocument.of([id])), as('i')];
+}
+
 export class Corrections {
   readonly catalog: Catalog;
-  readonly superseded = new SupersededBuckets();
+  readonly superseded = new SupersededUpdates();
+  readonly deferred = new DeferredWrites();
   readonly settings = new SettingsChanges();
   /** Whether any entry has been edited. */
   needed = false;
@@ -82,10 +102,29 @@ export class Corrections {
 
   /** Returns the entries that PBM should replay in place of this one. */
   correct(entry: RawDocument, duringBackup: boolean): readonly RawDocument[] {
-    const entries = this.#correct(entry, { ts: entry.uint64('ts'), duringBackup, uncommitted: false });
+    const entries = this.#correct(entry, {
+      ts: entry.uint64('ts'),
+      duringBackup,
+      uncommitted: false,
+    }).flatMap(splitEntry);
     // PBM can replay those, unless `config.settings` is withheld from it.
     this.needed ||= (entries.length !== 1 || entries[0] !== entry) && !writesBalancerSettings(entry);
     return entries;
+  }
+
+  /** The last entries. They leave the collections with deferred writes without indexes and limits. */
+  finish(ts: bigint): readonly RawDocument[] {
+    const origin = { ts, duringBackup: true, uncommitted: false };
+    this.#readyForWrites.clear();
+    return [...this.deferred.documents.keys()].flatMap((uuid) => {
+      const collection = this.catalog.collections.get(uuid);
+      if (collection === undefined) return [];
+      const forget = commandEntry(origin, collection.db, {
+        dropIndexes: publicName(collection.name),
+        index: '*',
+      });
+      return collection.tentative ? [forget] : [forget, ...this.#suspend(uuid, collection, origin)];
+    });
   }
 
   #correct(entry: RawDocument, origin: Origin): readonly RawDocument[] {
@@ -108,13 +147,12 @@ export class Corrections {
     // Buckets are replayed by name. If they were listed under a later name, the dump has this change.
     const outdated = isBuckets(name) && command !== 'create' && (collection?.name ?? name) !== name;
     if (unlisted || outdated) return [];
-    if (origin.duringBackup && op === 'u' && isBuckets(name) && this.superseded.has(entry, origin.ts))
-      return [];
+    const rest = origin.duringBackup && op === 'u' ? this.superseded.rest(entry, name, origin.ts) : entry;
+    if (rest === null) return [];
     if (isBuckets(name)) this.series.add(`${db}.${publicName(name)}`);
     if (op === 'i') this.filled.add(uuid);
-    const portable = isBuckets(name) ? entry.without('ui') : entry;
-    if (command === '')
-      return collection ? [...this.#suspend(uuid, collection, origin), portable] : [portable];
+    const portable = isBuckets(name) ? rest.without('ui') : rest;
+    if (command === '') return collection ? this.#write(portable, uuid, collection, origin) : [portable];
     const introduction =
       this.#sharded && command === 'renameCollection' ? this.#introduceName(entry, collection, origin) : [];
     this.catalog.update(operation, origin.uncommitted);
@@ -123,6 +161,14 @@ export class Corrections {
       ...introduction,
       ...this.#forgetIndexes(operation, origin),
       ...correctCommand({ ...operation, entry: portable }, origin),
+    ];
+  }
+
+  #write(write: RawDocument, uuid: string, collection: Collection, origin: Origin): readonly RawDocument[] {
+    const writes = origin.duringBackup ? overwriting(write, collection) : [write];
+    return [
+      ...this.#suspend(uuid, collection, origin),
+      ...writes.filter((one) => !this.deferred.add(one, uuid, collection)),
     ];
   }
 

@@ -20,15 +20,17 @@ import { Discontinuity, entriesAfter } from './cursor.ts';
 import {
   INDEX_COMMANDS,
   isApplicationDatabase,
-  isBuckets,
+  MAX_PBM_ENTRY,
   operationOf,
   publicName,
   RESTORED,
   splitNamespace,
   startsRestore,
   unsupportedReason,
+  viewlessSeriesReason,
 } from './operation.ts';
-import type { RawDocument } from './rawDocument.ts';
+import type { DeferredWrite } from './oversized.ts';
+import { RawDocument } from './rawDocument.ts';
 import type { OplogSample } from './sample.ts';
 
 export interface RestoreTarget {
@@ -115,14 +117,40 @@ async function* entriesToReplay(
   }
 }
 
+/** The entries that were written during the backup. */
+export async function* ownEntries(
+  files: StorageFiles,
+  meta: BackupMetadata,
+  set: string,
+): AsyncGenerator<RawDocument> {
+  yield* entriesToReplay(files, { meta }, (await filesToReplay(files, { meta }, set)).chain);
+}
+
 function physicalReason({ meta }: RestoreTarget, entry: RawDocument): string | null {
   if (meta.type === 'logical') return null;
+  if (entry.bytes.length > MAX_PBM_ENTRY)
+    return 'an oplog entry exceeds 16 MiB, which PBM cannot replay onto a physical backup';
   const { command, db, collection } = operationOf(entry);
   const changesIndex =
     INDEX_COMMANDS.has(command) || (command === 'collMod' && entry.document('o').has('index'));
   return changesIndex && isApplicationDatabase(db)
     ? `an index of ${db}.${collection} changed, which PBM replays only onto a logical backup`
     : null;
+}
+
+interface Observers {
+  readonly sample?: OplogSample;
+  /** Receives, in order, the writes that PBM does not replay. */
+  readonly deferred?: (write: DeferredWrite) => Promise<void>;
+}
+
+/** Belay sends a deferred write through the driver, which changes a few values, such as dates in the far future. */
+function survivesDriver({ write }: DeferredWrite): boolean {
+  try {
+    return RawDocument.from(write.fields()).bytes.equals(write.bytes);
+  } catch {
+    return false;
+  }
 }
 
 /**
@@ -133,9 +161,9 @@ export async function inspectRestore(
   files: StorageFiles,
   target: RestoreTarget,
   set: string,
-  sample?: OplogSample,
+  observers?: Observers,
 ): Promise<Corrections | null> {
-  const entries = correctedEntries(files, target, set, sample);
+  const entries = correctedEntries(files, target, set, observers);
   for (;;) {
     const { done, value } = await entries.next();
     if (done) return value;
@@ -147,27 +175,32 @@ export async function* correctedEntries(
   files: StorageFiles,
   target: RestoreTarget,
   set: string,
-  sample?: OplogSample,
+  { sample, deferred }: Observers = {},
 ): AsyncGenerator<RawDocument, Corrections | null> {
   const { meta } = target;
   const specifications = await readSpecifications(files, meta.name, set);
   const manifest = await readManifest(files, meta.name);
   refuseSkipped(target, manifest?.skipped);
+  refuseViewlessSeries(target, specifications ?? []);
   const omitted = omittedOptions(manifest, set);
   const corrections =
     specifications && new Corrections(new Catalog(specifications, omitted), meta.replsets.length > 1);
   const { chain, ambiguous } = await filesToReplay(files, target, set);
   const backupEnd = meta.last_write_ts.toBigInt();
   const own = chain.filter(({ key }) => key.startsWith(`${meta.name}/`));
-  if (specifications?.some((spec) => isBuckets(spec.text('name'))))
-    for await (const entry of entriesToReplay(files, { meta }, own))
-      corrections?.superseded.add(entry, entry.uint64('ts'));
+  await corrections?.superseded.read(() => entriesToReplay(files, { meta }, own));
   for await (const entry of entriesToReplay(files, target, chain)) {
     sample?.add(entry);
     for (const corrected of corrections?.correct(entry, entry.uint64('ts') <= backupEnd) ?? [])
       yield corrected;
+    for (const write of corrections?.deferred.end(entry) ?? []) {
+      if (!survivesDriver(write))
+        throw endsAt(entry.uint64('ts'), `a document of ${write.write.text('ns')} is too large for PBM`);
+      await deferred?.(write);
+    }
   }
   if (corrections === null) return null;
+  yield* corrections.finish(endOf(target));
   corrections.needed ||= ambiguous;
   checkCollections(target, corrections);
   return corrections;
@@ -179,6 +212,15 @@ export function refuseSkipped(target: RestoreTarget, skipped: readonly string[] 
     throw new NotRestorable(
       `PBM skipped ${namespace}, whose document count was wrongly 0; run validate on it on every member, and take another backup`,
     );
+}
+
+function refuseViewlessSeries(target: RestoreTarget, specifications: readonly RawDocument[]): void {
+  for (const spec of specifications) {
+    const [db, name] = [spec.text('db'), spec.text('name')];
+    // The view of an earlier release has no UUID.
+    const reason = spec.has('uuid') && viewlessSeriesReason(db, name, spec.document('options'));
+    if (reason && isSelected(target, db, name)) throw new NotRestorable(reason);
+  }
 }
 
 function checkCollections(target: RestoreTarget, { incomplete, renamed, series }: Corrections): void {

@@ -1,4 +1,5 @@
 /** The parts of an oplog entry that describe what it changes, and which entries no restore can replay. */
+import { type Bytes, MIB } from '../../base/units.ts';
 import type { RawDocument } from './rawDocument.ts';
 
 export interface Operation {
@@ -97,6 +98,17 @@ export function clusterBreakOf(entry: RawDocument): string | null {
 /** A shard of MongoDB 8.3 writes these when it gains or loses a database. */
 const SHARD_COMMANDS: ReadonlySet<string> = new Set(['createDatabaseMetadata', 'dropDatabaseMetadata']);
 
+/** The largest oplog entry that PBM reads. */
+export const MAX_PBM_ENTRY: Bytes = 16 * MIB;
+/** Leaves room for the fields of a transaction around a write. */
+export const MAX_PBM_WRITE: Bytes = MAX_PBM_ENTRY - 2_048;
+
+/** MongoDB 9.0 keeps a time series collection without `system.buckets.*`, by which the corrections recognise one. */
+export const viewlessSeriesReason = (db: string, name: string, options: RawDocument): string | null =>
+  options.has('timeseries') && !isBuckets(name)
+    ? `${db}.${name} is a time series collection in the format of MongoDB 9.0, which Belay restores only from a whole snapshot`
+    : null;
+
 /** Why a restore across this entry would fail or differ from the source; null if it is safe. Unknown entries are unsafe. */
 export function unsupportedReason(entry: RawDocument, replayer: 'pbm' | 'mongod' = 'pbm'): string | null {
   const operation = operationOf(entry);
@@ -113,6 +125,11 @@ export function unsupportedReason(entry: RawDocument, replayer: 'pbm' | 'mongod'
   const reason = ownClusterBreak(operation);
   if (reason !== null) return reason;
   if (replayer === 'mongod' && (db === 'config' || SHARD_COMMANDS.has(command))) return null;
+  const deferrable = op !== 'c' && isApplicationDatabase(db) && isDumped(collection);
+  if (replayer === 'pbm' && entry.bytes.length > MAX_PBM_WRITE && !deferrable)
+    return `an operation on ${db}.${collection} is too large for PBM`;
+  if (replayer === 'pbm' && command === 'create')
+    return viewlessSeriesReason(db, collection, entry.document('o'));
   if (db === 'config')
     return collection === 'collections' && entry.document('o').has('timeseriesFields')
       ? `time series collection ${entry.document('o').text('_id').replace('.system.buckets', '')} was sharded, which PBM cannot restore`

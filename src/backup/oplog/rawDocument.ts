@@ -21,7 +21,7 @@ function assemble(elements: readonly Uint8Array[]): RawDocument {
   return new RawDocument(bytes);
 }
 
-const nested = (type: number, name: string, { bytes }: RawDocument): Buffer =>
+const nested = (type: number, name: string, { bytes }: { readonly bytes: Buffer }): Buffer =>
   Buffer.concat([Buffer.of(type), Buffer.from(`${name}\0`), bytes]);
 
 export class RawDocument {
@@ -35,6 +35,10 @@ export class RawDocument {
 
   static from(document: Document): RawDocument {
     return new RawDocument(Buffer.from(BSON.serialize(document)));
+  }
+
+  static of(fields: readonly RawField[]): RawDocument {
+    return assemble(fields.map(({ type, name, value }) => nested(type, name, { bytes: value })));
   }
 
   /** The exact value, with documents as Fields. */

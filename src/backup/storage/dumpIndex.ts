@@ -48,7 +48,10 @@ export async function readDumpIndex(
   return { key, index, changed: JSON.stringify(index) !== before };
 }
 
+export const writeDumpIndex = (files: StorageFiles, key: string, index: DumpIndex): Promise<void> =>
+  files.write(key, BSON.EJSON.stringify(index, EXACT));
+
 export async function repairDumpIndex(files: StorageFiles, backup: string, set: string): Promise<void> {
   const { key, index, changed } = await readDumpIndex(files, backup, set);
-  if (changed) await files.write(key, BSON.EJSON.stringify(index, EXACT));
+  if (changed) await writeDumpIndex(files, key, index);
 }

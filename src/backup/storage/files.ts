@@ -28,8 +28,8 @@ export interface StorageFiles {
   /** Null if the file does not exist. The caller destroys the stream. */
   stream(key: string): Promise<Readable | null>;
   size(key: string): Promise<number>;
-  /** The file appears whole or not at all. */
-  write(key: string, data: string | Buffer | AsyncIterable<Buffer>): Promise<void>;
+  /** The file appears whole or not at all. A stream of over 100 GiB needs an estimate of its size. */
+  write(key: string, data: string | Buffer | AsyncIterable<Buffer>, estimatedBytes?: number): Promise<void>;
   /** Succeeds if the file does not exist. */
   remove(key: string): Promise<void>;
   /** Removes a directory and those below it, as far as they hold no files. Object stores have no directories. */

@@ -15,6 +15,8 @@ const schema = z.object({
   indexOptions: z.record(z.string(), z.base64()),
   /** The namespaces that had documents which PBM did not copy. */
   skipped: z.array(z.string()).default([]),
+  /** No dump has a document twice. Belay did not check that before 0.4.0. */
+  deduplicated: z.boolean().optional(),
   /** A copy from the settings record, so that a listing need not read the whole of it. */
   settings: databaseSettingsSchema.optional(),
   /** Why a full restore would not equal the source. */
@@ -27,6 +29,22 @@ export const readManifest = (files: StorageFiles, backup: string): Promise<Manif
 
 export const writeManifest = (files: StorageFiles, backup: string, manifest: Manifest): Promise<void> =>
   files.write(`${backup}/belay.json`, JSON.stringify(manifest));
+
+/** Runs `rewrite` without recorded sizes for these files, so that a storage check does not take them for damaged. */
+export async function withRewrittenFiles(
+  files: StorageFiles,
+  backup: string,
+  keys: readonly string[],
+  rewrite: () => Promise<void>,
+): Promise<void> {
+  const manifest = await readManifest(files, backup);
+  if (manifest === null) return rewrite();
+  for (const key of keys) delete manifest.sizes[key.slice(backup.length + 1)];
+  await writeManifest(files, backup, manifest);
+  await rewrite();
+  for (const key of keys) manifest.sizes[key.slice(backup.length + 1)] = await files.size(key);
+  await writeManifest(files, backup, manifest);
+}
 
 export const omittedOptions =
   (manifest: Manifest | null, set: string) =>

@@ -102,7 +102,7 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
         (error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error)),
       ),
     size: async (key) => (await client.headObject({ Bucket, Key: root + key }, options)).ContentLength ?? 0,
-    write: async (key, data) => {
+    write: async (key, data, estimatedBytes) => {
       const encryption = sse && {
         ServerSideEncryption: sse.algorithm as ServerSideEncryption,
         SSEKMSKeyId: sse.kmsKeyId,
@@ -110,7 +110,7 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
       const request = { Bucket, Key: root + key, ...encryption };
       if (typeof data === 'string' || Buffer.isBuffer(data))
         await client.putObject({ ...request, ...withChecksum(data) }, options);
-      else await uploadStream(client, request, data, abortSignal);
+      else await uploadStream(client, request, data, abortSignal, estimatedBytes);
     },
     remove: async (key) => {
       await client.deleteObject({ Bucket, Key: root + key }, options);

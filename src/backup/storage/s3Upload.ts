@@ -14,12 +14,12 @@ export const withChecksum = <T extends string | Buffer>(Body: T): { Body: T; Con
 });
 
 /** Only the last part is short, and it may be empty. Each part overwrites the one before. */
-async function* partsOf(data: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const part = Buffer.allocUnsafe(PART_SIZE);
+async function* partsOf(data: AsyncIterable<Buffer>, partSize: Bytes): AsyncGenerator<Buffer> {
+  const part = Buffer.allocUnsafe(partSize);
   let filled = 0;
   for await (const chunk of data)
     for (let offset = 0; offset < chunk.length; ) {
-      if (filled === PART_SIZE) {
+      if (filled === partSize) {
         yield part;
         filled = 0;
       }
@@ -35,18 +35,20 @@ export async function uploadStream(
   request: CreateMultipartUploadRequest,
   data: AsyncIterable<Buffer>,
   abortSignal: AbortSignal,
+  estimate: Bytes = 0,
 ): Promise<void> {
+  const partSize = Math.max(PART_SIZE, Math.ceil((2 * estimate) / MAX_PARTS));
   const { Bucket, Key } = request;
   const Parts: CompletedPart[] = [];
   let UploadId: string | undefined;
   try {
-    for await (const part of partsOf(data)) {
-      if (UploadId === undefined && part.length < PART_SIZE) {
+    for await (const part of partsOf(data, partSize)) {
+      if (UploadId === undefined && part.length < partSize) {
         await client.putObject({ ...request, ...withChecksum(part) }, { abortSignal });
         return;
       }
       if (Parts.length === MAX_PARTS)
-        throw new Error(`${Key} would be larger than ${Math.floor((MAX_PARTS * PART_SIZE) / GIB)} GiB`);
+        throw new Error(`${Key} would be larger than ${Math.floor((MAX_PARTS * partSize) / GIB)} GiB`);
       UploadId ??= (await client.createMultipartUpload(request, { abortSignal })).UploadId;
       const PartNumber = Parts.length + 1;
       const { ETag } = await client.uploadPart(

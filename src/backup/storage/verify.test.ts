@@ -182,6 +182,19 @@ test('a chunk that is truncated after its check ends the range', async () => {
   expect(await verify({ time: 30_000 })).toMatchObject(refusal('missing or damaged'));
 });
 
+test('a time series collection without buckets ends the range of a logical backup, and is refused in a dump', async () => {
+  const options = { timeseries: { timeField: 'at' } };
+  await backup();
+  await chunk(20, 30, entry(20), command(25, { create: 'visits', ...options }));
+  const [file] = await oplogFiles(files, 'pbmPitr/');
+  expect((await checkChunk(files, UNCHECKED, file!)).breaks).toMatchObject([{ from: 25_000, pbmOnly: true }]);
+  await files.write(
+    `${NAME}/rs/meta.pbm`,
+    bson({ specifications: [{ db: 'shop', name: 'visits', uuid: '1', options }] }),
+  );
+  expect(await verify()).toMatchObject(refusal('MongoDB 9.0'));
+});
+
 function restoreFromReadOnly() {
   vi.spyOn(transfer, 'runTransfer').mockResolvedValue({ state: 'succeeded', message: '' });
   // Shortens the minute of retries.

@@ -1,0 +1,88 @@
+/** A dump can have any version of a document from the time of the backup. The corrected oplog must lead from each to the last. */
+import { hash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { type Collection, type Document, Long, type MongoClient } from 'mongodb';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Catalog } from '../../../src/backup/oplog/catalog.ts';
+import { Corrections } from '../../../src/backup/oplog/corrections.ts';
+import { RawDocument } from '../../../src/backup/oplog/rawDocument.ts';
+import { documentHashes } from '../../../src/selftest/state.ts';
+import { SEED } from '../../support/comparison/restores.ts';
+import { ExternalSet } from '../../support/external/replicaSet.ts';
+import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
+import { range } from '../../support/restores.ts';
+
+type Write = (items: Collection<Document & { _id: string }>) => Promise<unknown>;
+
+const insert =
+  (_id: string): Write =>
+  (items) =>
+    items.insertOne({ _id, padding: 'p'.repeat(300) });
+const update =
+  (change: Document): Write =>
+  (items) =>
+    items.updateOne({}, change);
+const replace: Write = (items) => items.replaceOne({}, { n: 1 });
+const remove: Write = (items) => items.deleteOne({});
+const HALF = 'x'.repeat(8_400_000);
+
+function randomUpdates(seed: number): Write[] {
+  const paths = ['a', 'b', 'c', 'a.a', 'a.b', 'b.a', 'a.a.a'];
+  return range(12).map((n) => {
+    const [field = 0, kind = 0] = hash('sha256', `${seed} ${n}`, 'buffer');
+    const path = paths[field % paths.length]!;
+    if (kind % 5 === 0) return update({ $push: { [`${path}.list`]: n } });
+    return update({ [kind % 5 === 1 ? '$unset' : '$set']: { [path]: { n } } });
+  });
+}
+
+// biome-ignore format: one case a line
+const CASES: [string, Document, Write[]][] = [
+  ['large values that replace each other', {}, [update({ $set: { a: HALF } }), update({ $set: { a: 1 } }), update({ $set: { b: HALF } })]],
+  ['an _id that returns in another case', { collation: { locale: 'en', strength: 1 } }, [replace, remove, insert('a'), remove, insert('A')]],
+  ['an _id that returns to a capped collection', { capped: true, size: 100_000 }, [remove, insert('a'), insert('b')]],
+  ...range(6).map((n): [string, Document, Write[]] => [`random updates ${SEED + n}`, {}, [update({ $set: { c: { text: HALF.slice(-300_000) } } }), ...randomUpdates(SEED + n)]]),
+];
+
+describe.each([MONGODB_7, MONGODB_8])('MongoDB %s', (version) => {
+  let set: ExternalSet;
+  let client: MongoClient;
+
+  beforeAll(async () => {
+    set = await ExternalSet.start({ version, auth: false, members: [{}] });
+    client = await set.connect();
+  });
+  afterAll(async () => {
+    await client?.close();
+    await set?.stop();
+  });
+
+  test.each(CASES)('%s', async (name, options, writes) => {
+    const items: Parameters<Write>[0] = await client.db('cases').createCollection(name, options);
+    const dumps = [];
+    for (const write of [insert('a'), ...writes]) {
+      await write(items);
+      dumps.push(await items.find().toArray());
+    }
+    const expected = await documentHashes(client.db('cases').collection(name));
+    const [first, ...entries] = await client
+      .db('local')
+      .collection('oplog.rs')
+      .find({ ns: items.namespace }, { raw: true })
+      .map((bytes) => new RawDocument(Buffer.from(bytes as never)))
+      .toArray();
+    const spec = RawDocument.from({ db: 'cases', name, uuid: first?.uuid('ui'), options, size: Long.ONE });
+    const corrections = new Corrections(new Catalog([spec], () => new Map()), false);
+    await corrections.superseded.read(() => Readable.from(entries));
+    const corrected = entries.flatMap((entry) => corrections.correct(entry, true));
+    for (const dump of dumps) {
+      await items.deleteMany({});
+      for (const document of dump) await items.insertOne(document);
+      for (const entry of corrected) {
+        const fields = [...entry.fields()].filter(([field]) => ['op', 'ns', 'o', 'o2'].includes(field));
+        await client.db('admin').command({ applyOps: [new Map(fields)], writeConcern: { w: 1 } });
+      }
+      expect(await documentHashes(client.db('cases').collection(name))).toEqual(expected);
+    }
+  });
+});
