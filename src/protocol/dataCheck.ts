@@ -16,6 +16,8 @@ export const dataCheckSchema = z.object({
   state: z.enum(['running', 'succeeded', 'failed']),
   /** The progress or the error. */
   message: z.string().max(2_000),
+  /** The check failed without finding anything wrong in the data, as when the disk is full. */
+  inconclusive: z.boolean().optional(),
   collections: z.int(),
   documents: z.number(),
 });

@@ -1,6 +1,6 @@
 /** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
 
-import { BSON, type Document, type MongoClient } from 'mongodb';
+import { BSON, type Document, type MongoClient, MongoError } from 'mongodb';
 import { withoutDocuments } from '../../backup/redact.ts';
 import type { DataCheck } from '../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../protocol/goalConfig.ts';
@@ -48,6 +48,7 @@ function start({ config }: CommandContext, { as, requestId, query }: Command): J
         const refused = refusal(error);
         if (refused.class === 'transient') job.interruption = refused;
         result.state = 'failed';
+        result.inconclusive = error instanceof MongoError;
         result.message = `${result.message}: ${withoutDocuments(refused.message)}`.slice(
           0,
           MAX_MESSAGE_LENGTH,

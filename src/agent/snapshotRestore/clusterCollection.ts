@@ -51,6 +51,7 @@ async function readRouting(client: MongoClient, job: Job): Promise<Routing> {
   };
   if (await entryOf('collections', `${db}.system.buckets.${name}`)) throw timeSeriesRefusal(job);
   const entry = await entryOf('collections', job.from);
+  if (entry?.has('timeseriesFields')) throw timeSeriesRefusal(job);
   const primary = (await entryOf('databases', db))?.get('primary');
   const owners = [];
   for (const source of job.cluster?.shards ?? []) {

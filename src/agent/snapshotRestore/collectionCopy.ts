@@ -133,6 +133,12 @@ export async function readSource(scratch: MongoClient, { from }: Job): Promise<L
   const source = await find(scratch.db(db), name);
   if (source?.options.has('encryptedFields'))
     throw new RecoveryFailure('source', `${from} uses Queryable Encryption, so it cannot be copied alone`);
+  // Before MongoDB 9.0, a time series collection is a view, which has no UUID.
+  if (source?.options.has('timeseries') && source.uuid !== '')
+    throw new RecoveryFailure(
+      'source',
+      `${from} is a time series collection in the format of MongoDB 9.0, which cannot be copied alone; clone the snapshot`,
+    );
   if (source !== null) return source;
   const all = await scratch.db(db).listCollections({}, { nameOnly: true }).toArray();
   const names = all.map((each) => each.name).filter((each) => !each.startsWith('system.'));

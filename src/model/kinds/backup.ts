@@ -288,9 +288,9 @@ const backupStatus = z.strictObject({
   problem: z
     .strictObject({
       reason: z
-        .enum(['Damaged', 'Inconsistent', 'DrillFailed'])
+        .enum(['Damaged', 'Inconsistent', 'DrillFailed', 'RestoreFailed'])
         .describe(
-          'Its files have changed, an operation disturbed it while it was taken, or a drill could not restore it.',
+          'Its files have changed, an operation disturbed it while it was taken, or its contents made a drill or a restore fail.',
         ),
       message: z.string().describe('The file, operation or error.'),
     })

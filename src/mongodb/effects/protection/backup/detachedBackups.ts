@@ -11,9 +11,10 @@ import { withListedRange, withRange } from '../../../plan/protection/backup/rang
 import { expiryOf } from '../../../plan/protection/backup/retention.ts';
 import { completeStatus } from '../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
-import { BACKUP_FINALIZER, CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
+import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../core/names.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
+import { failuresOf, updateMark } from './restoreMarks.ts';
 import { storageHosts } from './storageHosts.ts';
 import { succeeded } from './storages.ts';
 
@@ -31,6 +32,7 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
   const backup = informer.byUid(uid, 'Backup');
   const fence = deps.fenceOf(uid);
   if (backup === null || fence === null) return null;
+  if (await updateMark(store, backup, backupIndex.restoresFrom(backup))) return null;
   const status = backup.status ?? {};
   const database = informer.get(databaseKeyOf(backup)) ?? (await store.get(databaseKeyOf(backup)));
   const attached = database !== null && isBackupOf(backup, database);
@@ -67,7 +69,7 @@ function detachedStatus(
     const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
     const checks = storage?.status ?? {};
     return withRange(
-      withChecks({ uid, status, drillFailure: annotations[DRILL_FAILURE_ANNOTATION] }, checks),
+      withChecks({ uid, status, ...failuresOf(backup) }, checks),
       withListedRange(
         status,
         checks.findings?.find((finding) => finding.uid === uid),

@@ -124,6 +124,10 @@ export class BackupIndex {
     return this.#group('Restore', database.metadata);
   }
 
+  restoresFrom(backup: StoredObject): readonly StoredObject<'Restore'>[] {
+    return this.#group('source', backup.metadata).filter((reader) => reader.kind === 'Restore');
+  }
+
   rehearsalsOf(database: StoredObject): readonly StoredObject<'Rehearsal'>[] {
     return this.#group('Rehearsal', database.metadata).filter((each) => isRehearsalOf(each, database));
   }

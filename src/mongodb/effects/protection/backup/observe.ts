@@ -15,8 +15,9 @@ import type {
   ObservedStorage,
 } from '../../../plan/protection/backup/types.ts';
 import { replicaSetKey } from '../../../plan/spec/nameClash.ts';
-import { CANCEL_ANNOTATION, DRILL_FAILURE_ANNOTATION } from '../../core/names.ts';
+import { CANCEL_ANNOTATION } from '../../core/names.ts';
 import { type BackupIndex, isBackupOf, sourceKeyOf, storageNamesOf } from './objects.ts';
+import { failuresOf } from './restoreMarks.ts';
 import { storageMarkersOf, storagePathsOf } from './storagePaths.ts';
 import { folderOf, type Storages, unreportedOf } from './storages.ts';
 
@@ -113,7 +114,7 @@ function requestOf(backup: StoredObject<'Backup'>, index: BackupIndex): BackupRe
     status: backup.status ?? {},
     cancelRequested: annotations[CANCEL_ANNOTATION] !== undefined,
     deleting: deletionTimestamp !== null,
-    drillFailure: annotations[DRILL_FAILURE_ANNOTATION],
+    ...failuresOf(backup),
     neededBy: index.neededBy(backup),
   };
 }

@@ -7,7 +7,7 @@ import type { StoredObject } from '../../../../engine/store.ts';
 import { isKind } from '../../../../engine/store.ts';
 import { isUnfinished } from '../../../plan/protection/backup/catalog.ts';
 import { detachedBackups } from './detachedBackups.ts';
-import { databaseKeyOf, storageNamesOf } from './objects.ts';
+import { databaseKeyOf, sourceKeyOf, storageNamesOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { backupActivity, StorageChecks } from './storageChecks.ts';
 import { hostsOf, storageHosts } from './storageHosts.ts';
@@ -78,6 +78,8 @@ export function addBackupReconcilers(engine: Engine, deps: ReconcilerDeps): Back
     if (isChangeOf(change, 'Backup') && isKind(object, 'Backup')) backupChanged(change, object);
     if ((isKind(object, 'Restore') || isKind(object, 'Rehearsal')) && needsReconcile(change))
       wake(informer.get(databaseKeyOf(object)));
+    const restored = isKind(object, 'Restore') && object.status?.finishedAt && sourceKeyOf(object);
+    if (restored) wake(informer.get(restored));
     if (isChangeOf(change, 'MongoDB') && isKind(object, 'MongoDB')) databaseChanged(change, object);
   });
   return {

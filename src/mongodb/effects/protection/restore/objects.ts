@@ -8,11 +8,13 @@ import { type DataSource, parseDuration } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { type Observed, type Plan, views } from '../../../plan/index.ts';
+import { marksBackup } from '../../../plan/protection/backup/failedRestores.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
 import { restoreStatus, statusWithoutUndo } from '../../../plan/protection/restore/status.ts';
 import type { RestoreRequest } from '../../../plan/protection/restore/types.ts';
+import { nextBase } from '../backup/restoreMarks.ts';
 
 type Spec = Restore['spec'];
 
@@ -116,7 +118,8 @@ export function observeRestores(
     const { metadata, spec } = object;
     const backup = informer.get(backupKeyOf(metadata.namespace, spec));
     const request = restoreRequest(metadata, spec, backup, backup && informer.get(storageKeyOf(backup)));
-    if (spec.restoreAs === undefined) restores.push(request);
+    const next = backup && nextBase(informer, backup, request.time ?? undefined);
+    if (spec.restoreAs === undefined) restores.push({ ...request, ...(next && { nextBase: next }) });
     else collectionRestores.push({ ...request, restoreAs: spec.restoreAs });
   }
   return { restores, collectionRestores, restoreUids: objects.map(({ metadata }) => metadata.uid) };
@@ -137,6 +140,10 @@ export const restoreStatuses = (
     const scene = { ...input, all: views(input.state, input.observed) };
     const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
     const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
-    return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status } };
+    const next = input.observed.restores?.find((request) => request.uid === uid)?.nextBase;
+    const advised = marksBackup({ spec: object.spec, status }) && {
+      message: `${status.message}; ${next ? `restore from backup ${next} instead` : 'no other backup can replace this one'}`,
+    };
+    return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status, ...advised } };
   }),
 ];

@@ -31,9 +31,14 @@ export const storageOf = (
 export const storageNameOf = (input: PlannerInput, { spec, status }: BackupRequest): string =>
   status.storage ?? spec.storage ?? policyOf(input)?.storage ?? '';
 
-/** Applies the results of storage checks and drills. Files can come back, as when a volume is mounted again. */
+/** Applies the results of storage checks, drills and restores. Files can come back, as when a volume is mounted again. */
 export function withChecks(
-  { uid, status, drillFailure }: Pick<BackupRequest, 'uid' | 'status' | 'drillFailure'>,
+  {
+    uid,
+    status,
+    drillFailure,
+    restoreFailure,
+  }: Pick<BackupRequest, 'uid' | 'status' | 'drillFailure' | 'restoreFailure'>,
   storage?: Pick<NonNullable<BackupStorage['status']>, 'missing' | 'findings'>,
 ): Partial<BackupStatus> {
   if (!wasCompleted(status)) return status;
@@ -44,7 +49,8 @@ export function withChecks(
   const problem =
     (known?.reason === 'Inconsistent' && known) ||
     (damage && { reason: 'Damaged' as const, message: damage }) ||
-    (drillFailure && { reason: 'DrillFailed' as const, message: drillFailure });
+    (drillFailure && { reason: 'DrillFailed' as const, message: drillFailure }) ||
+    (restoreFailure && { reason: 'RestoreFailed' as const, message: restoreFailure });
   return {
     ...rest,
     state: 'Succeeded',

@@ -21,7 +21,7 @@ export interface Wanted {
   readonly time?: Millis | undefined;
   /** Instead of `time`: the backup whose oplog reaches furthest, which is not always the newest. */
   readonly latest?: boolean;
-  /** Also chooses a backup with a known problem, which is otherwise the last resort. */
+  /** Also chooses a backup with a known problem, which is otherwise the last resort, unless a restore of it has failed. */
   readonly retest?: boolean;
 }
 
@@ -66,6 +66,10 @@ export function selectBackup(
       `there are backups of several databases named ${database}; specify the backup, such as ${[...sources.values()].join(' or ')}`,
     );
   const found = reaching.findLast(({ status }) => retest || status.problem === undefined) ?? reaching.at(-1);
+  if (found?.status.problem?.reason === 'RestoreFailed' && !retest && backup === undefined)
+    return err(
+      `${database} has no usable backup${time === undefined ? '' : ' for that time'}; to try ${found.name} again, specify it (${found.status.problem.message})`,
+    );
   if (found !== undefined) return ok(found);
   const ranges = good
     .filter(

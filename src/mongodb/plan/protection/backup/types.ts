@@ -31,6 +31,8 @@ export interface BackupRequest {
   readonly deleting: boolean;
   /** Why the last drill could not restore it. */
   readonly drillFailure?: string | undefined;
+  /** Why its contents made a restore fail. */
+  readonly restoreFailure?: string | undefined;
   /** The unfinished restore or clone that depends on it. */
   readonly neededBy: string | null;
 }

@@ -32,6 +32,14 @@ test.each<[string, Partial<DrillInput>]>([
   });
 });
 
+test.each([
+  ['the disk is full', undefined],
+  ['the snapshot is missing or damaged', true],
+])('a drill marks its backup only for bad contents: %s', (message, expected) => {
+  const action = planDrill({ ...restoring, restore: { phase: 'Failed', state: 'Failed', message } });
+  expect('status' in action && action.status.unrestorable).toBe(expected);
+});
+
 test('a deleted drill ends only after its scratch database, and proves nothing', () => {
   const input = { ...restoring, deleting: true };
   expect(planDrill(input).kind).toBe('deleteScratch');

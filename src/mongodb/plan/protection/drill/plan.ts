@@ -21,6 +21,7 @@ import { type DrillStatus, type RestoreDrill, scratchNameInPods } from '../../..
 import { capabilitiesOf } from '../../../../model/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
+import { showsBadContents } from '../backup/failedRestores.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 
@@ -217,7 +218,7 @@ function awaitRestore(input: DrillInput, { status, createdAt }: Database): Drill
     return report(
       input,
       concluded(input, {
-        unrestorable: true,
+        ...(showsBadContents(input.restore.message) && { unrestorable: true }),
         failure: `the restore of ${input.status.backup} did not succeed: ${input.restore.message}`,
       }),
     );
@@ -248,14 +249,14 @@ function check(input: DrillInput, scratch: Database): DrillAction {
 
 export function withCheck(
   input: DrillInput,
-  { state, message, collections, documents }: DataCheck,
+  { state, message, collections, documents, inconclusive }: DataCheck,
 ): DrillStatus {
   const { query } = input.spec;
   if (state === 'running') return { ...input.status, message };
   if (state === 'failed')
     return concluded(input, {
       failure: message,
-      ...(input.status.stage === 'Validating' && { unrestorable: true }),
+      ...(input.status.stage === 'Validating' && !inconclusive && { unrestorable: true }),
     });
   if (query === undefined) return concluded(input, { collections, documents });
   if (input.status.stage === 'Validating')

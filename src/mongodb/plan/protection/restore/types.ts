@@ -41,6 +41,8 @@ export interface RestoreSource {
 
 /** A Restore object that has not ended. */
 export interface RestoreRequest {
+  /** The backup to suggest if this one's contents make the restore fail. */
+  readonly nextBase?: string;
   readonly uid: string;
   readonly name: string;
   /** Null for an undo, unless `resolveUndo` finds a safety backup. */
