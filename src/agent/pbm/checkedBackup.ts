@@ -50,17 +50,12 @@ export async function runCheckedBackup(
   if (state === 'failed') return { ...result, message: withAdvice(result.message) };
   if (state !== 'succeeded' || backup === undefined) return result;
   context.progress('checking the backup');
-  // A backup without a manifest is still usable. It is checked in full before a restore.
-  const manifest = await poll(
-    context,
-    async () => ({
-      value: await context.access.withStorage(
-        (files) => record(context, files, backup.name, job.origin),
-        job.profile,
-      ),
-    }),
-    MINUTE,
-  ).catch(() => null);
+  // A backup is usable if either step fails. A restore then checks it in full, and removes the duplicates.
+  const attempt = <T>(work: (files: StorageFiles) => Promise<T>): Promise<T | null> =>
+    poll(context, async () => ({ value: await context.access.withStorage(work, job.profile) }), MINUTE).catch(() => null);
+  let manifest = await attempt((files) => record(context, files, backup.name, job.origin));
+  if (job.type === 'logical' && manifest && !manifest.problem && !manifest.deduplicated)
+    manifest = (await attempt((files) => deduplicate(context, files, backup.name))) ?? manifest;
   const { problem, settings } = manifest ?? {};
   return { ...result, backup: { ...backup, ...(problem && { problem }), ...(settings && { settings }) } };
 }
@@ -90,8 +85,6 @@ async function record(
           )),
         );
     }
-    for (const set of sets) await removeDuplicates({ files, meta, set, progress: context.progress });
-    manifest.deduplicated = true;
     refuseSkipped({ meta }, manifest.skipped);
   } catch (error) {
     if (!isRefusal(error)) throw error;
@@ -100,6 +93,26 @@ async function record(
   for (const [key, size] of await sizesOf(files, `${name}/`))
     manifest.sizes[key.slice(name.length + 1)] = size;
   await writeManifest(files, name, manifest);
+  return manifest;
+}
+
+/** This can take as long as the dump did, so it ends when the backup is cancelled, as it is for a restore. */
+async function deduplicate(context: JobContext, files: StorageFiles, name: string): Promise<Manifest | null> {
+  const meta = await readMetadata(files, `${name}.pbm.json`);
+  if (meta === null || context.entry().cancel) return null;
+  const progress = (message: string): void => {
+    if (context.entry().cancel) throw new Error('cancelled');
+    context.progress(message);
+  };
+  let result: Partial<Manifest> = { deduplicated: true };
+  try {
+    for (const { name: set } of meta.replsets) await removeDuplicates({ files, meta, set, progress });
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+    result = { problem: error.message };
+  }
+  const manifest = await readManifest(files, name);
+  if (manifest !== null) await writeManifest(files, name, Object.assign(manifest, result));
   return manifest;
 }
 

@@ -6,7 +6,7 @@
 import { type Document, Timestamp, UUID } from 'mongodb';
 import { SettingsChanges, writesBalancerSettings } from '../settings/changes.ts';
 import type { Catalog, Collection } from './catalog.ts';
-import { idOf } from './documentId.ts';
+import { idOf, looseKey } from './documentId.ts';
 import {
   INDEX_COMMANDS,
   isApplicationDatabase,
@@ -57,13 +57,13 @@ function suspension({ name, options }: Collection, duringBackup: boolean): Docum
  * A replayed document overwrites its later version from the dump. In a capped collection it would get that version's place,
  * and MongoDB 7.0 refuses if their `_id` values are equal only by the collation. So that version is deleted first.
  */
-function overwriting(write: RawDocument, { name, options }: Collection): readonly RawDocument[] {
+function overwriting(write: RawDocument, { options }: Collection): readonly RawDocument[] {
   const op = write.text('op');
-  const needed = options.has('capped')
-    ? op === 'i'
-    : options.has('collation') && !isBuckets(name) && op !== 'd' && write.document('o').has('_id');
-  const id = needed && idOf(write);
-  if (!id) return [write];
+  const capped = options.has('capped');
+  const whole = capped ? op === 'i' : options.has('collation') && op !== 'd' && write.document('o').has('_id');
+  const id = whole && idOf(write);
+  // A collation matters only to an _id with a string.
+  if (!id || (!capped && looseKey(id, true) === looseKey(id, false))) return [write];
   const shared = [...write.rawFields()].filter((field) => ['ts', 'v', 'ns', 'ui', 'o'].includes(field.name));
   const as = (op: string): RawDocument =>
     RawDocument.of([...RawDocument.from({ op }).rawFields(), ...shared]);

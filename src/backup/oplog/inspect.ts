@@ -9,7 +9,7 @@ import {
   oplogFiles,
   parseOplogFiles,
   readSpecifications,
-  sizesOf,
+  chunkSizes,
   timeOf,
 } from '../storage/layout.ts';
 import { omittedOptions, readManifest } from '../storage/manifest.ts';
@@ -72,7 +72,7 @@ async function filesToReplay(
   if (meta.type === 'logical' && (broken || chain.length === 0))
     throw new DamagedFile(`${meta.name}/${set}/oplog`);
   if (time === undefined) return { chain, ambiguous: false };
-  const sizes = await sizesOf(files, `pbmPitr/${set}/`);
+  const sizes = await chunkSizes(files, set, meta.last_write_ts, time);
   const recorded = new Map((await readOplogCheck(files)).sizes);
   const chunks = parseOplogFiles(sizes.keys());
   let position = chain.at(-1)?.end_ts ?? meta.last_write_ts;

@@ -71,7 +71,7 @@ export class BusyWorkload {
     const [result] = await Promise.all([
       this.#workload.writeDuring(work, 4 * PAUSE, operations),
       repeat(() => this.#reuse(), PAUSE),
-      repeat(() => this.#writeLargest(), 100 * PAUSE),
+      repeat(() => this.#writeLargest(), 60 * PAUSE),
       work.finally(() => ended.abort()),
     ]).finally(() => ended.abort());
     return result;
