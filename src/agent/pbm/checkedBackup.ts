@@ -52,7 +52,9 @@ export async function runCheckedBackup(
   context.progress('checking the backup');
   // A backup is usable if either step fails. A restore then checks it in full, and removes the duplicates.
   const attempt = <T>(work: (files: StorageFiles) => Promise<T>): Promise<T | null> =>
-    poll(context, async () => ({ value: await context.access.withStorage(work, job.profile) }), MINUTE).catch(() => null);
+    poll(context, async () => ({ value: await context.access.withStorage(work, job.profile) }), MINUTE).catch(
+      () => null,
+    );
   let manifest = await attempt((files) => record(context, files, backup.name, job.origin));
   if (job.type === 'logical' && manifest && !manifest.problem && !manifest.deduplicated)
     manifest = (await attempt((files) => deduplicate(context, files, backup.name))) ?? manifest;

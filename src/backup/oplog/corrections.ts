@@ -60,7 +60,9 @@ function suspension({ name, options }: Collection, duringBackup: boolean): Docum
 function overwriting(write: RawDocument, { options }: Collection): readonly RawDocument[] {
   const op = write.text('op');
   const capped = options.has('capped');
-  const whole = capped ? op === 'i' : options.has('collation') && op !== 'd' && write.document('o').has('_id');
+  const whole = capped
+    ? op === 'i'
+    : options.has('collation') && op !== 'd' && write.document('o').has('_id');
   const id = whole && idOf(write);
   // A collation matters only to an _id with a string.
   if (!id || (!capped && looseKey(id, true) === looseKey(id, false))) return [write];

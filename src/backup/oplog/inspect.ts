@@ -5,11 +5,11 @@ import type { BackupMetadata } from '../pbmMetadata.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import {
+  chunkSizes,
   type OplogFile,
   oplogFiles,
   parseOplogFiles,
   readSpecifications,
-  chunkSizes,
   timeOf,
 } from '../storage/layout.ts';
 import { omittedOptions, readManifest } from '../storage/manifest.ts';
@@ -139,7 +139,7 @@ function physicalReason({ meta }: RestoreTarget, entry: RawDocument): string | n
 }
 
 interface Observers {
-  readonly sample?: OplogSample;
+  readonly sample?: Pick<OplogSample, 'add'>;
   /** Receives, in order, the writes that PBM does not replay. */
   readonly deferred?: (write: DeferredWrite) => Promise<void>;
 }

@@ -1,5 +1,6 @@
 /** Data that MongoDB accepts and PBM does not. */
-import { BSON, type MongoClient } from 'mongodb';
+import { readFileSync, writeFileSync } from 'node:fs';
+import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { MIB } from '../../../src/base/units.ts';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
@@ -18,6 +19,22 @@ let backups: Backups;
 let copy: Database;
 let base: string;
 let moment: Moment;
+let transactionBytes: number;
+
+/** Fills an oplog entry, to which Belay adds over 100 bytes for each validator. Returns the entry's size. */
+async function fullTransaction(): Promise<number> {
+  const shop = client.db('shop');
+  for (const n of range(10)) await shop.createCollection(`v${n}`, { validator: { absent: null } });
+  const documents = range(200).map((n) => ({ text: 'x'.repeat(n < 4 ? 4 * MIB - 2_000 : 0) }));
+  await client.withSession((session) =>
+    session.withTransaction(async () => {
+      for (const n of range(10)) await shop.collection(`v${n}`).insertOne({}, { session });
+      await shop.collection('v0').insertMany(documents, { session });
+    }),
+  );
+  const oplog = client.db('local').collection('oplog.rs');
+  return (await oplog.findOne({ 'o.partialTxn': true }, { raw: true }))?.['length'];
+}
 
 async function writeOversizedEntries(): Promise<void> {
   const shop = client.db('shop');
@@ -25,15 +42,8 @@ async function writeOversizedEntries(): Promise<void> {
   for (const _id of range(4)) await log.insertOne(_id === 2 ? largest({ _id }) : { _id });
   await shop.renameCollection('log', 'renamed');
   await shop.command({ collMod: 'renamed', validator: { never: true } });
-  // Together, the writes of this transaction just fit in one entry.
-  const bulk = await shop.createCollection<{ _id: number }>('bulk');
-  const documents = range(200).map((_id) => ({ _id, text: 'x'.repeat(_id < 4 ? 4 * MIB - 2_000 : 0) }));
-  await client.withSession((session) =>
-    session.withTransaction(() => bulk.insertMany(documents, { session })),
-  );
-  const entry = await client.db('local').collection('oplog.rs').findOne({ 'o.partialTxn': true });
-  expect(BSON.calculateObjectSize(entry ?? {})).toBeGreaterThan(16 * MIB);
-  // The server adds the _id after it has checked the size, and PBM cannot load the result from a dump.
+  transactionBytes = await fullTransaction();
+  // The server adds the _id after it has checked the size.
   await shop.command({ insert: 'beyond', documents: [largest({})] });
 }
 
@@ -47,7 +57,9 @@ beforeAll(async () => {
   [backups, client] = [new Backups(source), await stack.connect('source', 'backup')];
   base = (await backups.untilSummary(({ restorable }) => restorable.length > 0)).lastSuccessful!.name;
   await writeOversizedEntries();
-  await backups.take('bad');
+  const { destination, pbmName } = await backups.take('bad');
+  const file = `${destination}/${pbmName}/source/shop.beyond.s2`;
+  writeFileSync(file, readFileSync(file).fill(1, 100, 110));
   moment = await new Workload(client, 0).moment();
   for (const backup of [base, 'bad']) await untilSaved(source, backup, moment.time);
 });
@@ -68,6 +80,7 @@ test('a backup whose contents fail a restore is marked and not chosen again', as
 });
 
 test('oplog entries over 16 MiB are replayed', async () => {
+  expect.soft(transactionBytes).toBeGreaterThan(16 * MIB - 1_000);
   await copy.ready();
   expect(await restoreAndCompare(copy, { backup: base, pointInTime: moment.time }, moment.state)).toEqual(
     EQUAL,

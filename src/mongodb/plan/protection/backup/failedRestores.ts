@@ -9,7 +9,7 @@ import { timeOf } from './catalog.ts';
  */
 const BAD_CONTENTS = [
   /is missing or damaged|does not match the (source|saved oplog)|deleted and inserted again/,
-  /E11000|invalid BSONSize|neither a valid bson length|crc mismatch/i,
+  /E11000|invalid BSONSize|crc mismatch/i,
   /\((BadValue|BSONObjectTooLarge|CannotCreateIndex|DocumentValidationFailure|DuplicateKey|ImmutableField|InvalidOptions|NamespaceExists|NamespaceNotFound|TypeMismatch|UpdateOperationFailed)\)/,
 ];
 /** A damaged oplog chunk ends the range instead, and a backup without its metadata is Missing. */
