@@ -36,11 +36,11 @@ import { restoreClusterCollection } from './clusterCollection.ts';
 import { type CopyRecord, removeUnfinishedCopy, restoreCollection } from './collectionCopy.ts';
 import { faultOf, MemoryShortage, type RecoveryContext, RecoveryFailure, withLayoutOf } from './context.ts';
 import { prepareDirectory } from './dataDirectory.ts';
-import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT, STALL_LIMIT } from './limits.ts';
+import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from './limits.ts';
 import { checkSource } from './replay.ts';
 import { dataPathOf, killOrphans } from './scratchMongod.ts';
 import { SpaceShortage } from './space.ts';
-import { runningJobs, watchJob } from './watch.ts';
+import { runningJobs, untilStalled, watchJob } from './watch.ts';
 
 const STAGES: Readonly<Record<RecoveryStage, string>> = {
   files: 'reading the snapshot',
@@ -260,19 +260,10 @@ export class Recoveries {
       directory =
         job.kind === 'check' ? await mkdtemp(join(tmpdir(), 'belay-check-')).catch(() => onVolume) : onVolume;
       const context = await abortable(this.#context(directory, entry, job, abort.signal), abort.signal);
-      const result = await whileProgressing(
-        {
-          what: 'the job',
-          limit: STALL_LIMIT,
-          measure: async () => {
-            const values = await Promise.all([...context.measures].map((measure) => measure()));
-            return [entry.report.stage, entry.report.doneBytes, ...values].join();
-          },
-          cause: () => entry.report.message,
-          signal: abort.signal,
-          grace: ABORT_GRACE,
-        },
-        ({ signal }) => this.#perform({ ...context, signal }, key, entry, job),
+      const result = await untilStalled(
+        context,
+        () => entry.report,
+        (watched) => this.#perform(watched, key, entry, job),
       );
       report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
       if (job.kind === 'directory') abort.signal.throwIfAborted();

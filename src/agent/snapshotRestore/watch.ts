@@ -1,10 +1,11 @@
-/** Ends a job before it harms the running member, and announces its progress. */
+/** Ends a job before it harms the running member, and when it makes no progress. */
 import { formatBytes } from '../../base/units.ts';
 import type { RecoveryReport } from '../../protocol/recovery.ts';
 import { watchMemory } from '../../system/memoryBudget.ts';
+import { whileProgressing } from '../../system/progress.ts';
 import { readSpace } from '../host/space.ts';
-import { MemoryShortage, RecoveryFailure } from './context.ts';
-import { SPACE_RESERVE, WATCH_INTERVAL } from './limits.ts';
+import { MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { ABORT_GRACE, SPACE_RESERVE, STALL_LIMIT, WATCH_INTERVAL } from './limits.ts';
 
 interface Watched {
   readonly report: () => RecoveryReport;
@@ -39,4 +40,20 @@ export function watchJob(job: Watched): () => void {
     clearInterval(interval);
     stopMemoryWatch();
   };
+}
+
+export function untilStalled<T>(
+  context: RecoveryContext,
+  report: () => RecoveryReport,
+  work: (context: RecoveryContext) => Promise<T>,
+): Promise<T> {
+  const measure = async (): Promise<string> => {
+    const values = await Promise.all([...context.measures].map((each) => each()));
+    return [report().stage, report().doneBytes, ...values].join();
+  };
+  const cause = (): string => report().message;
+  return whileProgressing(
+    { what: 'the job', limit: STALL_LIMIT, measure, cause, signal: context.signal, grace: ABORT_GRACE },
+    ({ signal }) => work({ ...context, signal }),
+  );
 }
