@@ -50,7 +50,7 @@ const RECOVERY = {
     logComponentVerbosity: JSON.stringify({ storage: { recovery: 2 } }),
   },
 };
-const APPLYING = /"Applying operations in batch".*?"firstOpTime":\D*(\d+)/g;
+const APPLYING = /operations in batch".*?"firstOpTime":\D*(\d+)/g;
 const LOG_TAIL: Bytes = 64 * 1024;
 const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
 
@@ -246,8 +246,8 @@ async function recover(
     );
     context.progress('replay');
     // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
-    const replay = withMongod(context, RECOVERY, async () => {});
-    await measuring(context, () => showReplay(context, recovered.last), replay);
+    const reached = async (): Promise<number> => showReplay(context, recovered.last);
+    await measuring(context, reached, withMongod(context, RECOVERY, reached));
     return recovered;
   });
 }

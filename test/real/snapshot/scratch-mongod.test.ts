@@ -1,11 +1,20 @@
-/** The temporary mongod of a recovery job: its size, and that every wait for it ends. */
+/** The temporary mongod of a recovery job: its size, its result on each series, and that every wait for it ends. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import type { MongoClient, Timestamp } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
+import { withCopy } from '../../../src/agent/rehearsal/copy.ts';
 import type { RecoveryContext } from '../../../src/agent/snapshotRestore/context.ts';
+import { prepareDirectory } from '../../../src/agent/snapshotRestore/dataDirectory.ts';
+import { OWN_ADDRESS } from '../../../src/agent/snapshotRestore/scratchConfig.ts';
 import { withMongod } from '../../../src/agent/snapshotRestore/scratchMongod.ts';
-import { GIB, MIB } from '../../../src/base/units.ts';
+import { runRestic } from '../../../src/backup/restic/cli.ts';
+import { directoryFiles } from '../../../src/backup/storage/files.ts';
+import { secret } from '../../../src/base/secret.ts';
+import { GIB, MIB, SECOND } from '../../../src/base/units.ts';
+import { Workload } from '../../../src/selftest/workload.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../../support/mongodb.ts';
+import { resticBuild } from '../../support/restic.ts';
 
 const NEVER = new Promise<never>(() => {});
 
@@ -77,5 +86,95 @@ test.each([MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3])(
       client.db('admin').command({ serverStatus: 1 }),
     );
     expect(wiredTiger.cache['maximum bytes configured']).toBe(48 * 2 ** 20);
+  },
+);
+
+/** Saves the whole oplog as one chunk, and returns a time after its last entry. */
+async function saveOplog(client: MongoClient, { directory, signal }: RecoveryContext): Promise<number> {
+  const { t }: Timestamp = (await client.db('admin').command({ hello: 1 }))['lastWrite'].opTime.ts;
+  const entries = await client
+    .db('local')
+    .collection('oplog.rs')
+    .find<Uint8Array>({}, { raw: true })
+    .toArray();
+  const [from = '', to] = [t - 3600, t + 1].map((second) =>
+    new Date(second * SECOND).toISOString().replace(/\D/g, '').slice(0, 14),
+  );
+  await directoryFiles(directory, signal).write(
+    `pbmPitr/rs/${from.slice(0, 8)}/${from}-1.${to}-1.oplog`,
+    Buffer.concat(entries),
+  );
+  return (t + 1) * SECOND;
+}
+
+const hashes = async (client: MongoClient): Promise<unknown> =>
+  (await client.db('shop').command({ dbHash: 1 }))['collections'];
+
+test.each([MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3])(
+  'MongoDB %s opens a prepared directory without altering a table',
+  async (version) => {
+    const build = await resticBuild();
+    const tools = {
+      version,
+      mongod: `${MONGODB_DIR}/${version}/bin/mongod`,
+      restic: build,
+      memory: () => GIB,
+    };
+    const origin = { ...contextOf(), ...tools };
+    const repository = {
+      storage: { type: 'filesystem', path: origin.directory } as const,
+      password: secret('password'),
+    };
+    const restic = (...args: string[]) =>
+      runRestic({ ...repository, build, workDirectory: `${origin.directory}/work` }, args, {
+        signal: origin.signal,
+      });
+    await restic('init');
+    const { snapshot, time, expected } = await withCopy(origin, async (client) => {
+      const admin = client.db('admin');
+      await admin.command({ setDefaultRWConcern: 1, defaultWriteConcern: { w: 1 } });
+      const concerns = client.db('config').collection('settings');
+      let id: unknown;
+      await new Workload(client, 1).round(async (done) => {
+        if (done !== 20) return;
+        await admin.command({ fsync: 1, lock: true });
+        id = (await restic('backup', `${origin.directory}/data`)).at(-1)?.['snapshot_id'];
+        await admin.command({ fsyncUnlock: 1 });
+      });
+      // The preparation replaces an undefined mode, which changes a replicated document.
+      await concerns.updateMany({}, { $set: { 'defaultWriteConcern.w': 'absent' } });
+      return { snapshot: String(id), expected: await hashes(client), time: await saveOplog(client, origin) };
+    });
+
+    const messages = new Set<string | undefined>();
+    const target: RecoveryContext = {
+      ...contextOf(),
+      ...tools,
+      progress: (...args) => messages.add(args[3]),
+    };
+    await prepareDirectory(target, {
+      kind: 'directory',
+      directory: 1,
+      source: { ...repository, snapshot, replicaSet: 'rs', restoreTo: 0 },
+      time,
+      seed: {
+        config: { _id: 'rehearsal', version: 1, members: [{ _id: 0, host: OWN_ADDRESS }] },
+        term: 100,
+        at: time,
+      },
+    });
+    expect([...messages].join()).toContain('replaying the oplog, at 2');
+    await withCopy(target, async (client) => {
+      const { wiredTiger } = await client.db('admin').command({ serverStatus: 1 });
+      expect(wiredTiger.session['table alter successful calls']).toBe(0);
+      expect(await hashes(client)).toEqual(expected);
+      expect(await client.db('admin').command({ getDefaultRWConcern: 1 })).toMatchObject({
+        defaultWriteConcern: { w: 'majority' },
+      });
+      for (const { name } of await client.db('shop').listCollections({ type: 'collection' }).toArray()) {
+        const collection = client.db('shop').collection(name);
+        expect(await collection.estimatedDocumentCount(), name).toBe(await collection.countDocuments());
+      }
+    });
   },
 );

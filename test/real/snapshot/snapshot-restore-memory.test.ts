@@ -6,10 +6,12 @@ import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { MIB } from '../../../src/base/units.ts';
 import { JOB_MEMORY, MEMORY_RESERVE } from '../../../src/protocol/recovery.ts';
+import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { restoreDocument, timeBetweenMarks, untilRestore } from '../../support/restores.ts';
 import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
+import { resticProcesses, suspendRestic } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
 const OWN = /^\d+:memory:(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8'))?.[1];
@@ -109,6 +111,18 @@ describe.skipIf(process.getuid?.() !== 0 || OWN === undefined)('with cgroup v1',
       ),
     });
     expect(await db.command({ serverStatus: 1 })).toMatchObject({ pid });
+    expect(read('memory.oom_control', 'oom_kill')).toBe(0);
+  });
+
+  test('it ends the restic of a snapshot too', async () => {
+    const taking = new Backups(db).take('squeezed', { type: 'snapshot' }).catch(String);
+    const pid = await suspendRestic(stack, 'backup');
+    await stack.until(() => {
+      const ended = !resticProcesses(stack).includes(pid);
+      leave(ended ? JOB_MEMORY.small : MEMORY_RESERVE - 2 * MIB);
+      return ended;
+    }, 'the agent has ended restic');
+    expect(await taking).toContain('restic backup: stopped to protect the running mongod');
     expect(read('memory.oom_control', 'oom_kill')).toBe(0);
   });
 
