@@ -43,6 +43,8 @@ export const externalMemberFacts = object({
   /** Of a primary or secondary. */
   oplog: opaque<OplogFacts>().exactOptional(),
   directClients: list(opaque<DirectClient>(), MOST_CLIENTS).exactOptional(),
+  /** `details` follows once the primary has added up the size of its data. */
+  measuring: flag.exactOptional(),
   settings: opaque<EffectiveSettings>().exactOptional(),
 });
 export type ExternalMemberFacts = z.output<typeof externalMemberFacts>;

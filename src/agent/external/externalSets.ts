@@ -1,4 +1,5 @@
 /** Inspects and changes a replica set over the network, for an adoption. */
+
 import type { Db, Document } from 'mongodb';
 import { readEffectiveSettings } from '../../backup/settings/effective.ts';
 import type { Clock } from '../../base/clock.ts';
@@ -25,6 +26,7 @@ import { reconcileUsers } from '../commands/users.ts';
 import { ClientPool, mayHaveHappened, type PeerEndpoint, refusal } from '../database/mongo.ts';
 import { probe } from '../database/peers.ts';
 import { returnPbm } from '../pbm/existing.ts';
+import { dataSize } from './dataSizes.ts';
 
 const MEMBER_TIMEOUT: Millis = 6 * SECOND;
 /** Listing the connections of a busy member is expensive. */
@@ -162,7 +164,7 @@ export class ExternalSets {
     const { login, tls } = request;
     const endpoint = endpointOf(host, tls);
     const attempt = (): Promise<Report> =>
-      readMember(this.#clients.get(endpoint, login).db('admin'), request);
+      readMember(this.#clients.get(endpoint, login).db('admin'), request, this.#clock);
     const read = attempt().catch((failure: unknown) => {
       if (codeOf(failure) === AUTHENTICATION_FAILED || codeOf(failure) === USER_NOT_FOUND)
         return explainRejection(this.#clients.get(endpoint, null).db('admin'));
@@ -210,7 +212,7 @@ async function explainRejection(anonymous: Db): Promise<Report> {
     : unreachable('it runs without authentication', 'noAuthentication');
 }
 
-async function readMember(admin: Db, { depth, oplog }: InspectRequest): Promise<Report> {
+async function readMember(admin: Db, { depth, oplog }: InspectRequest, clock: Clock): Promise<Report> {
   const hello = await admin.command({ hello: 1 });
   const topology = wrongTopology(hello);
   if (topology !== null) return topology;
@@ -223,7 +225,9 @@ async function readMember(admin: Db, { depth, oplog }: InspectRequest): Promise<
   const { parsed } = await admin.command({ getCmdLineOpts: 1 });
   if (parsed?.sharding?.clusterRole !== undefined)
     return unreachable('it belongs to a sharded cluster', 'sharded');
-  return { ...report, details: await readDetails(admin) };
+  const dataBytes = await dataSize(admin, clock);
+  if (dataBytes === null) return { ...report, measuring: true };
+  return { ...report, details: { ...(await readDetails(admin)), dataBytes } };
 }
 
 async function oplogOf(admin: Db, hello: Document): Promise<Pick<Report, 'oplog'>> {
@@ -240,18 +244,13 @@ const USERS_BY_MODE = [
   ['X509', { db: '$external' }],
 ] as const;
 
-async function readDetails(admin: Db): Promise<SetDetails> {
+async function readDetails(admin: Db): Promise<Omit<SetDetails, 'dataBytes'>> {
   const { tlsMode = 'disabled' } = await admin.command({ getParameter: 1, tlsMode: 1 });
-  const { databases } = await admin.admin().listDatabases();
   const requiredModes = await Promise.all(
     USERS_BY_MODE.map(async ([mode, filter]) => {
       const found = await admin.collection('system.users').findOne(filter, { projection: { _id: 1 } });
       return found === null ? [] : [{ mode, user: String(found._id) }];
     }),
   );
-  return {
-    tlsMode,
-    dataBytes: databases.reduce((sum, db) => sum + (db.name === 'local' ? 0 : (db.sizeOnDisk ?? 0)), 0),
-    requiredModes: requiredModes.flat(),
-  };
+  return { tlsMode, requiredModes: requiredModes.flat() };
 }

@@ -115,7 +115,10 @@ async function readDetails(client: MongoClient, watch: boolean): Promise<MemberD
     enterprise: build['modules']?.includes('enterprise') === true,
     hasWriteConcern:
       (await optional(ask({ getDefaultRWConcern: 1 })))['defaultWriteConcernSource'] === 'global',
-    dataBytes: dataBytes(await optional(ask({ listDatabases: 1 }))),
+    ...(await ask({ listDatabases: 1 }).then(
+      (reply) => ({ dataBytes: dataBytes(reply) }),
+      () => ({ dataBytes: 0, sizeUnknown: true }),
+    )),
     settings: watch ? null : await readEffectiveSettings(client).catch(() => null),
     ...(await readOplog(client).then(
       ({ oplogSeconds }) => oplogSeconds !== null && { oplogMillis: oplogSeconds * SECOND },

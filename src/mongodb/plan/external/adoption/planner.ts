@@ -2,9 +2,9 @@
 import { editSpec } from '../../../../model/remedy.ts';
 import { planOplog } from '../../changes/rollout/oplog.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
-import { blocked, type Planner, verdict } from '../../core/planner.ts';
+import { blocked, type Planner, verdict, wait } from '../../core/planner.ts';
 import { replicaSetName } from '../../core/topology.ts';
-import { mismatches, outdatedAgents, unreachableMember, withoutPrimary } from './checks.ts';
+import { mismatches, outdatedAgents, recheck, unreachableMember, withoutPrimary } from './checks.ts';
 import { sharedSetOf } from './sharedSet.ts';
 import { sharesReplicaSet } from './state.ts';
 import { nextOfAdoption } from './takeover.ts';
@@ -27,8 +27,11 @@ export const planAdoptionChecks: Planner = (input) => {
   const set = sharedSetOf(input);
   if (set === null) return verdict([withoutPrimary(input)], true);
   const { via = null, members = [] } = observed.adoption ?? {};
+  const measuring = members.some((member) => member.measuring)
+    ? wait('OperationRunning', recheck(input), `measuring the data of ${replicaSetName(desired)}`)
+    : null;
   return verdict(
-    [...mismatches(set), ...outdatedAgents(input), unreachableMember(input, set, via, members)],
+    [measuring, ...mismatches(set), ...outdatedAgents(input), unreachableMember(input, set, via, members)],
     true,
   );
 };

@@ -191,6 +191,12 @@ function memberWarnings(
       'add two members, or set spec.maintenance.interruption: Allowed',
     ],
     [
+      reference.sizeUnknown === true,
+      'SizeUnknown',
+      'listDatabases failed or took too long, so the size of the data is unknown and counts as 0',
+      'set spec.storage.size yourself; the adoption measures the data before it adds a member',
+    ],
+    [
       roomy > 0 && roomy < members,
       'FewHosts',
       `only ${roomy} of Belay's hosts can hold the data, so some of the ${members} members would share a host`,

@@ -243,3 +243,8 @@ test('the custom resource is valid for the operator, and has the settings of the
     security: { tls: { mode: 'preferTLS' }, authentication: { modes: ['SCRAM-SHA-256', 'SCRAM-SHA-1'] } },
   });
 });
+
+test('an unknown size is a warning', () => {
+  const { findings } = report({ details: () => ({ dataBytes: 0, sizeUnknown: true }) });
+  expect(findings).toContainEqual(expect.objectContaining({ code: 'SizeUnknown', level: 'warning' }));
+});

@@ -30,6 +30,8 @@ export interface MemberDetails {
   /** False if the default write concern is implicit. */
   readonly hasWriteConcern: boolean;
   readonly dataBytes: Bytes;
+  /** `listDatabases` failed or took too long, and `dataBytes` is 0. */
+  readonly sizeUnknown?: boolean;
   /** Null if they could not be read, and for watching. */
   readonly settings: EffectiveSettings | null;
   /** The time that the oplog covers. This and the connected clients are absent if the login may not read them. */
