@@ -6,11 +6,12 @@ import type { StorageCommand, StorageResult } from '../../protocol/pbm.ts';
 import { inspectRestore, isRefusal, isSelected, type RestoreTarget } from '../oplog/inspect.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
 import { rangesOf } from '../pbmMetadata.ts';
+import { archivedText, firstArchived } from './archive.ts';
 import { storedBackup } from './backups.ts';
 import { DamagedFile, documentsOf } from './documents.ts';
 import { readDumpIndex } from './dumpIndex.ts';
 import type { StorageFiles } from './files.ts';
-import { oplogFiles, parseOplogFiles, readMetadata, readParsed, sizesOf } from './layout.ts';
+import { listFiles, oplogFiles, parseOplogFiles, readMetadata, readParsed, sizesByKey } from './layout.ts';
 import { changedFiles, readManifest } from './manifest.ts';
 
 export const SUFFIXES: Readonly<Record<string, string>> = {
@@ -133,14 +134,15 @@ export async function verifyBackup(
           code: 'OplogMissing',
           message: `cannot restore backup ${name} to ${formatMoment(time)}: ${reason}`,
         };
+  const listed = await listFiles(files, `${name}/`);
+  const archived = await firstArchived(files, listed);
+  if (archived !== undefined) return incomplete(archivedText(archived));
   const meta = await readMetadata(files, `${name}.pbm.json`);
   if (meta === null) return incomplete(`${name}.pbm.json is missing or damaged`);
   if (meta.status !== 'done') return incomplete('it did not finish');
   const target = { meta, time, namespaces };
   const checkFiles = meta.type === 'logical' ? checkLogical : checkPhysical;
-  const dumped = await checkFiles(files, target, await sizesOf(files, `${name}/`), skipChecks).catch(
-    refusalText,
-  );
+  const dumped = await checkFiles(files, target, sizesByKey(listed), skipChecks).catch(refusalText);
   if (typeof dumped === 'string') return incomplete(dumped);
   const backup = storedBackup(meta);
   const ranges = time === undefined ? [] : rangesOf(await oplogFiles(files, 'pbmPitr/'), backup);
