@@ -152,6 +152,14 @@ export class PbmCollections {
       .insertOne({ ...record, name: aliasOf(name), last_write_ts: new Timestamp(end), replsets }, MAJORITY);
   }
 
+  /** Like `pbm config --set`, with dotted names. */
+  async setOptions(options: Document): Promise<void> {
+    await this.#primary()
+      .db('admin')
+      .collection('pbmConfig')
+      .updateOne({ profile: null }, { $set: options }, MAJORITY);
+  }
+
   async removeAliases(): Promise<void> {
     await this.#primary().db('admin').collection('pbmBackups').deleteMany({ name: ALIAS }, MAJORITY);
   }

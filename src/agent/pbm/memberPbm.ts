@@ -11,6 +11,7 @@ import { done } from '../commands/context.ts';
 import { DataClone } from '../snapshot/clone.ts';
 import { FsyncLock } from '../snapshot/fsyncLock.ts';
 import type { SnapshotMember } from './context.ts';
+import { KeptConfig } from './keptConfig.ts';
 import { Sidecar, type SidecarOptions } from './sidecar.ts';
 
 interface Options
@@ -35,6 +36,8 @@ export class MemberPbm {
   readonly #path: string;
   readonly #lock: FsyncLock;
   readonly #clone: DataClone;
+  readonly #keptConfig: KeptConfig;
+  #puttingBack: { readonly abort: AbortController; readonly ended: Promise<void> } | null = null;
   #goal: PbmGoal | null = null;
   #sidecar: Sidecar | null = null;
   #closed = false;
@@ -44,6 +47,7 @@ export class MemberPbm {
     this.#options = options;
     this.#path = join(options.directory, 'goal.json');
     this.#lock = new FsyncLock({ ...options, path: join(options.directory, 'fsync-lock') });
+    this.#keptConfig = new KeptConfig(options.directory);
     this.#clone = new DataClone(options.dataPath);
   }
 
@@ -71,7 +75,7 @@ export class MemberPbm {
   }
 
   get ownsMongod(): boolean {
-    return this.#goal?.physicalRestore === true;
+    return this.#goal?.physicalRestore === true || this.#puttingBack !== null;
   }
 
   run(command: PbmCommand): CommandOutcome {
@@ -101,6 +105,10 @@ export class MemberPbm {
   #follow(goal: PbmGoal): void {
     const owned = this.ownsMongod;
     this.#goal = goal;
+    if (!this.ownsMongod && this.#keptConfig.exists) {
+      const abort = new AbortController();
+      this.#puttingBack = { abort, ended: this.#putConfigBack(abort.signal) };
+    }
     if (owned && !this.ownsMongod) this.#options.released();
     this.#sidecar ??= new Sidecar(this.#options, goal, {
       ...this.#options,
@@ -111,12 +119,36 @@ export class MemberPbm {
     this.#sidecar.setGoal(goal);
   }
 
+  /** After a failure, the restore still sets the replica set's settings with a command. */
+  async #putConfigBack(signal: AbortSignal): Promise<void> {
+    const { config, database, mongod, dataPath, log, released } = this.#options;
+    try {
+      const [executable, member] = [await mongod(), config()];
+      if (member !== null && database()?.kind !== 'reachable')
+        await this.#keptConfig.putBack(member, executable, dataPath(), signal).finally(() => {
+          if (!signal.aborted) this.#keptConfig.discard();
+        });
+      else this.#keptConfig.discard();
+    } catch (error) {
+      log.warn('cannot put the replica set configuration back', { error: asBelayError(error).message });
+    }
+    this.#puttingBack = null;
+    if (!signal.aborted) released();
+  }
+
+  async #stopProcesses(): Promise<void> {
+    this.#puttingBack?.abort.abort();
+    await this.#puttingBack?.ended;
+    await this.#sidecar?.stop();
+    await this.#discardClone();
+  }
+
   /** Stops pbm-agent and forgets its goal and jobs, which belong to the data that is being set aside. */
   async reset(): Promise<void> {
     this.#resetting = true;
     try {
-      await this.#sidecar?.stop();
-      await this.#discardClone();
+      await this.#stopProcesses();
+      this.#keptConfig.discard();
       this.#sidecar = null;
       this.#goal = null;
       for (const path of [this.#path, join(this.#options.directory, 'requests')])
@@ -128,8 +160,7 @@ export class MemberPbm {
 
   async stop(): Promise<void> {
     this.#closed = true;
-    await this.#sidecar?.stop();
-    await this.#discardClone();
+    await this.#stopProcesses();
   }
 
   #discardClone(): Promise<void> {
@@ -141,6 +172,7 @@ export class MemberPbm {
   /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */
   close(): Promise<void> {
     this.#closed = true;
+    this.#puttingBack?.abort.abort();
     this.#sidecar?.close();
     return this.#lock.close();
   }

@@ -7,8 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redactor } from '../../backup/redact.ts';
 import { inheritedEnvironment } from '../../backup/storage/environment.ts';
 import { backoff } from '../../base/backoff.ts';
+import { commandLine } from '../../base/commandLine.ts';
 import { asBelayError } from '../../base/error.ts';
-import { MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import { type Bytes, formatBytes, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmBuild } from '../../install/pbm.ts';
 import { pbmRefusal } from '../../model/pbmSupport.ts';
 import type { BackupKind } from '../../model/series.ts';
@@ -16,6 +17,7 @@ import type { Login } from '../../protocol/goalConfig.ts';
 import type { PbmFacts } from '../../protocol/pbm.ts';
 import {
   derivedWrite,
+  makeFolder,
   PRIVATE,
   readJson,
   readTail,
@@ -23,11 +25,21 @@ import {
   removeQuietly,
   writeJson,
 } from '../../system/files.ts';
+import { oomKills } from '../../system/memory.ts';
+import { watchMemory } from '../../system/memoryBudget.ts';
 import { findByConfig, identify, isAlive, type ProcessIdentity } from '../../system/procfs.ts';
 import type { Endpoint } from '../database/mongo.ts';
 import { launch, signal } from '../process/launch.ts';
 import { runPbm } from './cli.ts';
 import { Confinement } from './confinement.ts';
+import {
+  agentEnvironment,
+  allowAllCpus,
+  anonymousBytes,
+  MORE_MEMORY,
+  onFewCpus,
+  threadsWithin,
+} from './memory.ts';
 
 const STOP_TIMEOUT: Millis = 5 * SECOND;
 const START_TIMEOUT: Millis = 2 * MINUTE;
@@ -35,6 +47,8 @@ const RESTART_CAP: Millis = 10 * SECOND;
 const MAX_LOG = 16 * MIB;
 /** pbm-agent ignores the commands queued before it prints this. */
 const LISTENING = 'listening for the commands';
+const PLANNED_EXIT = '<nil>';
+const IDLE_MEMORY: Bytes = 64 * MIB;
 
 /** The files that the inherited variables name. A token file is replaced when it is renewed, so its directory is needed. */
 const credentialFiles = (): readonly string[] => [
@@ -55,9 +69,15 @@ interface Settings {
   readonly mongodVersion: string;
   /** Only their presence needs a restart. */
   readonly storagePaths?: readonly string[] | undefined;
+  /** A change waits until PBM is idle. */
+  readonly budget: Bytes;
+  /** During a physical restore, the cache of the mongod that PBM runs. pbm-agent exits when that restore ends. */
+  readonly restoreCacheGb?: number;
 }
 
 interface Run {
+  /** Absent for a process that an earlier release started. */
+  readonly budget?: Bytes;
   readonly hash: string;
   readonly build: PbmBuild;
   readonly since: Millis;
@@ -74,6 +94,10 @@ export interface PbmProcessOptions {
 
 export class PbmProcess {
   status: Pick<PbmFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
+  /** The last time that the process was killed for lack of memory. */
+  shortage: { readonly at: Millis; readonly message: string } | null = null;
+  #oomKills = 0;
+  #stopWatch = (): void => {};
   readonly #options: PbmProcessOptions;
   readonly #redactor: Redactor;
   readonly #confinement: Confinement;
@@ -120,36 +144,67 @@ export class PbmProcess {
 
   /** Notices an exit or the end of startup, and moves new output to the log. */
   observe(): void {
+    this.#stopWatch();
     if (this.#process === null) return;
     if (!isAlive(this.#process)) {
       // The exit status arrives a moment after the process ends.
       if (this.#child?.exitCode === null && this.#child.signalCode === null) return;
+      // A failed physical restore leaves its mongod in the process group.
+      signal(this.#process.pid, 'SIGKILL');
       this.#process = null;
       const last = this.#drain().trim().split('\n').at(-1) ?? '';
       const reason = /Exit: (.*)/.exec(last)?.[1] ?? `see ${this.#path('pbm-agent.log')}`;
       const killed = this.#child?.signalCode;
-      this.fail(`pbm-agent ${killed ? `was killed by ${killed}` : 'exited'}: ${reason}`);
+      if (killed === 'SIGKILL' && oomKills('cgroup') > this.#oomKills)
+        this.#lackedMemory('was killed by the kernel');
+      else if (reason === PLANNED_EXIT) this.status = { agent: 'starting', message: '' };
+      else this.fail(`pbm-agent ${killed ? `was killed by ${killed}` : 'exited'}: ${reason}`);
     } else if (this.#run === null || this.#run.listening) this.#drain();
     else if (readText(this.#path('output'))?.includes(LISTENING)) {
       this.#failures = 0;
+      allowAllCpus(this.#process.pid);
       this.#record({ ...this.#run, listening: true });
     } else if (Date.now() - this.#run.since > START_TIMEOUT) signal(this.#process.pid, 'SIGKILL');
+    this.#watchMemory();
   }
 
-  /** Takes one step towards a listening pbm-agent with these settings. A restart for a new mount waits for `mayRestart`. */
+  /** Killing an idle pbm-agent would free little, and would interrupt the saved oplog. */
+  #watchMemory(): void {
+    const running = this.#process;
+    if (running === null) return;
+    this.#stopWatch = watchMemory((reason) => {
+      const used = anonymousBytes(running.pid);
+      if (this.#signal.aborted || used < IDLE_MEMORY || !isAlive(running)) return;
+      signal(running.pid, 'SIGKILL');
+      this.#process = null;
+      this.#lackedMemory(`was ${reason}, when it used ${formatBytes(used)}`);
+    });
+  }
+
+  #lackedMemory(how: string): void {
+    const message = `pbm-agent ran out of memory and ${how}; ${MORE_MEMORY}`;
+    this.shortage = { at: Date.now(), message };
+    this.fail(message);
+  }
+
+  /** Takes one step towards a listening pbm-agent with these settings. A restart for a new mount or budget waits for `mayRestart`. */
   async converge(settings: Settings, mayRestart: () => Promise<boolean>): Promise<void> {
     this.#mongodVersion = settings.mongodVersion;
     const { storagePaths } = settings;
     const hash = createHash('sha256')
       .update(
-        JSON.stringify([{ ...settings, storagePaths: storagePaths && [] }, settings.login.password.reveal()]),
+        JSON.stringify([
+          { ...settings, storagePaths: storagePaths && [], budget: undefined },
+          settings.login.password.reveal(),
+        ]),
       )
       .digest('hex');
     if (this.#process !== null && this.#run?.hash === hash) {
       if (!this.#run.listening) return;
       const confined = storagePaths && this.#run.unconfined === undefined;
       const hasMounts = !confined || (await this.#confinement.update(this.#process.pid, storagePaths));
-      if (hasMounts || !(await mayRestart())) {
+      const hasBudget = (this.#run.budget ?? settings.budget) === settings.budget;
+      if ((hasMounts && hasBudget) || !(await mayRestart())) {
         this.status = { agent: 'running', message: '' };
         return;
       }
@@ -188,18 +243,21 @@ export class PbmProcess {
   }
 
   async #start(
-    { endpoint, login, storageCaPem, storagePaths, host = '127.0.0.1' }: Settings,
+    { endpoint, login, storageCaPem, storagePaths, budget, restoreCacheGb, host = '127.0.0.1' }: Settings,
     hash: string,
     build: PbmBuild,
   ): Promise<void> {
     // Each start looks for the executable again, since it may have been upgraded or removed.
     this.#installed = null;
     const bin = dirname(realpathSync(await this.#options.mongod()));
-    const PATH = [bin, process.env['PATH']].filter(Boolean).join(delimiter);
+    const PATH = [restoreCacheGb && this.#wrapMongod(bin, restoreCacheGb), bin, process.env['PATH']]
+      .filter(Boolean)
+      .join(delimiter);
     const program = realpathSync(join(build.directory, 'pbm-agent'));
     const files = [program, bin, join(bin, '../lib'), ...credentialFiles()];
     const unconfined = storagePaths && (await this.#confinement.prepare(files, storagePaths));
     const [executable = program, ...args] = [
+      ...onFewCpus(threadsWithin(budget)),
       ...(unconfined === null ? this.#confinement.command : []),
       program,
     ];
@@ -218,12 +276,20 @@ export class PbmProcess {
     derivedWrite(this.#path('client.pem'), endpoint.clientPem ?? '', PRIVATE);
     derivedWrite(this.#path('storage-ca.pem'), storageCaPem);
     writeJson(this.#path('pbm-agent.yaml'), { 'mongodb-uri': uri }, PRIVATE, 'file');
-    this.#record({ hash, build, since: Date.now(), listening: false, ...(unconfined ? { unconfined } : {}) });
+    this.#oomKills = oomKills('cgroup');
+    this.#record({
+      hash,
+      build,
+      budget,
+      since: Date.now(),
+      listening: false,
+      ...(unconfined ? { unconfined } : {}),
+    });
     const child = launch({
       executable,
       args: [...args, '--config', this.#path('pbm-agent.yaml')],
       output: this.#path('output'),
-      environment: { ...this.#environment(), PATH },
+      environment: { ...this.#environment(), ...agentEnvironment(budget), PATH },
       limits: { memoryBytes: null, cpus: null },
       unit: `belay-pbm-${basename(dirname(this.#options.directory))}`,
     });
@@ -232,6 +298,14 @@ export class PbmProcess {
     this.#child = child;
     this.#process = identify(child.pid) ?? { pid: child.pid, startTicks: '', bootId: '' };
     if (this.status.agent !== 'failed') this.status = { agent: 'starting', message: '' };
+  }
+
+  /** PBM has no option for the cache, which would be half of the host's memory. Returns a directory for PATH. */
+  #wrapMongod(bin: string, cacheGb: number): string {
+    const command = commandLine(join(bin, 'mongod'), `--wiredTigerCacheSizeGB=${cacheGb}`);
+    makeFolder(this.#path('bin'));
+    derivedWrite(this.#path('bin/mongod'), `#!/bin/sh\nexec ${command} "$@"\n`, 0o700);
+    return this.#path('bin');
   }
 
   #record(run: Run): void {

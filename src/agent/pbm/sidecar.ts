@@ -27,6 +27,8 @@ import { PbmCollections } from './collections.ts';
 import type { SnapshotMember } from './context.ts';
 import { ADOPTED_PBM_USER } from './existing.ts';
 import { PbmJournal } from './journal.ts';
+import { KeptConfig } from './keptConfig.ts';
+import { pbmBudget } from './memory.ts';
 import { PbmProcess, type PbmProcessOptions } from './process.ts';
 import { PbmQueue } from './queue.ts';
 import { RangeCheck } from './rangeCheck.ts';
@@ -167,6 +169,7 @@ export class Sidecar {
     const process = this.#process;
     const database = this.#options.database();
     process.observe();
+    if (goal.physicalRestore) new KeptConfig(this.#options.directory).keep(database);
     const unmounted = await this.#markers.missing(goal.storageMarkers ?? []);
     this.#abort.signal.throwIfAborted();
     this.#unmounted = unmounted;
@@ -194,6 +197,8 @@ export class Sidecar {
           login,
           storageCaPem: goal.storageCaPem ?? '',
           mongodVersion,
+          budget: pbmBudget(config.limits.memoryBytes),
+          ...(goal.physicalRestore && { restoreCacheGb: config.cacheGb }),
           host: config.certificateName,
           storagePaths: goal.storagePaths?.filter(
             (path) => !unmounted.some((marker) => marker.path === path),

@@ -14,10 +14,13 @@ import {
   STALE_TIMEOUT,
   sendCommand,
 } from './context.ts';
-import { physicalRestoreCheck } from './physicalRestore.ts';
+import { MORE_MEMORY, pbmBudget, restoreOptions } from './memory.ts';
+import { physicalRestoreCheck, recordTargetSettings } from './physicalRestore.ts';
 
 /** Between polls that start the CLI. */
 const CLI_INTERVAL: Millis = 2 * SECOND;
+/** PBM's default of 33 s is too short for a busy member, which first saves its oplog and measures every collection. */
+const BACKUP_START_LIMIT: Millis = 2 * MINUTE;
 
 /** Throws when the outcome cannot be observed. */
 export async function runTransfer(context: JobContext, job: TransferJob): Promise<JobResult> {
@@ -26,7 +29,7 @@ export async function runTransfer(context: JobContext, job: TransferJob): Promis
   return poll(
     context,
     job.kind === 'restore' && job.physical
-      ? physicalRestoreCheck(context, job.physical)
+      ? physicalRestoreCheck(context, job.physical, job.time)
       : () => check(context, job.kind),
   );
 }
@@ -41,6 +44,12 @@ async function start(context: JobContext, job: TransferJob): Promise<string | nu
     );
     if (unsupported !== null) return unsupported;
     const args = transferArguments(job, (await process.build()).version);
+    if (job.kind === 'restore' && job.physical) await recordTargetSettings(context, job);
+    await poll(
+      context,
+      async () => ({ value: await collections.setOptions(optionsFor(context, job)) }),
+      MINUTE,
+    );
     context.progress('starting');
     refusal = (await sendCommand(context, args)).error?.message ?? null;
   }
@@ -64,6 +73,18 @@ async function start(context: JobContext, job: TransferJob): Promise<string | nu
   return null;
 }
 
+const optionsFor = ({ member }: JobContext, job: TransferJob): object =>
+  job.kind === 'backup'
+    ? { 'backup.timeouts.startingStatus': BACKUP_START_LIMIT / SECOND }
+    : { restore: restoreOptions(pbmBudget(job.memoryBytes ?? member.config()?.limits.memoryBytes)) };
+
+/** Only this member's pbm-agent is known to have lacked memory. */
+function causeOfSilence({ process: { shortage }, entry }: JobContext): string {
+  return shortage !== null && shortage.at >= entry().request.startedAt
+    ? `: ${shortage.message}`
+    : ` (if it ran out of memory, ${MORE_MEMORY})`;
+}
+
 /** PBM's names of stages that are not plain words. */
 const STAGES: Readonly<Record<string, string>> = {
   dumpDone: 'the collections are copied; the oplog follows',
@@ -79,7 +100,7 @@ async function check(context: JobContext, kind: TransferJob['kind']): Promise<Po
   // PBM marks a backup as done before it has written the metadata file.
   if (lost && (state === 'running' || (state === 'succeeded' && kind === 'backup')))
     return {
-      waiting: `pbm-agent of ${lost.replset} stopped responding at stage ${status}`,
+      waiting: `pbm-agent of ${lost.replset} stopped responding at stage ${status}${causeOfSilence(context)}`,
       limit: STALE_TIMEOUT,
     };
   if (state !== 'running')

@@ -28,6 +28,9 @@ export interface RecoveryContext {
   readonly warn: (message: string) => void;
 }
 
+/** What a temporary mongod needs. */
+export type MongodContext = Omit<RecoveryContext, 'restic' | 'progress' | 'retrying' | 'warn'>;
+
 type Measure = () => number | Promise<number>;
 
 /** For work that counts no bytes. */

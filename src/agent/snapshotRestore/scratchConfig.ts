@@ -6,7 +6,7 @@ import { mapAt } from '../../model/paths.ts';
 import { compareSeries, compareVersions } from '../../model/series.ts';
 import { ENGINE_CONFIG, KEY_OPTIONS, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
 import { isSmall, workersWithin } from '../../system/memoryBudget.ts';
-import type { RecoveryContext } from './context.ts';
+import type { MongodContext } from './context.ts';
 
 /** Relative to the process's working directory. */
 export const OWN_ADDRESS = './mongod.sock';
@@ -66,8 +66,7 @@ const PARAMETERS = {
  * At startup, mongod decides where to truncate the oplog. From 8.0 on, one entry holds a batch of inserts, and an oplog with few
  * entries is read in full for that. `skipOplogSampling` turns off both this and the truncation; earlier patch releases may lack it.
  */
-export const truncatesOplog = ({ version }: RecoveryContext): boolean =>
-  compareVersions(version, '8.0.23') < 0;
+export const truncatesOplog = ({ version }: MongodContext): boolean => compareVersions(version, '8.0.23') < 0;
 
 export interface Mode {
   /** Absent for a standalone. */
@@ -82,7 +81,7 @@ export interface Mode {
 }
 
 export function configOf(
-  context: RecoveryContext,
+  context: MongodContext,
   { replicaSet, parameters, inherits, altersTables }: Mode,
 ): unknown {
   const { options, version } = context;

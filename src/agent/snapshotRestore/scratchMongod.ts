@@ -16,7 +16,7 @@ import { findByConfig } from '../../system/procfs.ts';
 import { processActivity } from '../../system/progress.ts';
 import { dropClient } from '../database/mongo.ts';
 import { signal as sendSignal } from '../process/launch.ts';
-import { MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { MemoryShortage, type MongodContext, RecoveryFailure } from './context.ts';
 import { KILL_LIMIT } from './limits.ts';
 import { configOf, type Mode, OWN_ADDRESS } from './scratchConfig.ts';
 
@@ -25,10 +25,10 @@ const MAX_SOCKET_PATH = 100;
 const UNKNOWN_PARAMETER = /(Unknown|Illegal) --setParameter.{1,20}(wiredTigerSkip|allowUnsafe)/;
 const POLL: Millis = 25;
 
-export const dataPathOf = ({ directory }: Pick<RecoveryContext, 'directory'>): string =>
+export const dataPathOf = ({ directory }: Pick<MongodContext, 'directory'>): string =>
   join(directory, 'data');
 const configPathOf = (directory: string): string => join(directory, 'scratch.conf');
-export const logPathOf = ({ directory }: RecoveryContext): string => join(directory, 'mongod.log');
+export const logPathOf = ({ directory }: MongodContext): string => join(directory, 'mongod.log');
 
 /** For hosts on which a process cannot be tied to the life of the agent. */
 export function killOrphans(directories: readonly string[]): void {
@@ -79,7 +79,7 @@ export function exitFailure(
 
 /** Runs `work` once startup has finished, and shuts down cleanly. Any other outcome kills the process. */
 export async function withMongod<T>(
-  context: RecoveryContext,
+  context: MongodContext,
   mode: Mode,
   work: (client: MongoClient) => Promise<T>,
 ): Promise<T> {

@@ -39,6 +39,9 @@ type Generation = ReturnType<typeof generation>;
 export class PbmModel {
   filesExist = true;
   storageDown = false;
+  writable = true;
+  /** The last restore replaced the data files, and with them any write block. */
+  #physical = false;
   /** How the next restore ends, and how long it takes. */
   result: PbmRequest['state'] = 'succeeded';
   duration = 4_000;
@@ -101,7 +104,7 @@ export class PbmModel {
         return agents.onChange(listener);
       },
       storage: async (_, { kind }) =>
-        kind === 'list' || this.storageDown
+        kind === 'list' || this.storageDown || (kind === 'check' && !this.writable)
           ? { ok: false, code: 'StorageUnavailable', message: 'listing is not modelled' }
           : this.filesExist
             ? { ok: true, found: [], namespaces: ['shop.orders', 'shop.stock'] }
@@ -182,7 +185,7 @@ export class PbmModel {
       case 'checkRestore':
         return () => {
           this.#require(
-            this.live.data !== 'partial' && this.live.writesBlocked,
+            this.live.data !== 'partial' && (this.live.writesBlocked || this.#physical),
             `${command.kind} at the wrong time`,
           );
           this.live.checked ||= command.kind === 'checkRestore';
@@ -251,6 +254,7 @@ export class PbmModel {
     }
     this.#checkPrepared(node, job);
     this.restoresStarted++;
+    this.#physical = job.physical !== undefined;
     this.live.restoring = true;
     this.live.data = 'partial';
     const { live } = this;

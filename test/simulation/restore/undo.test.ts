@@ -68,7 +68,9 @@ test('a restore waits while a majority serves without its agents', async () => {
 });
 
 test("a selective restore changes nothing if the source's storage cannot take its safety backup", async () => {
-  const run = await new RestoreRun(4).setUp({ spec: { members: 1 } });
+  const run = new RestoreRun(4);
+  run.pbm.writable = false;
+  await run.setUp({ spec: { members: 1 } });
   expect(await run.restored({ namespaces: ['shop.orders'] })).toMatchObject(
     failed('could not take a safety backup'),
   );

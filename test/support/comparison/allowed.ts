@@ -1,12 +1,13 @@
 /** The only differences between two dumps that pass unannounced. A lost setting or document never belongs here. */
 
 /**
- * How the data came back, and where: `logical` or `snapshot` into the `same` database or a `clone`, or by an `undo`.
+ * How the data came back, and where: `logical`, `physical` or `snapshot` into the `same` database or a `clone`, or by an `undo`.
  * A clone is `derived` if Belay wrote its spec. A member that missed the restore joins by `initialSync`.
  * After an `adoption` the members are Belay's, and after its `abort` the old ones again.
  */
 export type RestoreKind =
   | 'logical'
+  | 'physical'
   | 'snapshot'
   | 'same'
   | 'clone'
@@ -125,7 +126,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     reason: 'MongoDB 7.0 turns this diagnostic of WiredTiger off when it opens a table as a standalone',
     keys: /^\w+-\d+ storage .* assert$/,
-    after: ['snapshot'],
+    after: ['physical', 'snapshot'],
     when: (_, found) => found === '(write_timestamp=off)',
   },
   {

@@ -24,7 +24,8 @@ export function reportedFailure({ member, facts }: MemberView): MemberFailure | 
   const diagnosis = diagnose(facts, facts.process);
   const rejectsConfig = facts.configError !== null;
   const persistent =
-    failures >= STARTS_BEFORE_BLOCKED ||
+    // The agent itself refuses those starts, while PBM replaces the files.
+    (failures >= STARTS_BEFORE_BLOCKED && code !== 'PhysicalRestore') ||
     nextStartAt === null ||
     rejectsConfig ||
     exitCode === EXIT_PORT ||

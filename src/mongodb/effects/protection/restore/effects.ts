@@ -1,7 +1,7 @@
 import { asBelayError, BelayError, check } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
-import { lacks } from '../../../../protocol/features.ts';
+import { lacks, supports } from '../../../../protocol/features.ts';
 import {
   type PbmJob,
   type PbmStorage,
@@ -10,11 +10,11 @@ import {
 } from '../../../../protocol/pbm.ts';
 import { systemPrefix } from '../../../plan/core/activity/adoption.ts';
 import { recoverySecret } from '../../../plan/core/activity/restore.ts';
-import { viewsOfSet } from '../../../plan/core/cluster.ts';
+import { findView, viewsOfSet } from '../../../plan/core/cluster.ts';
 import type { StepOf } from '../../../plan/core/decisions.ts';
 import { primaryOf } from '../../../plan/core/interpret.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
-import { memberHost } from '../../../plan/core/topology.ts';
+import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { oldestVersion, views } from '../../../plan/index.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { replicaSetMapping, selects } from '../../../plan/protection/restore/checks.ts';
@@ -41,7 +41,7 @@ import { done, type EffectTable, member, ref, type StepEffect, type Work } from 
 import { storageHosts } from '../backup/storageHosts.ts';
 import { DATA_EFFECTS, reopen, resetSystemUsers, setUsers } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
-import { CHECK_FAILED, checkResult, restoreSettings } from './settingsEffects.ts';
+import { CHECK_FAILED, checkResult, restoreConfig, restoreSettings } from './settingsEffects.ts';
 
 type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
 
@@ -151,8 +151,12 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     const { time, namespaces } = restore;
     const source = sourceOf(restore);
     const remap = replicaSetMapping(source, work.desired);
+    const limits = groupsOf(work.desired).flatMap(
+      ({ role, component }) => (role !== 'router' && component.memoryBytes) || [],
+    );
     return {
       kind: 'restore',
+      ...(limits.length > 0 && { memoryBytes: Math.min(...limits) }),
       backup: source.pbmName,
       ...(time === null ? {} : { time }),
       ...(namespaces.length === 0 ? {} : { namespaces }),
@@ -162,7 +166,15 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
     };
   }),
   resetUsers: stage(resetSystemUsers),
-  announcePrimary: stage(reopen),
+  announcePrimary: stage(async (work, via, restore) => {
+    // An agent of 0.3.0 leaves PBM's configuration, which cannot be changed while it lacks the mode of the default write concern.
+    const input = inputOf(work);
+    if (restore.source?.physical && supports(findView(input, via)?.facts, 'restoreChecks')) {
+      const configured = await restoreConfig(work, via, restore, input);
+      if (configured.outcome.kind !== 'done') return configured;
+    }
+    return reopen(work, via);
+  }),
   restoreSettings: stage((work, via, restore) => restoreSettings(work, via, restore, inputOf(work))),
   dropIndexes: stage((work, via, { unfinishedIndexes: indexes = [] }) =>
     commandAs(work, via, 'backup', (as) => ({ kind: 'dropIndexes', as, indexes })),

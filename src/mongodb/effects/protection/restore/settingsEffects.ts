@@ -8,6 +8,7 @@ import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { everyMember } from '../../../plan/core/state.ts';
 import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { absentRows, participants } from '../../../plan/protection/restore/members.ts';
+import { hasDataFiles } from '../../../plan/protection/restore/procedures.ts';
 import {
   foreignSystemUsers,
   reportedConcerns,
@@ -39,27 +40,40 @@ const runOn = (
     ? runAs(work, via, 'backup', (as) => ({ ...what, as }))
     : run(work, via, what);
 
+export function restoreConfig(
+  work: Work,
+  via: string,
+  restore: ActiveRestore,
+  input: PlannerInput,
+): Promise<Effect> {
+  const { replicaSet } = member(work, via);
+  const config = wantedConfig(input, restore, replicaSet);
+  return command(work, via, {
+    kind: 'restoreConfigSettings',
+    config,
+    absent: absentRows(input, replicaSet, []),
+  });
+}
+
 export async function restoreSettings(
   work: Work,
   via: string,
   restore: ActiveRestore,
   input: PlannerInput,
 ): Promise<Effect> {
-  const { role, replicaSet } = member(work, via);
+  const { role } = member(work, via);
   if (role !== 'router') {
     const drop = foreignSystemUsers(input, restore.source).map((user) => ({ user, db: 'admin' }));
     const dropped = drop.length === 0 ? done({}) : await setUsers(work, via, { drop });
     if (dropped.outcome.kind !== 'done') return dropped;
-    const config = wantedConfig(input, restore, replicaSet);
-    const absent = absentRows(input, replicaSet, []);
-    const configured = await command(work, via, { kind: 'restoreConfigSettings', config, absent });
+    const configured = await restoreConfig(work, via, restore, input);
     if (role !== 'replicaSet' || configured.outcome.kind !== 'done') return configured;
   }
   const reply = await runOn(work, via, {
     kind: 'restoreClusterSettings',
     cluster: wantedCluster(input, restore),
     capacity: writeCapacity(input, restore),
-    ...(role === 'router' && restore.source?.snapshot && { keepOthers: true }),
+    ...(role === 'router' && hasDataFiles(restore) && { keepOthers: true }),
   });
   if (reply.kind !== 'done') return { outcome: outcomeOf(reply, {}) };
   const { cluster, warnings } = restoredSettings.parse(reply.result);
@@ -98,7 +112,7 @@ export async function checkResult(
     kind: 'checkRestore',
     requestId: jobId(restore),
     namespaces,
-    ...(role !== 'replicaSet' && restore.source?.snapshot && { resumes: true }),
+    ...(role !== 'replicaSet' && hasDataFiles(restore) && { resumes: true }),
     ...(role === 'router' && restore.source?.snapshot && { shards: restoredShards(input, restore.source) }),
     incomplete: role !== 'router' && isIncomplete(input, restore, replicaSet),
     ...(role !== 'router' && namespaces.length === 0 && { config: wantedConfig(input, restore, replicaSet) }),

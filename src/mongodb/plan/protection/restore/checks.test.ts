@@ -63,6 +63,12 @@ test.each([
   ['feature compatibility version 7.0', { fcv: '7.0' }, SET, {}],
   ['copy has 7.0', {}, { ...SET, version: '7.0.34' }, {}],
   ['needs Percona Server', { physical: true }, { ...SET, version: '8.0.23' }, {}],
+  [
+    'default write concern is 2',
+    { physical: true, settings: { cluster: { defaultWriteConcern: '{"w":2}' } } as never },
+    SET,
+    { time: 15_000 },
+  ],
   ['is not sharded', TWO_SHARDS, SET, {}],
   ['is of a replica set', {}, sharded(2), {}],
   ['with shardCount 2', TWO_SHARDS, sharded(1), {}],

@@ -4,6 +4,7 @@ import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../model/series.ts';
+import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
@@ -29,7 +30,10 @@ export function restoreProblems(request: Request, desired: Desired, state: State
   const found = [
     ['backup', topologyProblem(source, desired) ?? layoutProblem(source, desired)],
     ['backup', versionProblem(source, desired, state)],
-    ['pointInTime', time === null || request.skipChecks ? null : timeProblem(source, time)],
+    [
+      'pointInTime',
+      time === null || request.skipChecks ? null : (timeProblem(source, time) ?? replayProblem(source)),
+    ],
     ['namespaces', selectionProblem(request, source, desired)],
   ] as const;
   return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
@@ -79,12 +83,13 @@ function versionProblem(
       : `snapshot ${source.name} is of MongoDB ${source.version} with feature compatibility version ${source.fcv}, which ${other} of ${name} cannot open; clone it into a database with version "${seriesOf(source.version)}"`;
   }
   if (source.physical) {
+    const percona = distributionOf(source.version) !== 'community';
     const other = versions.find(
-      (v) => distributionOf(v) !== 'percona' || seriesOf(v) !== seriesOf(source.version),
+      (v) => (percona && distributionOf(v) !== 'percona') || seriesOf(v) !== seriesOf(source.version),
     );
     return other === undefined
       ? null
-      : `physical backup ${source.name} needs Percona Server for MongoDB ${seriesOf(source.version)}, and ${name} runs ${other}`;
+      : `physical backup ${source.name} needs ${percona ? 'Percona Server for ' : ''}MongoDB ${seriesOf(source.version)}, and ${name} runs ${other}`;
   }
   // A new shard reports an older value until shortly after it has been added.
   const other = state.replicaSets
@@ -107,6 +112,14 @@ function timeProblem(
     return `no oplog has been saved after backup ${name}; omit pointInTime to restore to ${formatTime(restoreTo)}`;
   if (time > restoreTo && time <= restorableUntil) return null;
   return `${formatTime(time)} is outside the range of backup ${name}, ${formatTime(restoreTo + SECOND)} to ${formatTime(restorableUntil)}; choose a time in that range, or another backup`;
+}
+
+/** PBM replays the oplog onto a physical backup in a replica set of one member, with the backup's default write concern. */
+function replayProblem({ name, physical, settings }: RestoreSource): string | null {
+  const w = String(defaultWriteConcern(settings?.cluster)?.['w'] ?? 1);
+  return !physical || w === '1' || w === 'majority'
+    ? null
+    : `PBM cannot replay the oplog onto physical backup ${name}, whose default write concern is ${w}; omit pointInTime, or choose a snapshot or a logical backup`;
 }
 
 const SYSTEM_DATABASES: ReadonlySet<string> = new Set(['admin', 'config', 'local']);

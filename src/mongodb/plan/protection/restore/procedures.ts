@@ -78,6 +78,10 @@ const needsStorage: Condition = ({ location, source, switches, time }, input) =>
   return switches || time !== null || !listed || input.state.restore?.hold !== undefined;
 };
 
+/** The backup is a copy of the data files. They have the cluster's settings and unfinished migrations, and no write block. */
+export const hasDataFiles = ({ source }: ActiveRestore): boolean =>
+  source?.snapshot !== undefined || source?.physical === true;
+
 const isFullLogical = ({ source, namespaces }: ActiveRestore): boolean =>
   source?.physical === false && namespaces.length === 0;
 
@@ -241,7 +245,7 @@ const PHYSICAL: Procedure = {
     'restoreData',
   ],
   access: when(isKnown, ...RESET_USERS),
-  check: [],
+  check: SETTINGS_AND_CHECK,
   cleanup: [...when(isKnown, ...REVOKE_ACCESS), ...AFTER_PBM],
 };
 

@@ -38,6 +38,7 @@ import {
 } from './preparation.ts';
 import {
   followsOutcome,
+  hasDataFiles,
   includesStage,
   isPast,
   type PlannedStage,
@@ -212,8 +213,8 @@ function fail(input: PlannerInput, restore: ActiveRestore, cause: string, unknow
   const checking = stage === 'restoreSettings' || stage === 'dropIndexes' || stage === 'checkResult';
   if (STAGES[stage].optional || (checking && !wantsCheck(restore)))
     return nextStage(input, withWarning(restore, problem));
-  // A rollback would lose the writes that applications have made since the snapshot's data was opened.
-  if (checking && restore.source?.snapshot !== undefined)
+  // A rollback would lose the writes that applications have made since the data files were opened.
+  if (checking && hasDataFiles(restore))
     return nextStage(
       input,
       { ...restore, unverified: problem },
@@ -310,9 +311,7 @@ function resultNotes(input: PlannerInput, restore: ActiveRestore): readonly stri
   const absent = restore.switches && !source?.snapshot ? absenceNotes(input, restore) : [];
   if (source === null) return absent;
   const unchecked = wantsCheck(restore) && stage !== 'checkResult' && unverified === undefined;
-  const why = source.physical
-    ? 'the result of a physical restore is not checked'
-    : "an agent needs an upgrade to restore the backup's settings and to check the result";
+  const why = "an agent needs an upgrade to restore the backup's settings and to check the result";
   return [...absent, ...settingsNotes(input, restore), ...(unchecked ? [why] : [])];
 }
 

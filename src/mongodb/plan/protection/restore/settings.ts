@@ -109,7 +109,7 @@ function sourceSettings({ desired }: SettingsInput, { source, clusterSettings }:
   );
 }
 
-/** A logical restore keeps the default concerns that an existing database has set. */
+/** A restore with PBM keeps the default concerns that an existing database has set. */
 function keptConcerns(input: SettingsInput, { source, defaultConcerns, touched }: Request): ClusterSettings {
   const concerns = touched ? defaultConcerns : reportedConcerns(input);
   if (source?.snapshot !== undefined || awaitsClone(input.state)) return {};
