@@ -1,0 +1,95 @@
+/** Data that MongoDB accepts and PBM does not. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import type { MongoClient } from 'mongodb';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { MIB } from '../../../src/base/units.ts';
+import { type Moment, Workload } from '../../../src/selftest/workload.ts';
+import { Backups } from '../../support/backups.ts';
+import { BUSY_MEMBER, largest } from '../../support/comparison/busy.ts';
+import { EQUAL, restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
+import { ONE_MEMBER, range, startWithDisk, WITH_PITR } from '../../support/restores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+const SPEC = { ...ONE_MEMBER, ...BUSY_MEMBER, version: MONGODB_7 };
+let stack: Stack;
+let client: MongoClient;
+let backups: Backups;
+let copy: Database;
+let base: string;
+let moment: Moment;
+let transactionBytes: number;
+
+/** Fills an oplog entry, to which Belay adds over 100 bytes for each validator. Returns the entry's size. */
+async function fullTransaction(): Promise<number> {
+  const shop = client.db('shop');
+  for (const n of range(10)) await shop.createCollection(`v${n}`, { validator: { absent: null } });
+  const documents = range(200).map((n) => ({ text: 'x'.repeat(n < 4 ? 4 * MIB - 2_000 : 0) }));
+  await client.withSession((session) =>
+    session.withTransaction(async () => {
+      for (const n of range(10)) await shop.collection(`v${n}`).insertOne({}, { session });
+      await shop.collection('v0').insertMany(documents, { session });
+    }),
+  );
+  const oplog = client.db('local').collection('oplog.rs');
+  return (await oplog.findOne({ 'o.partialTxn': true }, { raw: true }))?.['length'];
+}
+
+async function writeOversizedEntries(): Promise<void> {
+  const shop = client.db('shop');
+  const log = await shop.createCollection<{ _id: number }>('log', { capped: true, size: 20 * MIB, max: 3 });
+  for (const _id of range(4)) await log.insertOne(_id === 2 ? largest({ _id }) : { _id });
+  await shop.renameCollection('log', 'renamed');
+  await shop.command({ collMod: 'renamed', validator: { never: true } });
+  transactionBytes = await fullTransaction();
+  // The server adds the _id after it has checked the size.
+  await shop.command({ insert: 'beyond', documents: [largest({})] });
+}
+
+beforeAll(async () => {
+  stack = await startWithDisk();
+  let source: Database;
+  [source, copy] = await Promise.all([
+    Database.create(stack, 'source', { ...SPEC, backup: { ...WITH_PITR.backup, storage: 'disk' } }),
+    Database.create(stack, 'copy', SPEC),
+  ]);
+  [backups, client] = [new Backups(source), await stack.connect('source', 'backup')];
+  base = (await backups.untilSummary(({ restorable }) => restorable.length > 0)).lastSuccessful!.name;
+  await writeOversizedEntries();
+  const { destination, pbmName } = await backups.take('bad');
+  const file = `${destination}/${pbmName}/source/shop.beyond.s2`;
+  writeFileSync(file, readFileSync(file).fill(1, 100, 110));
+  moment = await new Workload(client, 0).moment();
+  for (const backup of [base, 'bad']) await untilSaved(source, backup, moment.time);
+});
+afterAll(async () => {
+  await client?.close();
+  await stack?.stop();
+});
+
+test('a backup whose contents fail a restore is marked and not chosen again', async () => {
+  expect(await restoreAndCompare(copy, { backup: 'bad', pointInTime: moment.time }, {})).toEqual({
+    refusal: expect.stringContaining(`; restore from backup ${base} instead`),
+    differences: [],
+  });
+  await backups.condition('LastBackupRestoreFailed');
+  await backups.untilSummary(({ lastSuccessful }) => lastSuccessful?.name === base);
+  expect(await stack.run('backup', 'list')).toMatch(/bad +source +RestoreFailed/);
+  const plan = await stack.belay(['restore', 'create', 'source', '--time', moment.time, '--plan']);
+  expect(plan.out + plan.err).toContain(base);
+});
+
+test('oplog entries over 16 MiB are replayed', async () => {
+  expect.soft(transactionBytes).toBeGreaterThan(16 * MIB - 1_000);
+  await copy.ready();
+  expect(await restoreAndCompare(copy, { backup: base, pointInTime: moment.time }, moment.state)).toEqual(
+    EQUAL,
+  );
+});
+
+test('a backup that fails on a long collection name gives the reason and a remedy', async () => {
+  await client.db('shop').collection('n'.repeat(250)).insertOne({});
+  await backups.request('long');
+  expect((await backups.finished('long')).message).toMatch(/type: snapshot.*file name too long/);
+});
