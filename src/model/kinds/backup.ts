@@ -134,7 +134,7 @@ const storageStatus = z.strictObject({
     .array(z.string())
     .optional()
     .describe(
-      'UIDs of the Backups that the last check skipped, because no host of their database was connected.',
+      'UIDs of the Backups that the last check skipped, because no host of their database was connected or its listing did not finish.',
     ),
   unreported: z
     .array(

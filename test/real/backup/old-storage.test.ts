@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Work follows the job, not the storage's history. `BELAY_OLD_BACKUPS=1000` runs it at full size. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { BackupStorage } from '../../../src/model/index.ts';

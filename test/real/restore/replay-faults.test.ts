@@ -1,4 +1,3 @@
-// @module-tag core
 /** A release of PBM that replays the oplog wrongly, and reports success. */
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';

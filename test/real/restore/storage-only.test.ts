@@ -1,3 +1,4 @@
+// @module-tag core
 /** The manual's recovery after everything except the bucket is lost. The tests build on each other. */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

@@ -1,4 +1,3 @@
-// @module-tag core
 /** Supplied certificates and X.509 logins on one replica set. */
 import { X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';

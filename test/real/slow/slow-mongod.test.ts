@@ -1,3 +1,4 @@
+// @module-tag restore
 /** Each phase of mongod outlasts its limit on the time without progress. The tests mostly sleep, for about 11 minutes. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { MINUTE, SECOND } from '../../../src/base/units.ts';

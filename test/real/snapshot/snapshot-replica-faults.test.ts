@@ -114,7 +114,7 @@ test('when the storage dies during a prune or under the lock, nothing is lost', 
   const restic = await lockFor('stalled');
   await s3.stop();
   kill(restic, 'SIGCONT');
-  expect((await backups.finished('stalled')).message).toContain('the storage accepted no data');
+  expect((await backups.finished('stalled')).message).toContain('the upload to the storage made no progress');
   expect(await lockedMembers(database)).toBe(0);
   await s3.start();
   await backups.delete('stalled');

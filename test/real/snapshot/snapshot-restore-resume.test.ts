@@ -1,3 +1,4 @@
+// @module-tag restore
 /** One restore from an S3 storage whose connections break. The tests build on each other. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
