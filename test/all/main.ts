@@ -1,7 +1,7 @@
 /** `npm run test:all`, `test:area` and `test:ci`: selects whole test files, runs them and sums up. See CONTRIBUTING.md. */
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { saveDurations, TAGS, type TestFile, testFiles } from './files.ts';
-import { currentCode, git, readResults } from './record.ts';
+import { currentCode, type FileResult, git, readResults } from './record.ts';
 import { runFiles } from './run.ts';
 import { ciFiles, longestFirst, partOf, SHARES, shareOfCommit, validResults } from './selection.ts';
 
@@ -16,14 +16,9 @@ interface Options {
   readonly saveDurations?: true;
 }
 
-const program: Command = new Command('test:all').argument(
-  '[text...]',
-  'only the files whose path contains one of these',
-);
-program
-  .addOption(
-    program.createOption('--tag <tags...>', 'only the slow files with one of these tags').choices(TAGS),
-  )
+const program: Command = new Command('test:all')
+  .argument('[text...]', 'only the files whose path contains one of these')
+  .addOption(new Option('--tag <tags...>', 'only the slow files with one of these tags').choices(TAGS))
   .option('--ci [commit]', 'only the files that CI runs for a commit (default: HEAD)')
   .option('--part <k/n>', 'only one of n parts', '1/1')
   .option('--keep-passed', 'count the files that passed on earlier code')
@@ -59,7 +54,7 @@ function selectedFiles(): TestFile[] {
 async function runAndReport(files: readonly TestFile[]): Promise<void> {
   const code = currentCode();
   const ignored = options.again && !options.status ? readResults().length : 0;
-  const recorded = (): ReturnType<typeof validResults> =>
+  const recorded = (): Map<string, FileResult> =>
     validResults(readResults().slice(ignored), code, options.keepPassed ?? false);
   const done = recorded();
   // The reporters record under this id, also if files are edited during the run.

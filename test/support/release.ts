@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { MONGODB_8 } from './mongodb.ts';
 import { ROOT } from './stack.ts';
 
-export const COMMITS = {
+const COMMITS = {
   '0.1.0': '887da1a527767221f4154f7f66ef640f9f217fc9',
   '0.2.0': 'dca3b7f9773080a320948cdf455bb02b70a41b3b',
   // The second build that reports 0.2.0.

@@ -65,7 +65,12 @@ export class KeptConfig {
       ({ signal }) =>
         withMongod(
           {
-            ...{ directory, mongod, signal, measures, version: member.version, environment: {} },
+            directory,
+            mongod,
+            signal,
+            measures,
+            version: member.version,
+            environment: {},
             options: Object.fromEntries(flattenConfig(member.userConfig)),
             memory: () => 2 * member.cacheGb * GIB,
           },

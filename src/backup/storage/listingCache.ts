@@ -109,16 +109,17 @@ export const archivedBackup =
     if (!isArchiveError(error)) throw error;
     const name = key.replace(/^.*\/|\.\w+\.json$/g, '');
     return {
-      ...{ name, type: '', state: 'failed', problem: archivedText(`the metadata of ${name}`) },
-      ...{
-        sizeBytes: 0,
-        startedAt: 0,
-        finishedAt: 0,
-        restoreTo: 0,
-        mongodbVersion: '',
-        fcv: '',
-        replicaSets: [],
-      },
+      name,
+      type: '',
+      state: 'failed',
+      problem: archivedText(`the metadata of ${name}`),
+      sizeBytes: 0,
+      startedAt: 0,
+      finishedAt: 0,
+      restoreTo: 0,
+      mongodbVersion: '',
+      fcv: '',
+      replicaSets: [],
     };
   };
 
