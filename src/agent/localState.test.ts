@@ -66,7 +66,7 @@ test('A9.4 a certificate in the last third of its life is replaced over the chan
     identity: { host: 'host-a', ...(await ca.issue('host-a')), caPem: ca.caPem },
     urls: ['https://one'],
   };
-  const clock = manualClock(Date.now());
+  const clock = manualClock(Date.now() + 25 * DAY);
   let membership: Membership = old;
   let connected: string[] = [];
   const connection = {
@@ -83,7 +83,7 @@ test('A9.4 a certificate in the last third of its life is replaced over the chan
     clock,
     log: quiet,
   });
-  clock.advance(25 * DAY);
+  clock.advance(HOUR);
   expect(membership).toBe(old);
   connected = ['https://one'];
   await vi.waitFor(

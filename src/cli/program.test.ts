@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import { expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
+import { scratch } from '../../test/support/agent/scratch.ts';
 import { belay } from '../../test/support/cli/rig.ts';
 import { formatLimit } from '../base/units.ts';
 import { goalTest } from './commands/wait.ts';
@@ -7,6 +8,9 @@ import { parseTimeout } from './definitions/options.ts';
 import { age, table } from './display/output.ts';
 import { EXIT, exitCodeFor } from './exit.ts';
 import { buildProgram } from './program.ts';
+
+const DATA = scratch();
+afterAll(DATA.remove);
 
 /** An address without a listener. */
 const NOWHERE = { env: { BELAY_SERVER: 'http://127.0.0.1:1', XDG_CONFIG_HOME: '/nonexistent' } };
@@ -81,10 +85,7 @@ test.each([
   [['completion', 'tcsh'], 'shells: bash, zsh, fish'],
   [['apply', '-f', '/nonexistent.yaml'], 'does not exist'],
   [['agent'], "required option '--data <dir>'"],
-  [
-    ['up', '--listen', 'nonsense', '--data', '/tmp/belay-unused', '--simulate'],
-    'is not a valid listen address',
-  ],
+  [['up', '--listen', 'nonsense', '--data', DATA.path, '--simulate'], 'is not a valid listen address'],
 ])('%j is a usage error: exit 2 with a fix', async (args, text) => {
   const { code, out, err } = await belay(args, NOWHERE);
   expect({ code, out }).toEqual({ code: 2, out: '' });
