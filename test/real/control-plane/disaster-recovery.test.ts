@@ -1,4 +1,3 @@
-// @module-tag core
 /** Causes each symptom of the disaster-recovery page, and runs the commands of its section. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
