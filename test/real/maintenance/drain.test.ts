@@ -1,4 +1,3 @@
-// @module-tag core
 import { hostname } from 'node:os';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { listAll, objectPath } from '../../../src/cli/connection/client.ts';
