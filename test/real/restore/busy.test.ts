@@ -18,7 +18,8 @@ import type { Stack } from '../../support/stack.ts';
 const TYPES = ['snapshot', 'logical'] as const;
 const COMPRESSIONS = ['none', 's2', 'lz4', 'snappy', 'zstd', 'gzip'];
 const SEEDS = range(Number(process.env['BELAY_SEEDS'] ?? 1)).map((n) => SEED + n);
-const SPEC = { ...ONE_MEMBER, ...BUSY_MEMBER, maintenance: { interruption: 'Allowed' } };
+const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
+const SPEC = { ...ONE_MEMBER, ...BUSY_MEMBER, version, maintenance: { interruption: 'Allowed' } };
 
 type Point = readonly [restore: Fields, expected: RecordedState];
 

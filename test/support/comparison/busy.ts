@@ -10,7 +10,7 @@ import { type RecordedState, recordState } from '../../../src/selftest/state.ts'
 import { CONCURRENT_WRITES, Workload } from '../../../src/selftest/workload.ts';
 import { range } from '../restores.ts';
 
-/** MongoDB refuses the largest documents with a small cache. Capped collections have a history since 8.0. */
+/** MongoDB refuses the largest documents with a small cache. */
 export const BUSY_MEMBER = { resources: { memory: '4Gi' } };
 
 const PAUSE = 60;
@@ -28,6 +28,14 @@ const reuseId: Operation = async (t) => {
   await t.db.collection(t.name).insertOne(t.document({ _id: deleted?._id ?? t.fresh }));
 };
 
+/** Before 8.0, a capped collection cannot be read at an earlier time, so its expected state is unknown. */
+async function dropCollectionsWithoutHistory(client: MongoClient): Promise<void> {
+  if ((await client.db().admin().buildInfo())['versionArray'][0] >= 8) return;
+  for (const db of [client.db('shop'), client.db('crm')])
+    for await (const { name } of db.listCollections({ 'options.capped': true }))
+      await db.dropCollection(name);
+}
+
 export class BusyWorkload {
   readonly #client: MongoClient;
   readonly #workload: Workload;
@@ -44,6 +52,7 @@ export class BusyWorkload {
     const busy = new BusyWorkload(client, seed);
     for (const name of ['shop', 'crm', 'busy']) await client.db(name).dropDatabase();
     await busy.#workload.round(undefined, {});
+    await dropCollectionsWithoutHistory(client);
     await client.db('shop').createCollection('report');
     const db = client.db('busy');
     const cache = await db.createCollection<Item>('cache', {
