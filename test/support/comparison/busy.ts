@@ -70,8 +70,8 @@ export class BusyWorkload {
   /** Writes until `work` ends. */
   async during<T>(work: Promise<T>): Promise<T> {
     const ended = new AbortController();
-    const repeat = async (write: () => Promise<unknown>, pause: number): Promise<void> => {
-      while (!ended.signal.aborted) {
+    const repeat = async (write: () => Promise<unknown>, first: number, growth = 0): Promise<void> => {
+      for (let pause = first; !ended.signal.aborted; pause += growth) {
         await write();
         await sleep(pause, undefined, ended).catch(() => {});
       }
@@ -80,7 +80,8 @@ export class BusyWorkload {
     const [result] = await Promise.all([
       this.#workload.writeDuring(work, 4 * PAUSE, operations),
       repeat(() => this.#reuse(), PAUSE),
-      repeat(() => this.#writeLargest(), 60 * PAUSE),
+      // Otherwise a slow machine, on which the backup lasts longer, also has many more of these to replay.
+      repeat(() => this.#writeLargest(), 60 * PAUSE, 40 * PAUSE),
       work.finally(() => ended.abort()),
     ]).finally(() => ended.abort());
     return result;
