@@ -17,7 +17,7 @@ import { openCertificateAuthority } from '../src/security/ca.ts';
 import { readKeyFile } from '../src/security/master-key.ts';
 import { openSecrets } from '../src/security/secrets.ts';
 import { masterKeyFile, storeUrlOf } from '../src/server/auth/masterKey.ts';
-import { systemClock } from '../src/server/clock.ts';
+import { systemClock } from '../src/server/core/clock.ts';
 import { openStore } from '../src/store/open.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
 import { running, seen } from '../test/support/plan/fixtures.ts';

@@ -11,7 +11,7 @@ import {
   FenceGate,
   type MemberItem,
 } from '../src/channel/index.ts';
-import { systemClock } from '../src/server/clock.ts';
+import { systemClock } from '../src/server/core/clock.ts';
 import { clusterSpec, desiredOf, type FleetFile, hostName, hostOf, itemsOf, recordOf } from './fleet.part.ts';
 
 export type ToPlayer = { readonly t: 'report'; readonly perSecond: number };

@@ -18,7 +18,7 @@ await build({
     main: 'src/cli/main.ts',
     communityWorker: 'src/install/communityWorker.ts',
     unlockGuard: 'src/agent/snapshot/unlockGuard.ts',
-    yamlBody: 'src/server/rest/yamlBody.ts',
+    yamlBody: 'src/server/http/yamlBody.ts',
     readiness: 'src/agent/readiness.ts',
     mongod: 'simulator/src/process/mongod.ts',
     mongos: 'simulator/src/process/mongos.ts',

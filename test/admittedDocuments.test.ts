@@ -25,10 +25,10 @@ import {
   type State,
 } from '../src/mongodb/plan/index.ts';
 import { inspectCertificate, openCertificateAuthority } from '../src/security/ca.ts';
-import { admit } from '../src/server/admission/admission.ts';
-import { applyDocument } from '../src/server/admission/objects.ts';
-import { sceneOf } from '../src/server/admission/operationDocuments.ts';
-import { planDocument } from '../src/server/preview/planning.ts';
+import { planDocument } from '../src/server/features/preview/planning.ts';
+import { admit } from '../src/server/objects/admission.ts';
+import { applyDocument } from '../src/server/objects/objects.ts';
+import { sceneOf } from '../src/server/objects/operationDocuments.ts';
 import { sample, VERSIONS } from './support/model/generate.ts';
 import { type ApiRig, makeApi, orders } from './support/server/rig.ts';
 

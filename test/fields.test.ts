@@ -39,9 +39,9 @@ import {
 } from '../src/mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
-import { admit } from '../src/server/admission/admission.ts';
-import { restoreTarget } from '../src/server/admission/restores.ts';
-import { scheduledDrill } from '../src/server/drills/schedule.ts';
+import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
+import { admit } from '../src/server/objects/admission.ts';
+import { restoreTarget } from '../src/server/objects/restores.ts';
 import { backupEffect } from './support/plan/backups.ts';
 import { drillEffect } from './support/plan/drills.ts';
 import { rehearsalEffect } from './support/plan/rehearsals.ts';

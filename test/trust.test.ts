@@ -13,7 +13,7 @@ import { HOUR } from '../src/base/units.ts';
 import { type AgentIdentity, isRejected, joinHost } from '../src/channel/index.ts';
 import { ApiClient } from '../src/cli/connection/client.ts';
 import type { CertificateAuthority } from '../src/security/types.ts';
-import { systemClock as clock } from '../src/server/clock.ts';
+import { systemClock as clock } from '../src/server/core/clock.ts';
 import { type RunningServer, startServer } from '../src/server/start.ts';
 import { silentLog as log } from './support/engine/bench.ts';
 

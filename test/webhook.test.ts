@@ -18,7 +18,7 @@ import { describeDatabase } from '../src/operator/plan/database.ts';
 import { merge } from '../src/operator/plan/merge.ts';
 import type { KubeObject } from '../src/operator/plan/objects.ts';
 import { describeProblem } from '../src/operator/plan/validate.ts';
-import { admit } from '../src/server/admission/admission.ts';
+import { admit } from '../src/server/objects/admission.ts';
 import { translate } from '../src/server/opsmanager/translate.ts';
 import { type RunningServer, startServer } from '../src/server/start.ts';
 import { resourceOf, SHARDED } from './support/operator.ts';

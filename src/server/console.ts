@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { MINUTE } from '../base/units.ts';
-import { contentSecurityPolicy } from './rest/securityHeaders.ts';
+import { contentSecurityPolicy } from './http/securityHeaders.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The routes of src/web/App.tsx. */

@@ -7,8 +7,8 @@ import { HOUR } from '../base/units.ts';
 import { joinHost } from '../channel/index.ts';
 import { generateMasterKeyText, parseMasterKey } from '../security/seal.ts';
 import { openStore } from '../store/open.ts';
-import { systemClock } from './clock.ts';
 import { type ControlPlane, openControlPlane } from './controlplane.ts';
+import { systemClock } from './core/clock.ts';
 
 const folders: string[] = [];
 const opened: ControlPlane[] = [];

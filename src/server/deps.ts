@@ -12,9 +12,9 @@ import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
-import type { McpInstallation } from './mcp/installation.ts';
-import type { Pods } from './pods/pods.ts';
-import type { Readiness } from './readiness.ts';
+import type { Readiness } from './core/readiness.ts';
+import type { McpInstallation } from './features/mcp/installation.ts';
+import type { Pods } from './features/pods/pods.ts';
 
 export type { Identity };
 

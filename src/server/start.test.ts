@@ -6,9 +6,9 @@ import { afterEach, expect, test } from 'vitest';
 import { clusterKey, create, replicaSet } from '../../test/support/effects/rig.ts';
 import type { Log } from '../base/log.ts';
 import { controlPlaneCas } from '../channel/serverIdentity.ts';
-import { parseAddress } from './address.ts';
 import { masterKeyFile, rotateMasterKeyOf, storeUrlOf } from './auth/masterKey.ts';
-import { systemClock } from './clock.ts';
+import { parseAddress } from './core/address.ts';
+import { systemClock } from './core/clock.ts';
 import { isLoopback, type RunningServer, type ServerOptions, startServer } from './start.ts';
 
 const folders: string[] = [];

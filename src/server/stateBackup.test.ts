@@ -12,8 +12,8 @@ import { generateMasterKeyText, parseMasterKey } from '../security/seal.ts';
 import { openSecrets } from '../security/secrets.ts';
 import { openStore } from '../store/open.ts';
 import { storeUrlOf } from './auth/masterKey.ts';
-import { systemClock } from './clock.ts';
-import { claimFolder } from './instance.ts';
+import { systemClock } from './core/clock.ts';
+import { claimFolder } from './core/instance.ts';
 import { backUpState, restoreState } from './stateBackup.ts';
 
 const newKey = () => parseMasterKey(generateMasterKeyText().reveal());

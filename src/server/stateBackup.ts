@@ -24,10 +24,10 @@ import type { Dialect } from '../store/dialect.ts';
 import { storeDamaged } from '../store/errors.ts';
 import { dialectOf, openStore } from '../store/open.ts';
 import { storeUrlOf } from './auth/masterKey.ts';
-import { systemClock } from './clock.ts';
-import { refuseIfInUse } from './instance.ts';
-import { PROJECT_KIND, projectOf } from './opsmanager/projects.ts';
-import { restoredProject } from './opsmanager/restored.ts';
+import { systemClock } from './core/clock.ts';
+import { refuseIfInUse } from './core/instance.ts';
+import { PROJECT_KIND, projectOf } from './features/projects/projects.ts';
+import { restoredProject } from './features/projects/restored.ts';
 
 const CREATED_AT = 'backupCreatedAt';
 

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { migrateState } from '../../src/mongodb/plan/core/migrateState.ts';
-import { systemClock } from '../../src/server/clock.ts';
+import { systemClock } from '../../src/server/core/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { mongosh, noMongosh, noPymongo, python } from '../support/clients.ts';
 import { Database } from '../support/database.ts';

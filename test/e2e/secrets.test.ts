@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { loadMasterKey } from '../../src/security/master-key.ts';
 import { openSecrets } from '../../src/security/secrets.ts';
-import { systemClock } from '../../src/server/clock.ts';
+import { systemClock } from '../../src/server/core/clock.ts';
 import { openStore } from '../../src/store/open.ts';
 import { Database } from '../support/database.ts';
 import { replicaSet } from '../support/documents.ts';

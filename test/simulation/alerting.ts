@@ -5,9 +5,9 @@
 import type { Millis } from '../../src/base/units.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { Alert, AlertType } from '../../src/protocol/notifications.ts';
-import { databaseFindings } from '../../src/server/notifications/conditions.ts';
-import { MAX_QUEUED, SWEEP_EVERY } from '../../src/server/notifications/limits.ts';
-import { type OpenAlerts, type Subject, Tracker } from '../../src/server/notifications/tracker.ts';
+import { databaseFindings } from '../../src/server/features/notifications/conditions.ts';
+import { MAX_QUEUED, SWEEP_EVERY } from '../../src/server/features/notifications/limits.ts';
+import { type OpenAlerts, type Subject, Tracker } from '../../src/server/features/notifications/tracker.ts';
 import type { ControlPlane } from './controlPlane.ts';
 import { objectsOf, statusOf } from './groundTruth.ts';
 import type { Simulation } from './simulation.ts';

@@ -5,7 +5,7 @@ import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
 import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
 import { mcpInstaller } from '../../src/cli/commands/mcpInstaller.ts';
-import { MCP_ENTRY, MCP_VERSION } from '../../src/server/mcp/installation.ts';
+import { MCP_ENTRY, MCP_VERSION } from '../../src/server/features/mcp/installation.ts';
 import type { Fields } from './database.ts';
 import { commandOf, PATIENCE, type Stack } from './stack.ts';
 

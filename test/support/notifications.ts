@@ -12,11 +12,11 @@ import {
   DESTINATION_KIND,
   listDestinations,
   setDestination,
-} from '../../src/server/notifications/destinations.ts';
-import type { ReadRows } from '../../src/server/notifications/measurements.ts';
-import { Notifier } from '../../src/server/notifications/notifier.ts';
-import type { Send } from '../../src/server/notifications/send.ts';
-import type { DestinationRequest } from '../../src/server/notifications/settings.ts';
+} from '../../src/server/features/notifications/destinations.ts';
+import type { ReadRows } from '../../src/server/features/notifications/measurements.ts';
+import { Notifier } from '../../src/server/features/notifications/notifier.ts';
+import type { Send } from '../../src/server/features/notifications/send.ts';
+import type { DestinationRequest } from '../../src/server/features/notifications/settings.ts';
 import { ManualClock } from './engine/clock.ts';
 import { openMemoryStore } from './store/memory.ts';
 

@@ -8,7 +8,7 @@ import { MINUTE, SECOND } from '../../src/base/units.ts';
 import { objectPath } from '../../src/cli/connection/client.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import type { Alert } from '../../src/protocol/notifications.ts';
-import { GROUP_WAIT, RESOLVE_AFTER } from '../../src/server/notifications/limits.ts';
+import { GROUP_WAIT, RESOLVE_AFTER } from '../../src/server/features/notifications/limits.ts';
 import type { Receiver } from './receiver.ts';
 
 /** Time limit of a test with one outage. */

@@ -6,7 +6,7 @@ import { vi } from 'vitest';
 import { runPodAgent } from '../../src/agent/pod/podAgent.ts';
 import { pbmInstaller } from '../../src/install/pbm.ts';
 import { resticInstaller } from '../../src/install/restic.ts';
-import { createProject, newAgentKey } from '../../src/server/opsmanager/projects.ts';
+import { createProject, newAgentKey } from '../../src/server/features/projects/projects.ts';
 import { type RunningServer, startServer } from '../../src/server/start.ts';
 import { scratch } from './agent/scratch.ts';
 import { silentLog as log } from './engine/bench.ts';

@@ -6,8 +6,8 @@ import { BelayError } from '../../base/error.ts';
 import { Secret } from '../../base/secret.ts';
 import { isDnsLabel } from '../../model/index.ts';
 import { grantsFor, ROLES } from '../../security/grants.ts';
-import { parseAddress } from '../../server/address.ts';
 import type { OidcOptions } from '../../server/auth/oidc.ts';
+import { parseAddress } from '../../server/core/address.ts';
 import type { SignInOptions } from '../../server/deps.ts';
 import { isLoopback, type ServerOptions } from '../../server/start.ts';
 

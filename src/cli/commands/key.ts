@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { rotateMasterKeyOf } from '../../server/auth/masterKey.ts';
-import { systemClock } from '../../server/clock.ts';
+import { systemClock } from '../../server/core/clock.ts';
 
 /** `belay key rotate`: re-encrypts all secrets in one transaction, and keeps the old key file. */
 export async function rotateKey(

@@ -8,7 +8,7 @@ import { Installer } from '../../install/installer.ts';
 import { npmSource } from '../../install/npm.ts';
 import { cacheDirectory, chooseSources, type InstallFlags } from '../../install/settings.ts';
 import type { Software } from '../../install/source.ts';
-import { MCP_ENTRY, MCP_VERSION } from '../../server/mcp/installation.ts';
+import { MCP_ENTRY, MCP_VERSION } from '../../server/features/mcp/installation.ts';
 import { packageFile } from '../packageFile.ts';
 
 const LOCK_FILE = packageFile('packaging/mcp/lock.json');

@@ -8,7 +8,7 @@ import { afterEach, expect, test } from 'vitest';
 import { belay } from '../../../test/support/cli/rig.ts';
 import { secret } from '../../base/secret.ts';
 import { openCertificateAuthority } from '../../security/ca.ts';
-import { systemClock } from '../../server/clock.ts';
+import { systemClock } from '../../server/core/clock.ts';
 import { makeContext } from '../context.ts';
 import { ApiClient, serverUrl, type WatchEvent } from './client.ts';
 import { readProfile, removeProfile, writeProfile } from './profile.ts';

@@ -1,5 +1,5 @@
 import { BelayError } from '../../base/error.ts';
-import { parseAddress } from '../../server/address.ts';
+import { parseAddress } from '../../server/core/address.ts';
 import type { ServerOptions } from '../../server/start.ts';
 
 /** The maintenance options of `belay server` and `belay up`. */

@@ -7,8 +7,8 @@ import { isMap, type Loose } from '../../model/paths.ts';
 import { runOperator } from '../../operator/operator.ts';
 import type { Architecture } from '../../operator/plan/architecture.ts';
 import { makeLog } from '../../security/log.ts';
-import { parseAddress } from '../../server/address.ts';
-import { systemClock } from '../../server/clock.ts';
+import { parseAddress } from '../../server/core/address.ts';
+import { systemClock } from '../../server/core/clock.ts';
 import { untilSignal } from './signals.ts';
 
 interface OperatorFlags {

@@ -10,7 +10,7 @@ import { type InstallFlags, mongodbInstaller } from '../../install/mongodb.ts';
 import { pbmInstaller } from '../../install/pbm.ts';
 import { resticInstaller } from '../../install/restic.ts';
 import { makeLog } from '../../security/log.ts';
-import { parseAddress } from '../../server/address.ts';
+import { parseAddress } from '../../server/core/address.ts';
 import { startServer } from '../../server/start.ts';
 import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from '../access/serverOptions.ts';
 import { mcpInstaller } from '../commands/mcpInstaller.ts';

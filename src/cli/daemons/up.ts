@@ -14,7 +14,7 @@ import { pbmInstaller } from '../../install/pbm.ts';
 import { resticInstaller } from '../../install/restic.ts';
 import { CATALOG } from '../../model/index.ts';
 import { makeLog } from '../../security/log.ts';
-import { parseAddress } from '../../server/address.ts';
+import { parseAddress } from '../../server/core/address.ts';
 import { isLoopback, type RunningServer, type ServerOptions, startServer } from '../../server/start.ts';
 import { type SignInFlags, signInOf } from '../access/serverOptions.ts';
 import { mcpInstaller } from '../commands/mcpInstaller.ts';

@@ -11,7 +11,7 @@ import {
 } from '../../../test/support/cli/rig.ts';
 import { INPUT_LIMITS, OVER_LIMIT } from '../../model/input/limits.ts';
 import { parseDocuments } from '../../model/yaml.ts';
-import { apiRoutes } from '../../server/rest/api.ts';
+import { apiRoutes } from '../../server/routes.ts';
 
 const SLOW = { timeout: 120_000 };
 let cli: CliRig;

@@ -6,7 +6,7 @@ import type { Log } from '../../base/log.ts';
 import { createKeyFile, readKeyFile } from '../../security/master-key.ts';
 import { rotateMasterKey } from '../../security/secrets.ts';
 import { openStore } from '../../store/open.ts';
-import { type ClaimedFolder, claimFolder } from '../instance.ts';
+import { type ClaimedFolder, claimFolder } from '../core/instance.ts';
 
 export const masterKeyFile = (dataDir: string): string => path.join(dataDir, 'master.key');
 export const storeUrlOf = (dataDir: string): string => `sqlite:${path.join(dataDir, 'belay.db')}`;

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { makeTestCa } from '../../../test/support/channel/pki.ts';
 import { tlsOf } from '../../cli/access/serverOptions.ts';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../core/clock.ts';
 import { startServer } from '../start.ts';
 
 const SLOW = { timeout: 60_000 };

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
-import { reloadFiles } from '../reloadFiles.ts';
+import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ListenerCertificate } from './listenerCertificate.ts';
 
 export interface CertificateFiles {

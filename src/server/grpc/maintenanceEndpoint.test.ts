@@ -54,7 +54,7 @@ async function applyTopology(server: RunningServer): Promise<void> {
     },
   };
   const { store, maintenance } = server.controlPlane;
-  const { admit } = await import('../admission/admission.ts');
+  const { admit } = await import('../objects/admission.ts');
   const admitted = admit(document, null, 0);
   if (admitted.kind !== 'object') throw new Error('not an object');
   await store.create({ ...admitted.key, spec: admitted.object.spec });

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { isMap, type Loose } from '../../model/paths.ts';
 import { risksOf } from '../../model/risk.ts';
-import { ApiError, invalidRequest, parse } from './errors.ts';
+import { ApiError, invalidRequest, parse } from '../features/projects/errors.ts';
 import { otherObjects } from './otherObjects.ts';
 import { type Published, type PublishResult, publish, readLatest } from './publish.ts';
 import type { ProjectCall, ProjectRoute } from './route.ts';

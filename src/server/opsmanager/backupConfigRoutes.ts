@@ -1,9 +1,9 @@
 /** Ops Manager's backup settings. They read and edit `belay.spec.backup` of the automation config. */
 import { z } from 'zod';
 import { isMap, type Loose, mapAt, withoutNulls } from '../../model/paths.ts';
-import type { Json } from '../rest/routes.ts';
+import { ApiError, parse } from '../features/projects/errors.ts';
+import type { Json } from '../http/route.ts';
 import { editConfig } from './automationRoutes.ts';
-import { ApiError, parse } from './errors.ts';
 import { cluster, clusterId, clusters } from './inventoryRoutes.ts';
 import { ownObject } from './objects.ts';
 import { type Published, readLatest } from './publish.ts';

@@ -3,11 +3,18 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError } from '../../base/error.ts';
+import { isId } from '../core/records.ts';
+import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ApiDeps } from '../deps.ts';
-import { reloadFiles } from '../reloadFiles.ts';
+import {
+  createOrganization,
+  isPublicKey,
+  listKeys,
+  readKey,
+  revokeKey,
+  saveKey,
+} from '../features/projects/keys.ts';
 import { keyDigest } from './digest.ts';
-import { createOrganization, isPublicKey, listKeys, readKey, revokeKey, saveKey } from './keys.ts';
-import { isId } from './records.ts';
 
 type KeyFiles = Readonly<Record<'orgId' | 'orgName' | 'publicKey' | 'privateKey', string>>;
 

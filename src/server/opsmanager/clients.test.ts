@@ -12,9 +12,9 @@ import {
 } from '../../../test/support/opsManager.ts';
 import { secret } from '../../base/secret.ts';
 import { OpsManagerClient as OperatorClient } from '../../operator/opsmanager/client.ts';
+import { projectSecrets } from '../features/projects/projects.ts';
 import { type RunningServer, startServer } from '../start.ts';
 import { databaseName } from './deployment.ts';
-import { projectSecrets } from './projects.ts';
 import { backupPolicy, snapshotScheduleSchema } from './snapshotSchedule.ts';
 
 const directory = scratch();

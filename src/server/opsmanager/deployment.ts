@@ -4,8 +4,8 @@ import { DEFAULT_PORT, type MongoDBType } from '../../model/kinds/mongodb.ts';
 import { MAX_SET_NAME_LENGTH, MAX_SHARDED_NAME_LENGTH } from '../../model/kinds/mongodbRules.ts';
 import { flattenConfig } from '../../model/managedKeys.ts';
 import type { Loose } from '../../model/paths.ts';
+import { derivedId } from '../core/records.ts';
 import type { Config, ConfigMember, ConfigProcess } from './config.ts';
-import { derivedId } from './records.ts';
 
 export interface Process extends ConfigProcess {
   /** Its place in the document, for errors. */

@@ -1,7 +1,7 @@
 /** Discovery for the operator, before it creates the pods of a database with `spec.adoption`. */
 import { warning } from '../../mongodb/plan/external/discovery/types.ts';
 import { type DiscoveryReport, discoveryRequest } from '../../protocol/discovery.ts';
-import { parse } from './errors.ts';
+import { parse } from '../features/projects/errors.ts';
 import type { ProjectRoute } from './route.ts';
 
 export const DISCOVERY_ROUTE: ProjectRoute = {
@@ -21,7 +21,7 @@ export const DISCOVERY_ROUTE: ProjectRoute = {
       );
       return { replicaSet: null, document: null, findings: [finding], secrets: [] };
     }
-    const { discover } = await import('../external/discovery.ts');
+    const { discover } = await import('../features/external/discovery.ts');
     return discover(deps, project.namespace, { ...request, watch: false, kubernetes: true });
   },
 };

@@ -1,6 +1,6 @@
 /** Lets the operator ask before it deletes or evicts a pod. */
-import { disruptionRequest } from '../pods/disruptions.ts';
-import { parse } from './errors.ts';
+import { disruptionRequest } from '../features/pods/disruptions.ts';
+import { parse } from '../features/projects/errors.ts';
 import { databaseOf } from './objects.ts';
 import type { ProjectRoute } from './route.ts';
 

@@ -4,9 +4,8 @@ import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { labelText } from '../../model/fields.ts';
 import { isDnsLabel } from '../../model/index.ts';
-import type { Json } from '../rest/routes.ts';
-import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
-import { clusterSummaries } from './inventoryRoutes.ts';
+import { derivedId, shortText } from '../core/records.ts';
+import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
 import {
   allowsOrganization,
   allowsProject,
@@ -14,8 +13,7 @@ import {
   listOrganizations,
   type Organization,
   readOrganization,
-} from './keys.ts';
-import { ownObjects } from './objects.ts';
+} from '../features/projects/keys.ts';
 import {
   type AgentKey,
   createProject,
@@ -26,9 +24,11 @@ import {
   type ProjectSpec,
   projectSecrets,
   updateProject,
-} from './projects.ts';
+} from '../features/projects/projects.ts';
+import type { Json } from '../http/route.ts';
+import { clusterSummaries } from './inventoryRoutes.ts';
+import { ownObjects } from './objects.ts';
 import { deleteOrphanedUsers } from './reconciler.ts';
-import { derivedId, shortText } from './records.ts';
 import { type ProjectCall, type ProjectRoute, type PublicCall, type PublicRoute, page } from './route.ts';
 
 const MAX_TAGS = 10;

@@ -5,12 +5,12 @@ import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
-import { AgentMonitor } from '../agentMonitor.ts';
-import type { Json } from '../rest/routes.ts';
-import { ApiError, notFound, parse } from './errors.ts';
+import { AgentMonitor } from '../core/agentMonitor.ts';
+import { derivedId } from '../core/records.ts';
+import { ApiError, notFound, parse } from '../features/projects/errors.ts';
+import { deploymentName, type Project } from '../features/projects/projects.ts';
+import type { Json } from '../http/route.ts';
 import { databaseOf, memberOf } from './objects.ts';
-import { deploymentName, type Project } from './projects.ts';
-import { derivedId } from './records.ts';
 import { type ProjectCall, type ProjectRoute, page } from './route.ts';
 
 export type Entity = Json & { readonly id: string };

@@ -6,8 +6,8 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { type Loose, listAt, textAt } from '../../model/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
-import { managerOf } from '../admission/managed.ts';
-import type { ProcessAddress, Project } from './projects.ts';
+import type { ProcessAddress, Project } from '../features/projects/projects.ts';
+import { managerOf } from '../objects/managed.ts';
 
 /** For selecting. Only the manager annotation proves ownership. */
 export const PROJECT_LABEL = 'belay.dev/project';

@@ -2,8 +2,8 @@
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { textAt } from '../../model/paths.ts';
 import { REQUESTED_BY_ANNOTATION } from '../../mongodb/effects/core/names.ts';
-import { managerOf } from '../admission/managed.ts';
 import type { ApiDeps } from '../deps.ts';
+import { managerOf } from '../objects/managed.ts';
 
 /** How many of the newest objects of each kind are listed. */
 const LISTED = { MongoDBUser: 50, Operation: 5, Restore: 5 } as const;

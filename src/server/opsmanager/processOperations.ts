@@ -8,6 +8,15 @@ import type { OperationSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { operationRefusal } from '../../mongodb/plan/index.ts';
+import { derivedId } from '../core/records.ts';
+import type { ApiDeps } from '../deps.ts';
+import { ignoring } from '../features/drills/objects.ts';
+import type {
+  ProcessAddress,
+  ProcessRequest,
+  Project,
+  ProjectStatus,
+} from '../features/projects/projects.ts';
 import {
   admitOperation,
   completed,
@@ -15,9 +24,7 @@ import {
   newOperation,
   pruneOperations,
   sceneOf,
-} from '../admission/operationDocuments.ts';
-import type { ApiDeps } from '../deps.ts';
-import { ignoring } from '../drills/objects.ts';
+} from '../objects/operationDocuments.ts';
 import { databaseOf, managerFor, memberOf, metadataFor } from './objects.ts';
 import {
   describeRequests,
@@ -27,8 +34,6 @@ import {
   sameAddress,
   sameTarget,
 } from './processRequests.ts';
-import type { ProcessAddress, ProcessRequest, Project, ProjectStatus } from './projects.ts';
-import { derivedId } from './records.ts';
 
 /** One Operation and the requests that it fulfils. */
 interface Job {

@@ -7,11 +7,11 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import { timestampText } from '../../model/fields.ts';
 import type { Loose } from '../../model/paths.ts';
 import { askedBy } from '../../mongodb/effects/core/operationObjects.ts';
+import { parse } from '../features/projects/errors.ts';
+import type { ProcessAddress, ProcessRequest, Project } from '../features/projects/projects.ts';
 import { configSchema } from './config.ts';
 import { type Process, readProcess } from './deployment.ts';
-import { parse } from './errors.ts';
 import { managerFor, PROJECT_LABEL } from './objects.ts';
-import type { ProcessAddress, ProcessRequest, Project } from './projects.ts';
 
 export const REQUEST_FIELDS = { Restart: 'lastRestart', Resync: 'lastResync' } as const;
 

@@ -11,16 +11,9 @@ import type { StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
-import { admit } from '../admission/admission.ts';
-import { applyDocument } from '../admission/objects.ts';
-import { deletionWarnings } from '../admission/retention.ts';
+import { hasCode, randomId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
-import { configSchema, withDefaults } from './config.ts';
-import { databaseName, readDeployment } from './deployment.ts';
-import { ApiError, invalidConfig, parse, problemText } from './errors.ts';
-import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
-import { operationProblems } from './processOperations.ts';
-import { nextRequests } from './processRequests.ts';
+import { ApiError, invalidConfig, parse, problemText } from '../features/projects/errors.ts';
 import {
   deploymentName,
   type Goal,
@@ -30,9 +23,16 @@ import {
   projectSecrets,
   readProject,
   updateProject,
-} from './projects.ts';
-import { hasCode, randomId } from './records.ts';
-import { withRestoredMark } from './restored.ts';
+} from '../features/projects/projects.ts';
+import { withRestoredMark } from '../features/projects/restored.ts';
+import { admit } from '../objects/admission.ts';
+import { applyDocument } from '../objects/objects.ts';
+import { deletionWarnings } from '../objects/retention.ts';
+import { configSchema, withDefaults } from './config.ts';
+import { databaseName, readDeployment } from './deployment.ts';
+import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
+import { operationProblems } from './processOperations.ts';
+import { nextRequests } from './processRequests.ts';
 import { atOrigin, type Translation, translate } from './translate.ts';
 import { LOG_ROTATION, unsupportedChanges } from './unsupported.ts';
 import { withHashedPasswords } from './users.ts';

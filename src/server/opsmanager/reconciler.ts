@@ -10,14 +10,10 @@ import type { StoredObject } from '../../engine/store.ts';
 import { booleanAt, type Loose } from '../../model/paths.ts';
 import { clusterKeyOf } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
-import { applyDocument, deleteObject } from '../admission/objects.ts';
-import { admitOperation, completed, newOperation } from '../admission/operationDocuments.ts';
-import { applySecret } from '../admission/secretDocuments.ts';
+import { derivedId, hasCode } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
-import { ignoring } from '../drills/objects.ts';
-import { ApiError, problemText } from './errors.ts';
-import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
-import { runRequests } from './processOperations.ts';
+import { ignoring } from '../features/drills/objects.ts';
+import { ApiError, problemText } from '../features/projects/errors.ts';
 import {
   PROJECT_KIND,
   type Project,
@@ -25,9 +21,13 @@ import {
   projectKey,
   projectOf,
   readProject,
-} from './projects.ts';
+} from '../features/projects/projects.ts';
+import { applyDocument, deleteObject } from '../objects/objects.ts';
+import { admitOperation, completed, newOperation } from '../objects/operationDocuments.ts';
+import { applySecret } from '../objects/secretDocuments.ts';
+import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
+import { runRequests } from './processOperations.ts';
 import { pruneConfigs, readPublished } from './publish.ts';
-import { derivedId, hasCode } from './records.ts';
 import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
 import { type Translation, translate } from './translate.ts';
 

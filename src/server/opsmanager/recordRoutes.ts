@@ -1,8 +1,8 @@
 /** Exports and imports the recovery record of a project. */
 import { z } from 'zod';
 import { asBelayError } from '../../base/error.ts';
-import { ApiError, parse } from './errors.ts';
-import { allowsProject } from './keys.ts';
+import { ApiError, parse } from '../features/projects/errors.ts';
+import { allowsProject } from '../features/projects/keys.ts';
 import { exportRecord, importRecord, openRecord } from './recoveryRecord.ts';
 import type { ProjectRoute, PublicCall, PublicRoute } from './route.ts';
 

@@ -8,9 +8,9 @@ import { booleanAt } from '../../model/paths.ts';
 import { keyFileSecret, systemPasswordSecret } from '../../mongodb/effects/core/names.ts';
 import { parseMasterKey } from '../../security/seal.ts';
 import { storeUrlOf } from '../auth/masterKey.ts';
+import { createKey } from '../features/projects/keys.ts';
 import { startServer } from '../start.ts';
 import { backUpState, restoreState } from '../stateBackup.ts';
-import { createKey } from './keys.ts';
 
 const orgId = 'a'.repeat(24);
 const MASTER_KEY = 'ab'.repeat(32);

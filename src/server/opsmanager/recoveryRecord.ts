@@ -20,11 +20,11 @@ import { markRestored } from '../../mongodb/plan/repair/restoredState.ts';
 import type { MasterKey } from '../../security/seal.ts';
 import { seal, unseal } from '../../security/seal.ts';
 import type { ApiDeps } from '../deps.ts';
-import { ApiError } from './errors.ts';
+import { ApiError } from '../features/projects/errors.ts';
+import type { Project } from '../features/projects/projects.ts';
+import { projectKey, projectOf, projectSecrets } from '../features/projects/projects.ts';
+import { restoredProject } from '../features/projects/restored.ts';
 import { databaseOf, ownObjects, owns } from './objects.ts';
-import type { Project } from './projects.ts';
-import { projectKey, projectOf, projectSecrets } from './projects.ts';
-import { restoredProject } from './restored.ts';
 
 const SEALED_AS = 'opsmanager/recovery-record';
 /** A setting that exists once the lease epochs have passed those of the lost store. */

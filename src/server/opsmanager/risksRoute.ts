@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { keyOf } from '../../engine/informer.ts';
 import { RISKS_ANNOTATION, risksSchema } from '../../model/risk.ts';
-import { changeObject } from '../admission/objects.ts';
-import { notFound, parse } from './errors.ts';
+import { notFound, parse } from '../features/projects/errors.ts';
+import { changeObject } from '../objects/objects.ts';
 import { databaseOf } from './objects.ts';
 import type { ProjectRoute } from './route.ts';
 

@@ -2,10 +2,10 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { ApiDeps } from '../deps.ts';
-import type { Json } from '../rest/routes.ts';
-import { parse } from './errors.ts';
-import type { ApiKey } from './keys.ts';
-import type { Project } from './projects.ts';
+import { parse } from '../features/projects/errors.ts';
+import type { ApiKey } from '../features/projects/keys.ts';
+import type { Project } from '../features/projects/projects.ts';
+import type { Json } from '../http/route.ts';
 
 export interface PublicCall {
   readonly deps: ApiDeps;

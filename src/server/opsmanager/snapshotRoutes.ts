@@ -5,12 +5,12 @@ import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { parseDuration } from '../../model/index.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
-import type { Json } from '../rest/routes.ts';
-import { notFound, parse } from './errors.ts';
+import { derivedId } from '../core/records.ts';
+import { notFound, parse } from '../features/projects/errors.ts';
+import type { Json } from '../http/route.ts';
 import type { Entity } from './inventoryRoutes.ts';
 import { cluster, clusters } from './inventoryRoutes.ts';
 import { databaseOf } from './objects.ts';
-import { derivedId } from './records.ts';
 import type { ProjectCall, ProjectRoute } from './route.ts';
 import { page } from './route.ts';
 

@@ -14,10 +14,10 @@ import {
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';
+import type { ProcessAddress, Project } from '../features/projects/projects.ts';
+import { isSuspendedOutsideConfig } from '../features/projects/suspension.ts';
 import { databaseOf, memberOf, ownObject } from './objects.ts';
 import { describeRequests, operationsOf, pendingRequests } from './processRequests.ts';
-import type { ProcessAddress, Project } from './projects.ts';
-import { isSuspendedOutsideConfig } from './suspension.ts';
 
 export interface ProjectObservation {
   readonly project: Project;

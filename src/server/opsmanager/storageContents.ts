@@ -7,12 +7,12 @@ import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
 import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
-import { backupsOn } from '../admission/backups.ts';
 import type { ApiDeps } from '../deps.ts';
-import type { Entry } from '../rest/backupImport.ts';
-import { importAll, listStorage, withExisting } from '../rest/backupImport.ts';
-import type { Json } from '../rest/routes.ts';
-import { ApiError, invalidRequest, notFound, parse } from './errors.ts';
+import type { Entry } from '../features/backups/service.ts';
+import { importAll, listStorage, withExisting } from '../features/backups/service.ts';
+import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
+import type { Json } from '../http/route.ts';
+import { backupsOn } from '../objects/backups.ts';
 import { databaseOf, ownObject, owns } from './objects.ts';
 import type { ProjectCall, ProjectRoute } from './route.ts';
 

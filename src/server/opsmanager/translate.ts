@@ -6,6 +6,8 @@ import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { type Loose, textAt } from '../../model/paths.ts';
+import { invalidConfig, parse } from '../features/projects/errors.ts';
+import type { ProcessAddress } from '../features/projects/projects.ts';
 import { type Config, configSchema } from './config.ts';
 import {
   type Deployment,
@@ -14,9 +16,7 @@ import {
   type ProcessGroup,
   readDeployment,
 } from './deployment.ts';
-import { invalidConfig, parse } from './errors.ts';
 import { adoptedKeySecret, metadataFor, type Owner } from './objects.ts';
-import type { ProcessAddress } from './projects.ts';
 import { ignoredSettings, refusedSettings } from './unsupported.ts';
 import { type TranslatedUser, translateUsers } from './users.ts';
 

@@ -4,11 +4,11 @@ import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, EXTERNAL_DB } from '../../model/index.ts';
 import { type Loose, mapAt } from '../../model/paths.ts';
 import { scramCredentials } from '../../security/scram.ts';
+import { derivedId, hasCode } from '../core/records.ts';
+import { invalidConfig } from '../features/projects/errors.ts';
 import { type ConfigUser, mapsAt } from './config.ts';
 import { duplicates } from './deployment.ts';
-import { invalidConfig } from './errors.ts';
 import { metadataFor, type Owner } from './objects.ts';
-import { derivedId, hasCode } from './records.ts';
 
 export interface TranslatedUser {
   /** The name of the MongoDBUser and of its Secret. */

@@ -8,7 +8,7 @@ import { type AuthMechanism, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { serviceManager } from '../../../src/agent/process/launch.ts';
 import { GIB } from '../../../src/base/units.ts';
-import { systemClock } from '../../../src/server/clock.ts';
+import { systemClock } from '../../../src/server/core/clock.ts';
 import { openStore } from '../../../src/store/open.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { create } from '../../support/effects/rig.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
-import { systemClock as clock } from '../../../src/server/clock.ts';
+import { systemClock as clock } from '../../../src/server/core/clock.ts';
 import { openStore } from '../../../src/store/open.ts';
 import { postgresMissing, startPostgres } from '../../support/store/postgres.ts';
 

@@ -3,7 +3,7 @@ import tls from 'node:tls';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { secret } from '../../../src/base/secret.ts';
 import type { Alert } from '../../../src/protocol/notifications.ts';
-import { sendEmail } from '../../../src/server/notifications/email.ts';
+import { sendEmail } from '../../../src/server/features/notifications/email.ts';
 import { makeCertificate, type TestCertificate } from '../../support/certificates.ts';
 import { type CliRig, makeCli } from '../../support/cli/rig.ts';
 import { type Mailpit, SMTP_LOGIN, startMailpit } from '../../support/mailpit.ts';

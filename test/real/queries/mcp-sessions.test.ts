@@ -2,8 +2,12 @@
 import path from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SECOND } from '../../../src/base/units.ts';
-import { MCP_ENTRY } from '../../../src/server/mcp/installation.ts';
-import { MAX_PROCESSES_PER_TOKEN, PROCESS_IDLE, SESSION_IDLE } from '../../../src/server/mcp/limits.ts';
+import { MCP_ENTRY } from '../../../src/server/features/mcp/installation.ts';
+import {
+  MAX_PROCESSES_PER_TOKEN,
+  PROCESS_IDLE,
+  SESSION_IDLE,
+} from '../../../src/server/features/mcp/limits.ts';
 import { mcpBuild, mcpProcesses } from '../../support/mcp.ts';
 import { type Json, makeApi, ORDERS, orders } from '../../support/server/rig.ts';
 import { PATIENCE } from '../../support/stack.ts';

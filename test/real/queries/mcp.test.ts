@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { ElicitRequestSchema } from '@modelcontextprotocol/sdk/types.js';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { allowedTools } from '../../../src/server/mcp/policy.ts';
+import { allowedTools } from '../../../src/server/features/mcp/policy.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { callTool, connectMcp, mcpBuild, mcpProcesses } from '../../support/mcp.ts';
 import { commandOf, Stack } from '../../support/stack.ts';

@@ -15,7 +15,7 @@ import type { CertificateAuthority } from '../../../src/security/types.ts';
 import { StoredDatabaseCas } from '../../../src/server/auth/databaseCas.ts';
 import { enrollHost } from '../../../src/server/auth/hostKeys.ts';
 import { masterKeyFile, storeUrlOf } from '../../../src/server/auth/masterKey.ts';
-import { systemClock as clock } from '../../../src/server/clock.ts';
+import { systemClock as clock } from '../../../src/server/core/clock.ts';
 import { openStore } from '../../../src/store/open.ts';
 import type { Database } from '../database.ts';
 import { killChild } from '../hosts.ts';

@@ -9,11 +9,11 @@ import { openCertificateAuthority } from '../../../src/security/ca.ts';
 import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openTokens, type Role, type Tokens } from '../../../src/security/tokens.ts';
 import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
+import { HostMembers } from '../../../src/server/core/hostMembers.ts';
 import type { ApiDeps } from '../../../src/server/deps.ts';
-import { HostMembers } from '../../../src/server/hostMembers.ts';
-import { DatabaseMetrics } from '../../../src/server/metrics/databases.ts';
-import { Pods } from '../../../src/server/pods/pods.ts';
-import { buildApi } from '../../../src/server/rest/api.ts';
+import { DatabaseMetrics } from '../../../src/server/features/metrics/databases.ts';
+import { Pods } from '../../../src/server/features/pods/pods.ts';
+import { buildApi } from '../../../src/server/routes.ts';
 import { makeRig, type Rig, type Running } from '../effects/rig.ts';
 
 export type Json = Record<string, unknown>;

@@ -8,7 +8,7 @@
 import { SECOND } from '../../../../src/base/units.ts';
 import type { StoredObject } from '../../../../src/engine/store.ts';
 import type { Writes } from '../../../../src/model/kinds/health.ts';
-import { FIRE_AFTER } from '../../../../src/server/notifications/limits.ts';
+import { FIRE_AFTER } from '../../../../src/server/features/notifications/limits.ts';
 import { objectsOf, type Part, routersOf, statusOf } from '../../groundTruth.ts';
 import type { Simulation, Watcher } from '../../simulation.ts';
 import {

@@ -1,0 +1,38 @@
+/** Follows files that another program renews. */
+import type { Clock } from '../../base/clock.ts';
+import { asBelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
+import { type Millis, SECOND } from '../../base/units.ts';
+
+/** Polled, because a file watch misses the symlink swaps of Kubernetes and certbot. */
+const RELOAD_EVERY: Millis = 10 * SECOND;
+
+/** Reads and applies until the returned function is called. Each new failure is logged once, as `warning`. */
+export function reloadFiles<T>(
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  warning: string,
+  read: () => Promise<T>,
+  apply: (content: T) => void | Promise<void>,
+): () => void {
+  let reported = '';
+  let stopped = false;
+  const reload = async (): Promise<void> => {
+    try {
+      const content = await read();
+      if (!stopped) await apply(content);
+      reported = '';
+    } catch (failure) {
+      const { message } = asBelayError(failure);
+      if (message !== reported) log.warn(warning, { reason: message });
+      reported = message;
+    } finally {
+      if (!stopped) cancel = schedule();
+    }
+  };
+  const schedule = (): (() => void) => clock.at(clock.now() + RELOAD_EVERY, () => void reload());
+  let cancel = schedule();
+  return () => {
+    stopped = true;
+    cancel();
+  };
+}

@@ -1,0 +1,223 @@
+/** Browser sessions, which begin with an API token, a sign-in link or OIDC. */
+
+import { z } from 'zod';
+import { asBelayError, BelayError } from '../../../base/error.ts';
+import { HOUR, MINUTE } from '../../../base/units.ts';
+import type { Session } from '../../../protocol/responses.ts';
+import type { Grants } from '../../../security/grants.ts';
+import type { Credential } from '../../../security/tokens.ts';
+import { OidcClient } from '../../auth/oidc.ts';
+import { createSignInLink } from '../../auth/signInLink.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { noteAudit } from '../../http/auditRequest.ts';
+import { bearerOf } from '../../http/authorize.ts';
+import { clearCookie, csrfTokenOf, readCookie, requireSameOrigin, setCookie } from '../../http/cookies.ts';
+import { type Call, jsonBody, type Route } from '../../http/route.ts';
+
+const SESSION = '/api/v1/session';
+const OIDC = `${SESSION}/oidc`;
+const CALLBACK = `${OIDC}/callback`;
+const SESSION_LIFE = 12 * HOUR;
+const OIDC_FLOW_LIFE = 10 * MINUTE;
+
+/** Per client address and control plane. */
+export const SIGN_IN_RATE = { max: 20, timeWindow: MINUTE };
+
+const SIGN_IN = z.strictObject({
+  token: z.string({ error: 'is required: an API token, or the token of a sign-in link' }).trim(),
+});
+
+export function sessionRoutes(deps: ApiDeps): readonly Route[] {
+  const base = {
+    path: SESSION,
+    tag: 'access',
+    answers: { 200: { description: 'identity, csrfToken, expiresAt and oidcUrl' } },
+  };
+  return [
+    {
+      ...base,
+      method: 'GET',
+      id: 'readSession',
+      summary: 'Get the identity and roles of the browser session; identity is null when signed out',
+      role: 'anyone',
+      handle: (call) => present(deps, call, readCookie(deps, call.request, 'session')),
+    },
+    {
+      ...base,
+      method: 'POST',
+      id: 'signIn',
+      summary: 'Start a browser session',
+      role: 'anyone',
+      audit: 'sign-in',
+      body: jsonBody(SIGN_IN),
+      handle: async (call) => {
+        requireSameOrigin(call.request);
+        await limitRate(call);
+        const { token } = call.body as z.infer<typeof SIGN_IN>;
+        const kind = token.startsWith('belay_link_') ? 'link' : 'api';
+        const { identity, parent = identity.id } = await deps.tokens.identify(token, kind);
+        noteAudit(call.request, { detail: `with ${kind === 'link' ? 'a link from ' : ''}token ${parent}` });
+        return present(deps, call, await startSession(deps, call, identity, parent));
+      },
+    },
+    {
+      ...base,
+      method: 'DELETE',
+      id: 'signOut',
+      summary: 'End the browser session',
+      role: 'viewer',
+      scope: 'handler',
+      audit: 'sign-in',
+      answers: { 204: { description: 'Signed out' } },
+      handle: async (call) => {
+        noteAudit(call.request, { skip: !(await endSession(deps, call)) });
+        clearCookie(deps, call.reply, 'session');
+        return call.reply.status(204).send();
+      },
+    },
+    linkRoute(deps),
+    ...oidcRoutes(deps),
+  ];
+}
+
+const linkRoute = (deps: ApiDeps): Route => ({
+  method: 'POST',
+  path: '/api/v1/sign-in-links',
+  id: 'createSignInLink',
+  tag: 'access',
+  summary: 'Create a single-use console link with the rights of the bearer token',
+  role: 'viewer',
+  scope: 'handler',
+  audit: 'sign-in',
+  answers: { 200: { description: 'path, expiresAt, and url if the console URL is configured' } },
+  handle: async ({ request }) => {
+    const bearer = bearerOf(request);
+    // A session could otherwise prolong itself.
+    if (bearer === undefined)
+      throw new BelayError('Forbidden', 'a session cannot create sign-in links', {
+        retry: 'never',
+        fix: 'send an API token',
+      });
+    const link = await createSignInLink(deps.tokens, bearer);
+    return { ...link, url: deps.signIn?.consoleUrl?.concat(link.path) ?? null };
+  },
+});
+
+function oidcRoutes(deps: ApiDeps): readonly Route[] {
+  const oidc = deps.signIn?.oidc && new OidcClient(deps.signIn.oidc);
+  const base = {
+    method: 'GET',
+    tag: 'access',
+    role: 'anyone',
+    answers: { 303: { description: 'Redirect; to /#sign-in-error=CODE on failure' } },
+  } as const;
+  const redirect =
+    (step: (call: Call, client: OidcClient) => Promise<string>) =>
+    async (call: Call): Promise<unknown> => {
+      if (oidc === undefined)
+        throw new BelayError('NotFound', 'OIDC is not configured', {
+          retry: 'never',
+          fix: 'start the control plane with --oidc-issuer',
+        });
+      await limitRate(call);
+      const location = await step(call, oidc).catch((failure: unknown) => {
+        const { code, message } = asBelayError(failure);
+        deps.log.warn('sign-in failed', { code, message });
+        noteAudit(call.request, { type: 'denial', detail: message });
+        return `/#sign-in-error=${code}`;
+      });
+      return call.reply.redirect(location, 303);
+    };
+  return [
+    {
+      ...base,
+      path: OIDC,
+      id: 'beginOidcSignIn',
+      summary: 'Redirect the browser to the OIDC provider',
+      handle: redirect(async (call, client) => {
+        const { url, flow } = await client.begin(originOf(deps, call) + CALLBACK);
+        setCookie(deps, call.reply, 'oidc', flow, OIDC_FLOW_LIFE);
+        return url;
+      }),
+    },
+    {
+      ...base,
+      path: CALLBACK,
+      id: 'finishOidcSignIn',
+      summary: 'The redirect URI to register with the OIDC provider',
+      audit: 'sign-in',
+      anyQuery: true,
+      handle: redirect((call, client) => finishOidc(deps, call, client)),
+    },
+  ];
+}
+
+async function finishOidc(deps: ApiDeps, call: Call, client: OidcClient): Promise<string> {
+  const { request, reply } = call;
+  clearCookie(deps, reply, 'oidc');
+  const callback = new URL(CALLBACK, originOf(deps, call));
+  callback.search = new URL(request.url, callback).search;
+  const user = await client.finish(callback, readCookie(deps, request, 'oidc') ?? '');
+  const detail = `subject ${user.subject}, groups: ${user.groups.join(', ') || 'none'}`;
+  noteAudit(request, { actor: user.name, detail });
+  if (Object.keys(user.grants).length === 0)
+    throw new BelayError('Forbidden', `no --oidc-group matches ${detail}`, { retry: 'never' });
+  await startSession(deps, call, user, undefined);
+  return '/';
+}
+
+/** Never taken from the Host header. */
+const originOf = ({ signIn }: ApiDeps, { request }: Call): string =>
+  signIn?.consoleUrl ?? request.server.listeningOrigin.replace(/^https?/, request.protocol);
+
+async function limitRate({ request, reply }: Call): Promise<void> {
+  const limit = await request.server.createRateLimit()(request);
+  if (limit.isAllowed || !limit.isExceeded) return;
+  reply.header('retry-after', limit.ttlInSeconds);
+  throw new BelayError('TooManyRequests', 'too many sign-in attempts from this address', {
+    fix: `try again in ${limit.ttlInSeconds} s`,
+  });
+}
+
+/** Replaces the browser's session, and returns the new one's token. */
+async function startSession(
+  deps: ApiDeps,
+  call: Call,
+  { name, grants }: { readonly name: string; readonly grants: Grants },
+  parent: string | undefined,
+): Promise<string> {
+  await endSession(deps, call);
+  const { id, token } = await deps.tokens.createBrowserToken({
+    kind: 'session',
+    name,
+    grants,
+    parent,
+    validFor: SESSION_LIFE,
+  });
+  setCookie(deps, call.reply, 'session', token.reveal(), SESSION_LIFE);
+  noteAudit(call.request, { actor: name, credential: id });
+  return token.reveal();
+}
+
+/** False if the browser had no session. */
+async function endSession(deps: ApiDeps, { request }: Call): Promise<boolean> {
+  const session = await findSession(deps, readCookie(deps, request, 'session'));
+  if (session !== null) await deps.tokens.revoke(session.identity.id);
+  return session !== null;
+}
+
+const findSession = ({ tokens }: ApiDeps, token = ''): Promise<Credential | null> =>
+  tokens.identify(token, 'session').catch((failure: unknown) => {
+    if (asBelayError(failure).code.startsWith('Token')) return null;
+    throw failure;
+  });
+
+async function present(deps: ApiDeps, call: Call, token = ''): Promise<Session> {
+  const session = await findSession(deps, token);
+  return {
+    identity: session?.identity ?? null,
+    csrfToken: session && csrfTokenOf(token),
+    expiresAt: session && new Date(session.expiresAt ?? 0).toISOString(),
+    oidcUrl: deps.signIn?.oidc === undefined ? null : originOf(deps, call) + OIDC,
+  };
+}

@@ -1,0 +1,120 @@
+/** Connection strings: the only API response that contains a database password. */
+
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Secret } from '../../../base/secret.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { SYSTEM_USERNAMES } from '../../../model/index.ts';
+import { suppliedCaPem } from '../../../mongodb/effects/changes/tls/supplied.ts';
+import { clusterKeyOf, passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { userConnectionString, withCredentials } from '../../../mongodb/effects/core/connection.ts';
+import { systemPasswordSecret, userPrefixSecret } from '../../../mongodb/effects/core/names.ts';
+import type { State } from '../../../mongodb/plan/index.ts';
+import { connectionString, desiredFrom, knownStatus, migrateState } from '../../../mongodb/plan/index.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { refuseWatched } from '../../objects/watched.ts';
+
+export interface Connection {
+  readonly connectionString: string;
+  /** Present when the database has public routes or horizons. */
+  readonly publicConnectionString?: string;
+  readonly tls: boolean;
+  readonly caPem: string;
+  /** With supplied certificates: the CA that Belay would issue from without them. */
+  readonly belayCaPem?: string;
+  /** Present when a user was asked for. */
+  readonly username?: string;
+  readonly password?: string;
+  /** Why the login may not work. */
+  readonly warning?: string;
+}
+
+/** Includes the password if `user` is given. Throws `NotReady` until every member has an address. */
+export async function connectionOf(
+  deps: ApiDeps,
+  object: StoredObject<'MongoDB'>,
+  user: string | undefined,
+): Promise<Connection> {
+  refuseWatched(object);
+  const desired = desiredFrom({ metadata: object.metadata, spec: object.spec });
+  const stored = await deps.store.loadState(object.metadata.uid);
+  const state =
+    stored === null ? undefined : withoutForeignMembers(migrateState(stored.value), object.status);
+  const plain = state === undefined ? null : connectionString(state, desired);
+  if (state === undefined || plain === null) {
+    throw new BelayError('NotReady', `${object.metadata.name} has no address yet`, {
+      retry: 'later',
+      fix: `wait for it: ${belay(object.metadata.namespace, 'wait', 'mongodb', object.metadata.name, '--for', 'Ready')}`,
+    });
+  }
+  const belayCaPem = await deps.databaseCaPem(state.uid);
+  const supplied = await suppliedCaPem(deps.secrets, state);
+  const cas = supplied === null ? { caPem: belayCaPem } : { caPem: supplied, belayCaPem };
+  const tls = desired.tlsMode !== 'disabled';
+  const external = knownStatus(object.status)?.publicConnectionString;
+  if (user === undefined)
+    return { connectionString: plain, ...(external && { publicConnectionString: external }), tls, ...cas };
+  const login = await findLogin(deps, object, user);
+  const uri = userConnectionString(state, desired, login);
+  return {
+    connectionString: uri?.reveal() ?? plain,
+    ...(external && { publicConnectionString: withCredentials(external, login).reveal() }),
+    tls,
+    ...cas,
+    username: login.username,
+    ...(login.warning && { warning: login.warning }),
+    ...(login.password === null ? {} : { password: login.password.reveal() }),
+  };
+}
+
+/** Omits members that last reported another replica set's id. */
+function withoutForeignMembers(state: State, status: unknown): State {
+  const { conditions = [], endpoints = [] } = knownStatus(status) ?? {};
+  const split = conditions.some(({ type, reason }) => type === 'Blocked' && reason === 'SplitIdentity');
+  if (!split) return state;
+  const listed = new Set(endpoints.map((endpoint) => endpoint.member));
+  return { ...state, members: state.members.filter((m) => listed.has(m.name)) };
+}
+
+interface FoundLogin {
+  readonly username: string;
+  readonly db: string;
+  readonly password: Secret<string> | null;
+  readonly warning?: string;
+}
+
+/** A MongoDBUser of this cluster by its object name or user name, else one of the system users. */
+export async function findLogin(
+  deps: ApiDeps,
+  cluster: StoredObject<'MongoDB'>,
+  user: string,
+): Promise<FoundLogin> {
+  const { namespace, name, uid } = cluster.metadata;
+  const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
+  const own = items.filter((o) => {
+    const key = clusterKeyOf(o);
+    return key.namespace === namespace && key.name === name;
+  });
+  const found = own.find((o) => o.metadata.name === user) ?? own.find((o) => o.spec.username === user);
+  if (found !== undefined) {
+    const path = passwordSecret(found);
+    return {
+      username: found.spec.username,
+      db: found.spec.db,
+      password: path === null ? null : await deps.secrets.get(path),
+      ...(found.status?.phase === 'Failed' && {
+        warning: `MongoDBUser ${found.metadata.name} has failed, so this login may not work: ${found.status.message}`,
+      }),
+    };
+  }
+  if ((SYSTEM_USERNAMES as readonly string[]).includes(user)) {
+    const prefix = (await deps.secrets.get(userPrefixSecret(uid)))?.reveal() ?? '';
+    return {
+      username: prefix + user,
+      db: 'admin',
+      password: await deps.secrets.get(systemPasswordSecret(uid, user)),
+    };
+  }
+  const known = [...own.map((o) => o.metadata.name), ...SYSTEM_USERNAMES].join(', ');
+  throw new BelayError('NotFound', `${name} has no user ${user}`, { retry: 'never', fix: `users: ${known}` });
+}

@@ -1,0 +1,70 @@
+/** RestoreDrill objects, and the summary on their database. */
+import type { Clock } from '../../../base/clock.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Agents } from '../../../channel/agents.ts';
+import type { Engine } from '../../../engine/engine.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import type { NewEvent, ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
+import type { DrillSummary } from '../../../model/kinds/drill.ts';
+import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { DRILLS_ANNOTATION, drillSummary } from '../../../mongodb/plan/protection/drill/summary.ts';
+import type { Secrets } from '../../../security/types.ts';
+
+export interface DrillDeps {
+  readonly engine: Engine;
+  readonly store: Store;
+  readonly agents: Agents;
+  readonly clock: Clock;
+  readonly secrets: Secrets;
+}
+
+/** The objects of a kind that name the database, oldest first. */
+export const objectsOf = <Kind extends 'Backup' | 'Restore' | 'RestoreDrill'>(
+  { engine }: DrillDeps,
+  kind: Kind,
+  database: Omit<ObjectKey, 'kind'>,
+): readonly StoredObject<Kind>[] =>
+  engine.informer
+    .all(kind)
+    .filter(
+      (object) =>
+        object.metadata.namespace === database.namespace && databaseKeyOf(object).name === database.name,
+    )
+    .sort(
+      ({ metadata: a }, { metadata: b }) =>
+        a.creationTimestamp.localeCompare(b.creationTimestamp) || a.name.localeCompare(b.name),
+    );
+
+export const summaryOf = ({ metadata }: StoredObject): DrillSummary =>
+  drillSummary(metadata.annotations).drills ?? {};
+
+/** Throws `Conflict` if the database has changed since it was read. */
+export async function saveSummary(
+  store: Store,
+  database: StoredObject,
+  summary: DrillSummary,
+): Promise<void> {
+  const { annotations, resourceVersion } = database.metadata;
+  const text = JSON.stringify(summary);
+  if (text !== (annotations[DRILLS_ANNOTATION] ?? '{}'))
+    await store.update(
+      keyOf(database),
+      { annotations: { ...annotations, [DRILLS_ANNOTATION]: text } },
+      resourceVersion,
+    );
+}
+
+export const eventOn = ({
+  kind,
+  metadata: { namespace, name, uid },
+}: StoredObject): Pick<NewEvent, 'namespace' | 'regarding'> => ({
+  namespace,
+  regarding: { kind, name, uid },
+});
+
+/** A rejection handler that ignores errors with this code. */
+export const ignoring =
+  (code: string) =>
+  (error: unknown): undefined => {
+    if (!(error instanceof BelayError && error.code === code)) throw error;
+  };

@@ -1,0 +1,269 @@
+/** Runs restore drills. The scratch database is an ordinary clone, which the MongoDB reconciler creates and deletes. */
+
+import { randomUUID } from 'node:crypto';
+import { asBelayError, BelayError } from '../../../base/error.ts';
+import type { Millis } from '../../../base/units.ts';
+import { SECOND } from '../../../base/units.ts';
+import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import type { Reconciler } from '../../../engine/provider.ts';
+import type { Fence, NewEvent, StoredObject } from '../../../engine/store.ts';
+import { API_VERSION } from '../../../model/index.ts';
+import type { DrillStatus } from '../../../model/kinds/drill.ts';
+import {
+  DRILL_FAILURE_ANNOTATION,
+  DRILL_FINALIZER,
+  systemPasswordSecret,
+} from '../../../mongodb/effects/core/names.ts';
+import { databaseKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../../mongodb/plan/protection/backup/desired.ts';
+import type { DrillAction, DrillInput } from '../../../mongodb/plan/protection/drill/plan.ts';
+import { concluded, hasEnded, planDrill, withCheck } from '../../../mongodb/plan/protection/drill/plan.ts';
+import {
+  isScratchDatabase,
+  SCRATCH_ANNOTATION,
+  withResult,
+} from '../../../mongodb/plan/protection/drill/summary.ts';
+import { dataCheckSchema } from '../../../protocol/dataCheck.ts';
+import { supports } from '../../../protocol/features.ts';
+import { admit } from '../../objects/admission.ts';
+import { withExactVersion } from '../../objects/versions.ts';
+import type { DrillDeps } from './objects.ts';
+import { eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
+
+const POLL: Millis = SECOND;
+const COMMAND_LIMIT: Millis = 10 * SECOND;
+/** Finished drills kept per database. */
+const HISTORY = 10;
+const PHASES = { Waiting: 'Pending', Running: 'Reconciling', Succeeded: 'Ready', Failed: 'Failed' } as const;
+
+interface Work extends DrillDeps {
+  readonly drill: StoredObject<'RestoreDrill'>;
+  readonly source: StoredObject<'MongoDB'> | null;
+  readonly scratch: StoredObject<'MongoDB'> | null;
+  readonly input: DrillInput;
+  readonly fence: Fence;
+}
+
+export const drillReconciler = (deps: DrillDeps): Reconciler => ({
+  kind: 'RestoreDrill',
+  drop: () => {},
+  reconcile: async (uid) => {
+    const work = await observe(deps, uid);
+    if (work === null) return null;
+    const status = await advance(work).catch(ignoring('Conflict'));
+    const progressed = status !== undefined && status.stage !== work.input.status.stage;
+    return deps.clock.now() + (progressed ? 0 : POLL);
+  },
+});
+
+/** Reads the drill and its databases from the store, because a stale copy would repeat a stage or skip the cleanup. */
+async function observe(deps: DrillDeps, uid: string): Promise<Work | null> {
+  const { engine, store, agents, clock } = deps;
+  const cached = engine.informer.byUid(uid, 'RestoreDrill');
+  const fence = engine.leases.fence(uid);
+  if (cached === null || fence === null || hasEnded(cached.status ?? {})) return null;
+  const drill = await store.get(keyOf(cached));
+  if (drill?.metadata.uid !== uid || hasEnded(drill.status ?? {})) return null;
+  const status = drill.status ?? {};
+  const key = databaseKeyOf(drill);
+  const source = await store.get(key);
+  const named = status.scratch === undefined ? null : await store.get({ ...key, name: status.scratch });
+  const scratch = named !== null && isScratchOf(drill, named) ? named : null;
+  const [first = drill] = objectsOf(deps, 'RestoreDrill', key).filter(
+    (other) => !hasEnded(other.status ?? {}),
+  );
+  // A restore that fails for lack of a mount would mark an intact backup.
+  const unmounted = (source === null ? [] : storageNamesOf(source)).flatMap((name) => {
+    const storage = engine.informer.get({ ...key, kind: 'BackupStorage', name });
+    return storage?.status?.hostsWithoutMarker ?? [];
+  });
+  const input: DrillInput = {
+    ...lifecycleOf(drill),
+    now: clock.now(),
+    spec: drill.spec,
+    status,
+    source: databaseOf(source),
+    scratch: databaseOf(scratch),
+    restore: (scratch && objectsOf(deps, 'Restore', scratch.metadata)[0]?.status) ?? {},
+    backups: objectsOf(deps, 'Backup', key).map((backup) => ({
+      name: backup.metadata.name,
+      status: backup.status ?? {},
+      type: backup.spec.type,
+    })),
+    ahead: first.metadata.uid === uid ? null : first.metadata.name,
+    hosts: sharedHosts(agents).flatMap(({ connected, facts }) =>
+      connected && supports(facts, 'backups') && !unmounted.includes(facts.name) ? facts : [],
+    ),
+  };
+  return { ...deps, drill, source, scratch, input, fence };
+}
+
+/** The operator creates its scratch database without the annotation, and deletes it itself. */
+function isScratchOf(
+  drill: StoredObject<'RestoreDrill'>,
+  { metadata, spec }: StoredObject<'MongoDB'>,
+): boolean {
+  const { kubernetes, dataSource } = spec;
+  if (kubernetes === undefined) return metadata.annotations[SCRATCH_ANNOTATION] === drill.metadata.uid;
+  const { backup, startedAt = '' } = drill.status ?? {};
+  return dataSource?.backup === backup && Date.parse(metadata.creationTimestamp) >= Date.parse(startedAt);
+}
+
+const lifecycleOf = ({ metadata }: StoredObject): Pick<DrillInput, 'uid' | 'createdAt' | 'deleting'> => ({
+  uid: metadata.uid,
+  createdAt: Date.parse(metadata.creationTimestamp),
+  deleting: metadata.deletionTimestamp !== null,
+});
+
+const databaseOf = (object: StoredObject<'MongoDB'> | null): DrillInput['source'] =>
+  object && { ...lifecycleOf(object), spec: object.spec, status: object.status ?? {} };
+
+async function advance(work: Work): Promise<DrillStatus> {
+  const { store, drill, source, input, fence } = work;
+  const { uid, name, generation } = drill.metadata;
+  // The result is recorded before the cleanup, which may have to wait for a host.
+  if (source !== null && source.metadata.uid === input.status.sourceUid)
+    await saveSummary(store, source, withResult(summaryOf(source), name, input.status));
+  await markScratch(work);
+  await markBackup(work);
+  const status = await perform(work, planDrill(input));
+  const phase = input.deleting ? 'Deleting' : PHASES[status.state ?? 'Waiting'];
+  const value = { ...status, phase, observedGeneration: generation, conditions: [], warnings: [] };
+  const key = keyOf(drill);
+  await store.commit({
+    fence,
+    status: [{ key, uid, value }],
+    ...(hasEnded(status) && {
+      releases: [{ key, uid, finalizer: DRILL_FINALIZER }],
+      events: resultEvents(work, status),
+    }),
+  });
+  return status;
+}
+
+/** Alerts leave out a marked database. */
+async function markScratch({ store, drill, scratch }: Work): Promise<void> {
+  if (scratch === null || isScratchDatabase(scratch.metadata.annotations)) return;
+  const annotations = { ...scratch.metadata.annotations, [SCRATCH_ANNOTATION]: drill.metadata.uid };
+  await store.update(keyOf(scratch), { annotations }, scratch.metadata.resourceVersion);
+}
+
+/** A drill that failed for another reason, such as its time limit, says nothing about the backup. */
+async function markBackup({ store, drill, input: { status } }: Work): Promise<void> {
+  const { namespace, name } = drill.metadata;
+  if (!status.unrestorable && status.collections === undefined) return;
+  const backup = await store.get({ kind: 'Backup', namespace, name: status.backup ?? '' });
+  if (backup === null) return;
+  const { [DRILL_FAILURE_ANNOTATION]: before, ...others } = backup.metadata.annotations;
+  const mark = status.unrestorable ? `drill ${name} failed: ${status.failure}` : undefined;
+  const annotations = { ...others, ...(mark && { [DRILL_FAILURE_ANNOTATION]: mark }) };
+  if (mark !== before) await store.update(keyOf(backup), { annotations }, backup.metadata.resourceVersion);
+}
+
+function resultEvents(
+  { drill, source, input }: Work,
+  { state, message, checkedAt }: DrillStatus,
+): readonly NewEvent[] {
+  if (checkedAt === undefined) return [];
+  const type = state === 'Succeeded' ? 'Normal' : 'Warning';
+  return [
+    {
+      ...eventOn(source ?? drill),
+      type,
+      reason: `Drill${state}`,
+      message: `${drill.metadata.name}: ${message}`,
+      at: input.now,
+    },
+  ];
+}
+
+async function perform(work: Work, action: DrillAction): Promise<DrillStatus> {
+  const { store, scratch, input } = work;
+  switch (action.kind) {
+    case 'report':
+      return action.status;
+    case 'createScratch':
+      return createScratch(work, action.name, action.spec);
+    case 'check':
+      return check(work, action);
+    case 'deleteScratch':
+      if (scratch !== null)
+        await store.update(keyOf(scratch), { delete: true }, scratch.metadata.resourceVersion);
+      return input.status;
+    case 'finish':
+      await deleteRecords(work);
+      return action.status;
+  }
+}
+
+async function createScratch(work: Work, name: string, spec: unknown): Promise<DrillStatus> {
+  const { store, drill, input } = work;
+  const metadata = { name, namespace: drill.metadata.namespace, labels: { 'belay.dev/drill': 'true' } };
+  const { document } = await withExactVersion(
+    { ...work, informer: work.engine.informer },
+    { apiVersion: API_VERSION, kind: 'MongoDB', metadata, spec },
+    null,
+  );
+  try {
+    const admitted = admit(document, null, input.now);
+    if (admitted.kind === 'object') {
+      const { key, labels, finalizers } = admitted;
+      const annotations = {
+        ...admitted.annotations,
+        [SCRATCH_ANNOTATION]: input.uid,
+        [KEEP_BACKUPS_ANNOTATION]: 'true',
+      };
+      await store.create({ ...key, spec: admitted.object.spec, labels, annotations, finalizers });
+    }
+    return input.status;
+  } catch (error) {
+    if (!(error instanceof BelayError && ['Invalid', 'AlreadyExists'].includes(error.code))) throw error;
+    const reason =
+      error.problems.map(({ path, message }) => `${path} ${message}`).join('; ') || error.message;
+    return concluded(input, { failure: `cannot create the scratch database: ${reason}` });
+  }
+}
+
+/** Errors in reaching the member are retried until the drill's time limit. */
+async function check(
+  { agents, secrets, input, fence }: Work,
+  { host, serviceId, command }: Extract<DrillAction, { kind: 'check' }>,
+): Promise<DrillStatus> {
+  const retry = (reason: string): DrillStatus => ({
+    ...input.status,
+    message: `retrying the check: ${reason}`,
+  });
+  try {
+    const user = 'databaseAdmin';
+    const password = input.scratch && (await secrets.get(systemPasswordSecret(input.scratch.uid, user)));
+    if (password === null) return retry(`the password of ${user} is missing`);
+    const request = { ...command, as: { user, db: 'admin', password } };
+    const outcome = await agents.run({ host, serviceId }, request, {
+      timeoutMillis: COMMAND_LIMIT,
+      stepId: randomUUID(),
+      fence,
+    });
+    return outcome.kind === 'done'
+      ? withCheck(input, dataCheckSchema.parse(outcome.result))
+      : retry(outcome.message);
+  } catch (error) {
+    return retry(asBelayError(error).message);
+  }
+}
+
+/** Deletes the Restore that filled the scratch database, and the oldest finished drills. */
+async function deleteRecords(work: Work): Promise<void> {
+  const { store, drill, input } = work;
+  const key = databaseKeyOf(drill);
+  const scratch = { ...key, name: input.status.scratch ?? '' };
+  const restores = objectsOf(work, 'Restore', scratch);
+  const orphaned = restores.length > 0 && (await store.get(scratch)) === null ? restores : [];
+  const old = objectsOf(work, 'RestoreDrill', key)
+    .filter((other) => hasEnded(other.status ?? {}))
+    .slice(0, 1 - HISTORY);
+  for (const object of [...orphaned, ...old])
+    await store
+      .update(keyOf(object), { delete: true }, object.metadata.resourceVersion)
+      .catch(ignoring('NotFound'));
+}

@@ -1,0 +1,98 @@
+/** Creates the drills that `spec.backup.drill.cron` asks for. */
+
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { isChangeOf, keyOf, needsReconcile } from '../../../engine/informer.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import type { RestoreDrill } from '../../../model/kinds/drill.ts';
+import { DRILL_FINALIZER } from '../../../mongodb/effects/core/names.ts';
+import { hasEnded } from '../../../mongodb/plan/protection/drill/plan.ts';
+import { advanceSchedule } from '../../../mongodb/plan/protection/drill/summary.ts';
+import { type DrillDeps, eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
+
+/** A queue of the engine, keyed by the uids of databases. */
+const QUEUE = 'DrillSchedule';
+
+/** Null while the database has no active schedule. */
+export function scheduledDrill({
+  metadata,
+  spec,
+}: StoredObject<'MongoDB'>): { readonly cron: string; readonly spec: RestoreDrill['spec'] } | null {
+  const { backup, paused, suspend } = spec;
+  if (
+    backup?.enabled !== true ||
+    backup.drill === undefined ||
+    paused ||
+    suspend ||
+    metadata.deletionTimestamp !== null
+  )
+    return null;
+  const { cron, ...settings } = backup.drill;
+  return cron === undefined
+    ? null
+    : { cron, spec: { mongodbResourceRef: { name: metadata.name }, ...settings } };
+}
+
+/** Call before the engine opens. Returns a function that stops it. */
+export function scheduleDrills(deps: DrillDeps): () => void {
+  const { engine, clock } = deps;
+  const databases = new Set<string>();
+  let cancel: (() => void) | null = null;
+  // Cron has a resolution of one minute. The tick also covers databases whose lease this process gains later.
+  const arm = (): void => {
+    if (databases.size === 0) return;
+    cancel ??= clock.at((Math.floor(clock.now() / MINUTE) + 1) * MINUTE + SECOND, () => {
+      cancel = null;
+      for (const uid of databases) engine.wake(QUEUE, uid);
+      arm();
+    });
+  };
+  engine.add({ kind: QUEUE, drop: () => {}, reconcile: (uid) => reconcile(deps, uid) });
+  const stop = engine.informer.onChange((change) => {
+    if (!isChangeOf(change, 'MongoDB') || !needsReconcile(change)) return;
+    const { before, after } = change;
+    if (before !== null) databases.delete(before.metadata.uid);
+    if (after === null || (scheduledDrill(after) === null && summaryOf(after).cron === undefined)) return;
+    databases.add(after.metadata.uid);
+    engine.wake(QUEUE, after.metadata.uid);
+    arm();
+  });
+  return () => {
+    stop();
+    cancel?.();
+  };
+}
+
+async function reconcile(deps: DrillDeps, uid: string): Promise<Millis | null> {
+  const { engine, store, clock } = deps;
+  const database = engine.informer.byUid(uid, 'MongoDB');
+  if (database === null) return null;
+  const schedule = scheduledDrill(database);
+  const { summary, due } = advanceSchedule(summaryOf(database), schedule?.cron, clock.now());
+  if (schedule !== null && due !== undefined) await start(deps, database, schedule.spec, due);
+  const saved = await saveSummary(store, database, summary).then(() => true, ignoring('Conflict'));
+  return saved ? null : clock.now() + SECOND;
+}
+
+/** The name is derived from the scheduled time, so a repeated attempt creates no second drill. */
+async function start(
+  deps: DrillDeps,
+  database: StoredObject,
+  spec: RestoreDrill['spec'],
+  due: string,
+): Promise<void> {
+  const { store, clock } = deps;
+  const key = keyOf(database);
+  const name = `${key.name}-${due.slice(0, 16).replace(/[-:]/g, '').replace('T', '-')}`;
+  const running = objectsOf(deps, 'RestoreDrill', key).find((drill) => !hasEnded(drill.status ?? {}))
+    ?.metadata.name;
+  if (running === undefined || running === name) {
+    await store
+      .create({ ...key, kind: 'RestoreDrill', name, spec, finalizers: [DRILL_FINALIZER] })
+      .catch(ignoring('AlreadyExists'));
+    return;
+  }
+  const message = `a scheduled drill was skipped because ${running} has not finished`;
+  await store.recordEvents([
+    { ...eventOn(database), type: 'Warning', reason: 'DrillSkipped', message, at: clock.now() },
+  ]);
+}

@@ -1,0 +1,174 @@
+/** Discovers an external replica set, and stores the Secrets that its document refers to. The set is not changed. */
+import { X509Certificate } from 'node:crypto';
+import { hostPort } from '../../../base/address.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { Secret } from '../../../base/secret.ts';
+import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { parseKeyfile } from '../../../model/keyfile.ts';
+import { isWatched, WATCH_KEYS } from '../../../model/kinds/watch.ts';
+import { valueAt } from '../../../model/paths.ts';
+import { certificateBlocks, covers, verifyChain } from '../../../mongodb/effects/changes/tls/chain.ts';
+import { namedSecret } from '../../../mongodb/effects/core/names.ts';
+import { secretNames } from '../../../mongodb/plan/external/discovery/document.ts';
+import { discoveryReport } from '../../../mongodb/plan/external/discovery/report.ts';
+import { forKubernetes } from '../../../mongodb/plan/external/discovery/resource.ts';
+import type { DiscoveryInput } from '../../../mongodb/plan/external/discovery/types.ts';
+import { blocker } from '../../../mongodb/plan/external/discovery/types.ts';
+import { knownStatus } from '../../../mongodb/plan/index.ts';
+import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../protocol/discovery.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { applySecret } from '../../objects/secretDocuments.ts';
+import { parseAccess } from './access.ts';
+import { type MemberLogins, surveyServers } from './survey.ts';
+
+type Values = Readonly<Record<string, Secret<string>>>;
+
+const hidden = (text: string | undefined): Secret<string> | null =>
+  text === undefined ? null : new Secret(text);
+
+const invalidField = (path: string, message: string): BelayError =>
+  new BelayError('Invalid', 'the request has 1 problem', { retry: 'never', problems: [{ path, message }] });
+
+export async function discover(
+  deps: ApiDeps,
+  namespace: string,
+  request: DiscoveryRequest,
+): Promise<DiscoveryReport> {
+  const { name, watch, kubernetes } = request;
+  if (watch && kubernetes) throw invalidField('kubernetes', 'cannot be combined with watch');
+  const [caPem, clientPem] = [hidden(request.caPem), hidden(request.clientPem)];
+  const uri = new Secret(request.connectionString);
+  const access = await parseAccess({ uri, caPem, clientPem });
+  if (!access.ok) throw invalidField('connectionString', access.error);
+  for (const field of ['keyfile', 'certificatePem'] as const)
+    if (watch && request[field] !== undefined)
+      throw invalidField(field, 'is not needed to watch a set; omit it');
+  const key = keyOf(request);
+  const certificate = await certificateOf(deps, request);
+  const names = secretNames(name);
+  const stored = await deps.secrets.get(namedSecret(namespace, names.certificate, 'tls.crt'));
+  const hosts = kubernetes ? null : hostsOf(deps);
+  const report = discoveryReport({
+    name,
+    namespace,
+    watch,
+    servers: await surveyServers(access.value, memberLogins(key, certificate), watch),
+    expectedSet: access.value.replicaSet,
+    srvHost: access.value.srvHost,
+    hasKey: key !== null,
+    hasCertificate: certificate !== null || (stored !== null && !kubernetes),
+    uncertified: uncertified(certificate?.['tls.crt'] ?? stored, hosts),
+    hosts,
+    ownerOf: ownersOf(deps, namespace, name),
+  });
+  const findings = [...(await nameBlockers(deps, namespace, request, report)), ...report.findings];
+  if (kubernetes) return forKubernetes({ ...report, findings, secrets: [] });
+  if (!request.saveSecrets || findings.some(({ level }) => level === 'blocker'))
+    return { ...report, findings, secrets: [] };
+  const refersToKey = valueAt(report.document, ['spec', 'adoption', 'keyFileSecretRef']) !== undefined;
+  const secrets: Readonly<Record<string, Values>> = {
+    ...(watch && {
+      [names.watch]: {
+        [WATCH_KEYS.uri]: uri,
+        ...(caPem && { [WATCH_KEYS.caPem]: caPem }),
+        ...(clientPem && { [WATCH_KEYS.clientPem]: clientPem }),
+      },
+    }),
+    ...(key && refersToKey && { [names.keyfile]: { keyfile: key } }),
+    ...(certificate && { [names.certificate]: certificate }),
+  };
+  for (const [secret, values] of Object.entries(secrets))
+    await applySecret(deps, { namespace, name: secret, values }, { dryRun: false, by: null });
+  return { ...report, findings, secrets: Object.keys(secrets) };
+}
+
+function memberLogins(key: Secret<string> | null, files: Values | null): MemberLogins {
+  const [cert, privateKey] = [files?.['tls.crt']?.reveal(), files?.['tls.key']?.reveal()];
+  return {
+    key: key && { auth: { username: '__system', password: key.reveal() }, authSource: 'local' },
+    certificate: cert && privateKey ? { authMechanism: 'MONGODB-X509', cert, key: privateKey } : null,
+  };
+}
+
+/** Of two keys the last, which a rotation would keep. */
+function keyOf({ keyfile }: DiscoveryRequest): Secret<string> | null {
+  if (keyfile === undefined) return null;
+  const keys = parseKeyfile(keyfile);
+  if (!keys.ok) throw invalidField('keyfile', keys.error);
+  return hidden(keys.value.at(-1));
+}
+
+async function certificateOf(
+  { clock }: ApiDeps,
+  { certificatePem, caPem }: DiscoveryRequest,
+): Promise<Values | null> {
+  if (certificatePem === undefined) return null;
+  if (caPem === undefined) throw invalidField('certificatePem', 'needs its CA: set tlsCAFile or caPem');
+  const blocks = certificatePem.split(/(?=-----BEGIN )/);
+  const part = (label: RegExp): Secret<string> =>
+    new Secret(blocks.filter((block) => label.test(block)).join(''));
+  const [certificate, key] = [part(/^-----BEGIN CERTIFICATE-/), part(/^-----BEGIN [A-Z ]{0,20}PRIVATE KEY-/)];
+  const ca = new Secret(caPem);
+  const chain = await verifyChain({ certificate, key, ca }, clock.now());
+  if (!chain.ok) throw invalidField('certificatePem', `is not usable: ${chain.error}`);
+  return { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': ca };
+}
+
+/** A stored Secret may hold anything, which the plan then reports. */
+function uncertified(pem: Secret<string> | null, hosts: DiscoveryInput['hosts']): readonly string[] {
+  try {
+    const leaf = new X509Certificate(certificateBlocks(pem?.reveal() ?? '')[0] ?? '');
+    return [...new Set(hosts?.map(({ address }) => address))].filter((address) => !covers(leaf, address));
+  } catch {
+    return [];
+  }
+}
+
+const hostsOf = ({ agents, informer }: ApiDeps): DiscoveryInput['hosts'] =>
+  sharedHosts(agents).flatMap(({ connected, facts: { name, address, diskFreeBytes } }) => {
+    const host = informer.get({ kind: 'Host', namespace: 'default', name });
+    return connected && !host?.spec.unschedulable ? { name, address, freeBytes: diskFreeBytes } : [];
+  });
+
+/** A watched database of this name does not count: its document is being renewed or replaced. */
+function ownersOf({ informer }: ApiDeps, namespace: string, name: string): DiscoveryInput['ownerOf'] {
+  const owners = new Map<string, string>();
+  for (const database of informer.all('MongoDB')) {
+    const id = `${database.metadata.namespace}/${database.metadata.name}`;
+    if (isWatched(database) && id === `${namespace}/${name}`) continue;
+    for (const { host = '', port = 0 } of knownStatus(database.status)?.members ?? [])
+      owners.set(hostPort(host, port), id);
+  }
+  return (host) => owners.get(host);
+}
+
+const stageOf = ({ spec, status }: StoredObject<'MongoDB'>): string | undefined =>
+  spec.type === 'ReplicaSet' && spec.adoption
+    ? (knownStatus(status)?.adoption?.stage ?? 'Checking')
+    : undefined;
+
+/** Another database must not lose its name or its Secrets. An adoption that has changed nothing may get corrected ones. */
+async function nameBlockers(
+  { store }: ApiDeps,
+  namespace: string,
+  { name, watch }: DiscoveryRequest,
+  { replicaSet }: Pick<DiscoveryReport, 'replicaSet'>,
+): Promise<readonly Finding[]> {
+  const existing = await store.get({ kind: 'MongoDB', namespace, name });
+  if (existing === null) return [];
+  const { replicaSetName = name, adoption } = existing.spec.type === 'ReplicaSet' ? existing.spec : {};
+  const sameName = replicaSetName === (replicaSet?.name ?? replicaSetName);
+  const sameSet =
+    sameName && replicaSet?.members.some(({ host }) => adoption?.seeds.includes(host)) !== false;
+  const stage = sameSet ? stageOf(existing) : undefined;
+  if ((isWatched(existing) && sameName) || (stage === 'Checking' && !watch)) return [];
+  const message = `the database ${namespace}/${name} already exists`;
+  if (stage === undefined) return [blocker('NameTaken', message, 'choose another name')];
+  const fix =
+    stage === 'Aborted'
+      ? `delete it with ${belay(namespace, 'delete', 'mongodb', name)}`
+      : `see ${belay(namespace, 'describe', 'mongodb', name)}; to correct its key or certificate, apply that Secret`;
+  return [blocker('NameTaken', `${message}, and its adoption is at the stage ${stage}`, fix)];
+}

@@ -1,0 +1,154 @@
+/** Reads what discovery needs from an external deployment. Every command only reads. */
+import type { Document, MongoClient } from 'mongodb';
+import { readEffectiveSettings } from '../../../backup/settings/effective.ts';
+import { SECOND } from '../../../base/units.ts';
+import { readConnected } from '../../../driver/clients.ts';
+import { plainConfig, readHello, readStatus } from '../../../driver/replies.ts';
+import { readOplog } from '../../../driver/statistics.ts';
+import { MAX_MEMBERS } from '../../../model/kinds/mongodb.ts';
+import { flattenConfig } from '../../../model/managedKeys.ts';
+import { usesX509 } from '../../../mongodb/plan/external/discovery/document.ts';
+import { referenceOf } from '../../../mongodb/plan/external/discovery/report.ts';
+import type {
+  MemberDetails,
+  SurveyedServer,
+  SurveyedUser,
+} from '../../../mongodb/plan/external/discovery/types.ts';
+import {
+  type Access,
+  adminCommand,
+  type Credentials,
+  closeMember,
+  connectMember,
+  describeFailure,
+  openMember,
+} from './access.ts';
+
+const PARAMETERS = {
+  tlsMode: 1,
+  clusterAuthMode: 1,
+  authenticationMechanisms: 1,
+  featureCompatibilityVersion: 1,
+};
+const MAX_USERS = 1000;
+
+/** What the new members would log in with. */
+export type MemberLogins = Readonly<Record<'key' | 'certificate', Credentials | null>>;
+
+/** The seeds, then the other members of their configuration. */
+export async function surveyServers(
+  access: Access,
+  internal: MemberLogins,
+  watch: boolean,
+): Promise<readonly SurveyedServer[]> {
+  const surveyAll = (hosts: readonly string[]): Promise<SurveyedServer[]> =>
+    Promise.all(
+      [...new Set(hosts)].slice(0, MAX_MEMBERS).map((host) => surveyServer(access, host, internal, watch)),
+    );
+  const seeds = await surveyAll(access.seeds);
+  const members = referenceOf(seeds)?.config.members.map(({ host }) => host) ?? [];
+  return [...seeds, ...(await surveyAll(members.filter((host) => !access.seeds.includes(host))))];
+}
+
+async function surveyServer(
+  access: Access,
+  host: string,
+  internal: MemberLogins,
+  watch: boolean,
+): Promise<SurveyedServer> {
+  const using = async <T>(
+    login: Credentials | null,
+    read: (client: MongoClient) => Promise<T>,
+  ): Promise<T> => {
+    const client = openMember(access, host, login);
+    return connectMember(client)
+      .then(read)
+      .finally(() => closeMember(client));
+  };
+  const unknown = { kind: null, setName: null, me: null, primary: false, keyRejected: false };
+  let server: SurveyedServer = { host, ...unknown, details: null, failure: null };
+  try {
+    const hello = await using(null, (client) => adminCommand(client, { hello: 1 }));
+    const { setName, writablePrimary: primary } = readHello(hello);
+    server = { ...server, kind: kindOf(hello), setName, primary, me: hello['me'] ?? null };
+    if (server.kind !== 'member') return server;
+    // Each login is tried in turn, so that a wrong key does not hide the other findings.
+    const logins = [internal.key, internal.certificate, access.credentials].filter((login) => login !== null);
+    let rejected: unknown;
+    for (const login of [...logins, null]) {
+      try {
+        const details = await using(login, (client) => readDetails(client, watch));
+        const usesKey = details.options.has('security.keyFile') && !usesX509(details);
+        return { ...server, details, keyRejected: server.keyRejected && usesKey };
+      } catch (error) {
+        if (describeFailure(error).cause !== 'credentials') throw error;
+        if (login !== null && login === internal.key) server = { ...server, keyRejected: true };
+        if (login !== null && login === internal.certificate)
+          server = { ...server, certificateRejected: true };
+        rejected ??= error;
+      }
+    }
+    throw rejected;
+  } catch (error) {
+    return { ...server, failure: describeFailure(error) };
+  }
+}
+
+function kindOf(hello: Document): SurveyedServer['kind'] {
+  const { initiated, state } = readHello(hello);
+  if (hello['msg'] === 'isdbgrid') return 'router';
+  if (initiated !== true) return initiated === null ? 'standalone' : 'uninitiated';
+  return state === 'ARBITER' ? 'arbiter' : 'member';
+}
+
+async function readDetails(client: MongoClient, watch: boolean): Promise<MemberDetails> {
+  const ask = (command: Document): Promise<Document> => adminCommand(client, command);
+  // A member in initial sync refuses some commands, and a shard's secondary others.
+  const optional = (reply: Promise<Document>): Promise<Document> => reply.catch(() => ({}));
+  const build = await ask({ buildInfo: 1 });
+  return {
+    config: plainConfig(await ask({ replSetGetConfig: 1 })),
+    peers: readStatus(await ask({ replSetGetStatus: 1 })).peers,
+    options: new Map(flattenConfig((await ask({ getCmdLineOpts: 1 }))['parsed'])),
+    parameters: await ask({ getParameter: 1, ...PARAMETERS }),
+    version: build['version'],
+    enterprise: build['modules']?.includes('enterprise') === true,
+    hasWriteConcern:
+      (await optional(ask({ getDefaultRWConcern: 1 })))['defaultWriteConcernSource'] === 'global',
+    ...(await ask({ listDatabases: 1 }).then(
+      (reply) => ({ dataBytes: dataBytes(reply) }),
+      () => ({ dataBytes: 0, sizeUnknown: true }),
+    )),
+    settings: watch ? null : await readEffectiveSettings(client).catch(() => null),
+    ...(await readOplog(client).then(
+      ({ oplogSeconds }) => oplogSeconds !== null && { oplogMillis: oplogSeconds * SECOND },
+      () => null,
+    )),
+    ...(await readConnected(client.db('admin')).then(
+      (clients) => ({ clients }),
+      () => null,
+    )),
+    users: await readUsers(client).catch(() => []),
+  };
+}
+
+/** An initial sync does not copy the oplog. */
+const dataBytes = ({ databases = [] }: Document): number =>
+  (databases as readonly Document[])
+    .filter(({ name }) => name !== 'local')
+    .reduce((sum, { sizeOnDisk }) => sum + Number(sizeOnDisk), 0);
+
+/** The users that affect the document. Their credentials are not read. */
+async function readUsers(client: MongoClient): Promise<readonly SurveyedUser[]> {
+  const restricted = { 'authenticationRestrictions.serverAddress': { $exists: true } };
+  const users = await client
+    .db('admin')
+    .collection('system.users')
+    .find({ $or: [{ db: '$external' }, restricted] }, { projection: { authenticationRestrictions: 1 } })
+    .limit(MAX_USERS)
+    .toArray();
+  return users.map(({ _id, authenticationRestrictions = [] }) => ({
+    name: String(_id),
+    restrictsServer: authenticationRestrictions.some((each: Document) => each['serverAddress'] !== undefined),
+  }));
+}

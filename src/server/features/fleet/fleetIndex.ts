@@ -1,0 +1,130 @@
+/** Answers fleet queries from the informer's cache. An event updates one entry, and a query reads no stored object. */
+import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import {
+  type FleetPage,
+  type FleetRow,
+  fleetRow,
+  HEALTH_LEVELS,
+  type HealthLevel,
+} from '../../../model/fleet.ts';
+import type { MongoDB } from '../../../model/index.ts';
+import { knownStatus } from '../../../mongodb/plan/index.ts';
+
+export const RELATED_KINDS = [
+  'MongoDBUser',
+  'Operation',
+  'Backup',
+  'Restore',
+  'RestoreDrill',
+  'Rehearsal',
+] as const;
+
+type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
+
+const isRelated = (object: StoredObject | null): object is Related =>
+  RELATED_KINDS.some((kind) => kind === object?.kind);
+
+interface FleetQuery {
+  readonly search: string;
+  readonly namespace?: string | undefined;
+  readonly type?: string | undefined;
+  readonly health?: HealthLevel | undefined;
+  readonly offset: number;
+  readonly limit: number;
+}
+
+interface Entry {
+  readonly key: string;
+  row: FleetRow;
+  searchText: string;
+}
+
+/** Down comes before the other unhealthy databases, and Blocked before those that only have warnings. */
+const leadsLevel = ({ label, health }: FleetRow): boolean =>
+  label === 'Down' || (label === 'Blocked' && health === 'warning');
+
+export class FleetIndex {
+  readonly #entries = new Map<string, Entry>();
+  readonly #related = new Map<string, Map<string, StoredObject>>();
+  #sorted: readonly Entry[] | null = null;
+
+  constructor(informer: Pick<Informer, 'all' | 'onChange'>) {
+    for (const kind of ['MongoDB', ...RELATED_KINDS])
+      for (const after of informer.all(kind)) this.#update({ before: null, after });
+    informer.onChange((change) => this.#update(change));
+  }
+
+  /** `visible` is undefined for a caller who may read every namespace. */
+  page(query: FleetQuery, visible: readonly string[] | undefined): FleetPage {
+    this.#sorted ??= [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+    const words = query.search.toLowerCase().split(/\s+/);
+    const namespaces = new Set<string>();
+    const groups = new Map(HEALTH_LEVELS.map((level) => [level, [] as FleetRow[]]));
+    for (const { row, searchText } of this.#sorted) {
+      if (visible?.includes(row.namespace) === false) continue;
+      namespaces.add(row.namespace);
+      if ((query.namespace ?? row.namespace) !== row.namespace || (query.type ?? row.type) !== row.type)
+        continue;
+      if (words.every((word) => searchText.includes(word))) groups.get(row.health)?.push(row);
+    }
+    const matches = [...groups].flatMap(([level, rows]) =>
+      (query.health ?? level) === level
+        ? [...rows.filter(leadsLevel), ...rows.filter((row) => !leadsLevel(row))]
+        : [],
+    );
+    return {
+      items: matches.slice(query.offset, query.offset + query.limit),
+      total: matches.length,
+      counts: Object.fromEntries(
+        [...groups].map(([level, rows]) => [level, rows.length]),
+      ) as FleetPage['counts'],
+      namespaces: [...namespaces].sort(),
+    };
+  }
+
+  /** The objects of any namespace that refer to a database, newest first. */
+  related(kind: string, namespace: string, name: string): readonly StoredObject[] {
+    return [...(this.#related.get(`${kind}/${namespace}/${name}`)?.values() ?? [])].sort((a, b) =>
+      b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp),
+    );
+  }
+
+  #update({ before, after }: ObjectChanged): void {
+    const object = after ?? before;
+    if (object === null) return;
+    const { uid } = object.metadata;
+    if (object.kind === 'MongoDB') {
+      const known = this.#entries.get(uid);
+      if (after === null || known === undefined) this.#sorted = null;
+      if (after === null) this.#entries.delete(uid);
+      else this.#entries.set(uid, Object.assign(known ?? {}, entryOf(after)));
+    } else if (isRelated(object)) {
+      if (isRelated(before)) {
+        const siblings = this.#related.get(referenceOf(before));
+        if (siblings?.delete(uid) && siblings.size === 0) this.#related.delete(referenceOf(before));
+      }
+      if (after === null) return;
+      const key = referenceOf(object);
+      this.#related.set(key, (this.#related.get(key) ?? new Map()).set(uid, after));
+    }
+  }
+}
+
+function referenceOf({ kind, metadata, spec }: Related): string {
+  const { name, namespace } = { namespace: undefined, ...spec.mongodbResourceRef };
+  return `${kind}/${namespace || metadata.namespace}/${name}`;
+}
+
+function entryOf(object: StoredObject): Entry {
+  // A status that another version stored may have another shape.
+  const status = knownStatus(object.status) ?? undefined;
+  const row = fleetRow({ ...object, status } as unknown as MongoDB);
+  const words = [
+    `${row.namespace}/${row.name}`,
+    row.version,
+    ...Object.entries(object.metadata.labels).map(([name, value]) => `${name}=${value}`),
+    ...(status?.members ?? []).map((member) => member.hostName),
+  ];
+  return { key: `${row.name} ${row.namespace}`, row, searchText: words.join(' ').toLowerCase() };
+}

@@ -1,0 +1,49 @@
+/** Uses a deleted maintenance task's events to explain how it ended. */
+
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Store, StoredEvent } from '../../../engine/store.ts';
+import { DEFAULT_NAMESPACE } from '../../../model/index.ts';
+import type { ApiDeps } from '../../deps.ts';
+import type { Route } from '../../http/route.ts';
+
+/** Number of recent events to search. */
+const EVENTS_SEARCHED = 1000;
+const ENDS: ReadonlySet<string> = new Set([
+  'MaintenanceExpired',
+  'MaintenanceCompleted',
+  'MaintenanceDropped',
+]);
+
+/** Adds the task's outcome to the route's `NotFound` error. */
+export const withTaskOutcome = ({ store }: ApiDeps, route: Route): Route => ({
+  ...route,
+  handle: async (call) => {
+    try {
+      return await route.handle(call);
+    } catch (failure) {
+      const name = call.param('name');
+      if (!(failure instanceof BelayError) || failure.message !== `Task not found: ${name}`) throw failure;
+      const end = await endOf(store, name);
+      throw end === undefined ? failure : ended(name, end);
+    }
+  },
+});
+
+async function endOf(store: Store, name: string): Promise<StoredEvent | undefined> {
+  const events = await store.events({ namespace: DEFAULT_NAMESPACE, limit: EVENTS_SEARCHED });
+  return events.findLast(
+    ({ regarding, reason }) =>
+      regarding.kind === 'MaintenanceTask' && regarding.name === name && ENDS.has(reason),
+  );
+}
+
+const ended = (name: string, { at, message }: StoredEvent): BelayError =>
+  new BelayError(
+    'NotFound',
+    `Task not found: ${name} has ended at ${new Date(at).toISOString()}: ${message}`,
+    {
+      retry: 'never',
+      fix: `its locks are released; to request them again: belay maintenance create; history: ${belay(null, 'events', 'maintenancetask', name)}`,
+    },
+  );

@@ -1,0 +1,213 @@
+import { expect, test } from 'vitest';
+import { specWith } from '../../../../test/support/notifications.ts';
+import {
+  EXITED,
+  HOST_DOWN,
+  LOCKED,
+  RESTARTING,
+  situation,
+  statusOf,
+  statusWith,
+} from '../../../../test/support/plan/statuses.ts';
+import { DAY, formatMoment, HOUR, MINUTE } from '../../../base/units.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import type { Thresholds } from '../../../protocol/notifications.ts';
+import { databaseFindings, hostFindings, type Measured } from './conditions.ts';
+import { limitsOf } from './settings.ts';
+
+const NOW = Date.parse('2026-03-10T12:00:00Z');
+const ago = (millis: number): string => formatMoment(NOW - millis);
+const condition = (type: string, status: string, reason: string, message = 'details') => ({
+  conditions: [{ type, status, reason, message, lastTransitionTime: ago(3 * DAY) }],
+});
+const backup = (cron: string) => ({ backup: { storage: 's3', schedules: [{ name: 'a', cron }], drill: {} } });
+const lastBackup = (age: number, more = {}) => ({
+  backup: { lastSuccessful: { restoreTo: ago(age) }, ...more },
+});
+
+function found(
+  status: unknown,
+  spec = {},
+  annotations = {},
+  thresholds: Thresholds = {},
+  measured?: Measured,
+): readonly string[] {
+  const metadata = {
+    namespace: 'shop',
+    name: 'orders',
+    uid: 'u',
+    annotations,
+    labels: {},
+    deletionTimestamp: null,
+  };
+  const object = {
+    kind: 'MongoDB',
+    metadata,
+    spec: specWith(spec),
+    status,
+  } as unknown as StoredObject<'MongoDB'>;
+  const findings = databaseFindings(object, NOW, limitsOf(thresholds), measured).found;
+  for (const { remedies } of findings) expect(remedies.some(({ command }) => command)).toBe(true);
+  return findings.map(({ type, after }) => `${type} ${after / MINUTE}`);
+}
+
+test.each([
+  ['Blocked', 'True', 'NoHost', ['Blocked 1']],
+  ['Blocked', 'False', 'NothingInTheWay', []],
+  ['BackupReady', 'False', 'LastBackupFailed', ['BackupFailing 0']],
+  ['BackupReady', 'False', 'StorageUnavailable', ['BackupFailing 5']],
+  ['BackupReady', 'False', 'Starting', ['BackupFailing 30']],
+  ['BackupReady', 'False', 'NotConfigured', []],
+  ['BackupReady', 'False', 'Restoring', []],
+  ['DiskSpace', 'False', 'Low', ['DiskSpaceLow 1']],
+  ['TLSCertificate', 'False', 'ExpiresSoon', ['CertificateExpiring 60']],
+  ['TLSCertificate', 'False', 'Expired', ['CertificateExpiring 1']],
+])('%s is %s because of %s', (type, status, reason, expected) => {
+  expect(found(statusWith({}, condition(type, status, reason)))).toEqual(expected);
+});
+
+test('a risk that the operator reports is a finding, also for a suspended database', () => {
+  const remedies = [{ action: 'KeepVolume', description: 'keep it', command: 'kubectl', losesData: false }];
+  const risks = JSON.stringify([
+    { reason: 'ClaimTerminating', object: 'claim', message: 'deleted', remedies },
+  ]);
+  for (const phase of ['Ready', 'Suspended'])
+    expect(found({ ...statusWith({}), phase }, {}, { 'belay.dev/risks': risks })).toEqual([
+      `DataAtRisk ${1 / 6}`,
+    ]);
+});
+
+test.each(['{', '[1]'])('the unreadable risks %s are no finding', (risks) =>
+  expect(found(statusWith({}), {}, { 'belay.dev/risks': risks })).toEqual([]),
+);
+
+test('a planned restart is no finding, but a crash during one is', () => {
+  expect(found(statusWith({ 1: RESTARTING }))).toEqual([]);
+  expect(found(statusOf(situation({ 1: RESTARTING, 2: EXITED }, 5)))).toEqual(['Degraded 0']);
+});
+
+test('L6 a restart that keeps a replica set unwritable for a minute is critical', () => {
+  expect(found(statusOf(situation({ 0: RESTARTING }, 1)))).toEqual(['NotWritable 1']);
+});
+
+test('L6 the loss of the majority is critical, but that of the agent of the primary is not', () => {
+  expect(found(statusWith({ 1: HOST_DOWN, 2: HOST_DOWN }))).toContain('NotWritable 1');
+  expect(found(statusWith({ 0: { lost: 'agent' } }))).toEqual(['Degraded 1']);
+});
+
+test('a process that its agent has just restarted has crashed; one that the agent has yet to reach has not', () => {
+  const since = (time: number) =>
+    ({ process: { kind: 'running', pid: 1, since: time, adopted: true } }) as const;
+  expect(found(statusWith({ 1: since(-1000) }))).toEqual(['Degraded 0']);
+  expect(found(statusWith({ 1: since(-DAY) }))).toEqual(['Degraded 1']);
+});
+
+test('forced maintenance of a majority is quiet', () => {
+  const status = statusWith({ 0: LOCKED, 1: LOCKED });
+  expect(status.blocks).toMatchObject([{ reason: 'QuorumLost' }]);
+  expect(found(status)).toEqual([]);
+});
+
+test('during maintenance, only a block that concerns the locked member is quiet', () => {
+  const failing = { process: { ...EXITED.process, failures: 5 } };
+  const locked = { ...failing, locked: true };
+  expect(statusWith({ 1: locked }).blocks).toMatchObject([{ reason: 'ProcessFailing' }]);
+  expect(found(statusWith({ 1: locked }))).toEqual([]);
+  expect(found(statusOf(situation({ 1: locked, 2: failing }, 5)))).toEqual(['Degraded 0', 'Blocked 1']);
+  const failed = condition('BackupReady', 'False', 'LastBackupFailed');
+  expect(found(statusWith({ 1: LOCKED }, failed))).toEqual(['BackupFailing 0']);
+});
+
+test('a backup is overdue by its own schedule', () => {
+  const status = statusWith({}, lastBackup(2 * DAY));
+  expect(found(status, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
+  expect(found(status, backup('0 2 * * 6'))).toEqual([]);
+  expect(found(statusWith({}, lastBackup(25 * HOUR)), backup('0 11 * * *'))).toEqual([]);
+  expect(found(statusWith({}, lastBackup(34 * HOUR, { running: 'b' })), backup('0 2 * * *'))).toEqual([]);
+  expect(found(statusWith({}, lastBackup(3 * DAY, { running: 'b' })), backup('0 2 * * *'))).toEqual([
+    'BackupOverdue 1',
+  ]);
+  const never = statusWith({}, condition('BackupReady', 'True', 'Configured'));
+  expect(found(never, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
+  expect(found(never, { backup: { storage: 's3' } })).toEqual([]);
+});
+
+test.each([
+  [{ since: ago(30 * DAY) }, ['BackupOverdue 1']],
+  [{ since: ago(30 * DAY), lastSuccessful: ago(10 * DAY) }, ['BackupOverdue 1']],
+  [{ since: ago(30 * DAY), lastSuccessful: ago(3 * DAY) }, []],
+  [{ since: ago(DAY), lastSuccessful: ago(10 * DAY) }, []],
+])('beside a recent backup of another schedule, the weekly schedule %o gives %o', (weekly, expected) => {
+  const status = statusWith({}, lastBackup(HOUR, { schedules: [{ name: 'a', ...weekly }] }));
+  expect(found(status, backup('0 2 * * 6'))).toEqual(expected);
+});
+
+test('a drill fails or is overdue', () => {
+  const drills = (summary: object) =>
+    found(statusWith({}, { drills: summary, ...lastBackup(HOUR) }), backup('0 2 * * *'));
+  const schedule = { cron: '0 1 * * *', next: ago(-13 * HOUR) };
+  expect(drills({ lastFailed: { name: 'd1', message: 'no documents' } })).toEqual(['DrillFailed 0']);
+  expect(drills({ ...schedule, lastProven: { at: ago(10 * HOUR) } })).toEqual([]);
+  expect(drills({ ...schedule, lastProven: { at: ago(34 * HOUR) } })).toEqual(['DrillOverdue 1']);
+  expect(drills({ ...schedule, next: ago(DAY) })).toEqual(['DrillOverdue 1']);
+});
+
+test('suspended and scratch databases have no findings', () => {
+  expect(found(statusWith({ 1: EXITED }, { phase: 'Suspended' }))).toEqual([]);
+  expect(found(statusWith({ 1: EXITED }), {}, { 'belay.dev/drill-uid': 'd' })).toEqual([]);
+  const memberConfig = [{ tags: { 'belay-selftest': 'a1b2c3' } }, {}, {}];
+  expect(found(statusWith({ 1: EXITED }), { memberConfig })).toEqual([]);
+});
+
+test("an agent's certificate is reported in its last week, and is undecided while unknown", () => {
+  expect(hostFindings('db1', NOW + 8 * DAY, NOW).found).toEqual([]);
+  expect(hostFindings('db1', NOW + 6 * DAY, NOW).found).toMatchObject([{ cause: 'ExpiresSoon' }]);
+  expect(hostFindings('db1', undefined, NOW).undecided).toEqual(['CertificateExpiring']);
+});
+
+test.each([
+  [{}, {}, true],
+  [{}, { replicationLag: '15m' }, false],
+  [{}, { replicationLag: 'never' }, false],
+  [{ secondaryDelaySecs: 540 }, {}, false],
+  [{ secondaryDelaySecs: 60 }, {}, true],
+  [{ fsyncLocked: true }, {}, true],
+  [{ maintenance: { task: 'kernel', owner: 'ops' } }, {}, false],
+  [{ state: 'STARTUP2' }, {}, false],
+])('ten minutes of lag with %o and the thresholds %o is reported: %s', (fields, thresholds, expected) => {
+  const status = statusWith({ 1: { lagMillis: 10 * MINUTE } });
+  const members = status.members.map((member, i) => (i === 1 ? { ...member, ...fields } : member));
+  expect(found({ ...status, members }, {}, {}, thresholds).includes('ReplicationLag 1')).toBe(expected);
+});
+
+test('the lag of a member that a snapshot has locked is not reported', () => {
+  const status = statusWith({ 1: { lagMillis: 10 * MINUTE } });
+  const problems = [{ cause: 'Snapshot', members: ['orders-1'], expected: true, message: '' }];
+  expect(found({ ...status, health: { ...status.health, problems } })).toEqual([]);
+});
+
+test.each([
+  [{ oplogSeconds: 3600, oplogUsedRatio: 0.99 }, {}, ['OplogWindowShort 1']],
+  [{ oplogSeconds: 3600, oplogUsedRatio: 0.1 }, {}, []],
+  [{ oplogSeconds: 5.5 * 3600, oplogUsedRatio: 0.85 }, {}, []],
+  [{ oplogSeconds: 7 * 3600, oplogUsedRatio: 3 }, {}, []],
+  [{ oplogSeconds: 7 * 3600, oplogUsedRatio: 1 }, { oplogWindow: '1d' }, ['OplogWindowShort 1']],
+  [{ oplogSeconds: 60, oplogUsedRatio: 1 }, { oplogWindow: 'never' }, []],
+  [{ diskFreeRatio: 0.2 }, {}, []],
+  [{ diskFreeRatio: 0.2 }, { diskFree: '25%' }, ['DiskSpaceLow 1']],
+  [{}, { diskFree: '25%' }, []],
+])('the measurement %o with the thresholds %o gives %o', (values, thresholds, expected) => {
+  const measured = new Map([
+    ['orders-1', { oplogSeconds: null, oplogUsedRatio: null, diskFreeRatio: null, ...values }],
+  ]);
+  expect(found(statusWith(), {}, {}, thresholds, measured)).toEqual(expected);
+});
+
+test('thresholds delay Degraded, except for a crash, and BackupOverdue', () => {
+  const patient = { degradedFor: '10m', backupOverdue: '12h' };
+  expect(found(statusWith({ 1: HOST_DOWN }), {}, {}, patient)).toEqual(['Degraded 10']);
+  expect(found(statusWith({ 1: EXITED }), {}, {}, patient)).toEqual(['Degraded 0']);
+  const late = statusWith({}, lastBackup(34 * HOUR));
+  expect(found(late, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
+  expect(found(late, backup('0 2 * * *'), {}, patient)).toEqual([]);
+});

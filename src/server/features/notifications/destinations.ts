@@ -1,0 +1,180 @@
+/** Destinations are objects of an internal kind, which the generic routes do not serve. Their URLs and routing keys are sealed. */
+
+import { randomUUID } from 'node:crypto';
+import { isIP } from 'node:net';
+import { BelayError } from '../../../base/error.ts';
+import { secret } from '../../../base/secret.ts';
+import { formatMoment } from '../../../base/units.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import { listAll } from '../../../engine/listAll.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import type {
+  DeliveryStatus,
+  Destination,
+  Notification,
+  TestResult,
+} from '../../../protocol/notifications.ts';
+import { recordKey } from '../../core/records.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { MAX_DESTINATIONS } from './limits.ts';
+import { EMPTY_OUTBOX, statusOf } from './outbox.ts';
+import { PAGERDUTY_URL } from './pagerduty.ts';
+import { type Send, send as sendByFormat } from './send.ts';
+import { type DestinationRequest, type Settings, settingsOf } from './settings.ts';
+import type { SendFailure } from './webhook.ts';
+
+export const DESTINATION_KIND = 'NotificationDestination';
+
+type Deps = Pick<ApiDeps, 'store' | 'secrets' | 'clock'>;
+
+/** Null for a declared destination whose files are missing or invalid. */
+export type Credentials = {
+  readonly url?: string | undefined;
+  readonly routingKey?: string | undefined;
+} | null;
+
+interface DestinationSpec extends Omit<Destination, 'name' | 'status'> {
+  /** A new name for each URL, so that the object and its URL change together. */
+  readonly urlSecret: string;
+}
+
+declare module '../../../base/objectTypes.ts' {
+  interface ObjectTypes {
+    [DESTINATION_KIND]: { spec: DestinationSpec; status: DeliveryStatus };
+  }
+}
+
+export type StoredDestination = StoredObject<typeof DESTINATION_KIND>;
+
+function present(object: StoredDestination): Destination {
+  const { urlSecret: _, ...spec } = object.spec;
+  const status = { ...statusOf(EMPTY_OUTBOX), ...object.status };
+  return { name: object.metadata.name, ...spec, status };
+}
+
+export const listDestinations = async ({ store }: Deps): Promise<readonly Destination[]> =>
+  (await listAll(store, DESTINATION_KIND)).map(present);
+
+async function find({ store }: Deps, name: string): Promise<StoredDestination> {
+  const object = await store.get(recordKey(DESTINATION_KIND, name));
+  if (object !== null) return object;
+  throw new BelayError('NotFound', `destination ${name} does not exist`, {
+    retry: 'never',
+    fix: 'see: belay notifications list',
+  });
+}
+
+function refuseDeclared(object: StoredDestination | undefined): void {
+  if (object?.spec.declared)
+    throw new BelayError('Refused', `destination ${object.metadata.name} is declared in the configuration`, {
+      retry: 'never',
+      fix: "change the Helm chart's value `notifications` or the Secret that it names; without the chart, the file of --notifications-file",
+    });
+}
+
+export async function setDestination(
+  deps: Deps,
+  name: string,
+  request: DestinationRequest,
+): Promise<Destination> {
+  const all = await listAll(deps.store, DESTINATION_KIND);
+  const old = all.find(({ metadata }) => metadata.name === name);
+  refuseDeclared(old);
+  if (old === undefined && all.length >= MAX_DESTINATIONS)
+    throw new BelayError('Refused', `an installation can have at most ${MAX_DESTINATIONS} destinations`, {
+      retry: 'never',
+      fix: 'remove one, or let one cover several namespaces',
+    });
+  return storeDestination(deps, name, request, settingsOf(request), old);
+}
+
+const urlOf = (credentials: Credentials): string | null =>
+  credentials === null ? null : (credentials.url ?? PAGERDUTY_URL);
+
+const routingKeySecret = ({ urlSecret }: DestinationSpec): string => `${urlSecret}-routing-key`;
+
+/** Replacing a destination keeps its undelivered notifications. */
+export async function storeDestination(
+  { store, secrets }: Deps,
+  name: string,
+  credentials: Credentials,
+  settings: Settings,
+  old: StoredDestination | undefined,
+): Promise<Destination> {
+  const url = urlOf(credentials);
+  const hostname = url === null ? '' : new URL(url).hostname;
+  const domain = isIP(hostname) ? hostname : hostname.split('.').slice(-2).join('.');
+  const spec: DestinationSpec = { ...settings, domain, urlSecret: `notifications/${randomUUID()}` };
+  const key = recordKey(DESTINATION_KIND, name);
+  if (url !== null) await secrets.put(spec.urlSecret, secret(url));
+  if (credentials?.routingKey) await secrets.put(routingKeySecret(spec), secret(credentials.routingKey));
+  if (old === undefined) return present(await store.create({ ...key, spec }));
+  await store.update(key, { spec });
+  await deleteCredentials(secrets, old.spec);
+  return present({ ...old, spec });
+}
+
+export async function hasCredentials(
+  { secrets }: Deps,
+  { spec }: StoredDestination,
+  credentials: Credentials,
+): Promise<boolean> {
+  const [url, routingKey] = [await secrets.get(spec.urlSecret), await secrets.get(routingKeySecret(spec))];
+  return (url?.reveal() ?? null) === urlOf(credentials) && routingKey?.reveal() === credentials?.routingKey;
+}
+
+async function deleteCredentials(secrets: Deps['secrets'], spec: DestinationSpec): Promise<void> {
+  await secrets.delete(spec.urlSecret);
+  if (spec.format === 'pagerduty') await secrets.delete(routingKeySecret(spec));
+}
+
+export async function removeDestination(deps: Deps, name: string): Promise<void> {
+  const object = await find(deps, name);
+  refuseDeclared(object);
+  await deleteDestination(deps, object);
+}
+
+export async function deleteDestination(deps: Deps, object: StoredDestination): Promise<void> {
+  await deps.store.update(keyOf(object), { delete: true });
+  await deleteCredentials(deps.secrets, object.spec);
+}
+
+export async function deliver(
+  { store, secrets, send = sendByFormat }: Omit<Deps, 'clock'> & { readonly send?: Send },
+  { spec }: StoredDestination,
+  notification: Notification,
+): Promise<SendFailure | null> {
+  const url = await secrets.get(spec.urlSecret);
+  if (url === null) return { message: spec.problem ?? 'its URL is missing; set it again' };
+  const routingKey = spec.format === 'pagerduty' ? await secrets.get(routingKeySecret(spec)) : null;
+  const installation = (await store.getSetting('installation')) ?? '';
+  return send({ settings: spec, url, routingKey, installation }, notification);
+}
+
+/** One attempt from this control plane, which bypasses the queue. */
+export async function testDestination(deps: Deps, name: string): Promise<TestResult> {
+  const destination = await find(deps, name);
+  const failure = await deliver(deps, destination, {
+    id: randomUUID(),
+    alerts: [
+      {
+        key: 'Test/ControlPlane//belay',
+        state: 'firing',
+        type: 'Test',
+        severity: 'warning',
+        kind: 'ControlPlane',
+        namespace: '',
+        name: 'belay',
+        message: `this is a test of the destination ${name}; no action is needed`,
+        remedies: [],
+        startedAt: formatMoment(deps.clock.now()),
+      },
+    ],
+  });
+  if (failure !== null) return { delivered: false, message: failure.message };
+  const next =
+    destination.spec.format === 'pagerduty'
+      ? '; check that it opened an incident, and resolve that there'
+      : '';
+  return { delivered: true, message: `the receiver accepted the test${next}` };
+}

@@ -1,0 +1,54 @@
+import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+
+/** Each may occupy a reconcile slot for a request's duration. */
+export const MAX_DESTINATIONS = 20;
+
+export const MAX_RECIPIENTS = 50;
+/** Of a threshold, and between reminders or heartbeats. */
+export const MIN_DURATION: Millis = 10 * SECOND;
+
+/** Outlasts an election, and the reconnection of agents to a restarted control plane. */
+export const FIRE_AFTER: Millis = MINUTE;
+/** A member that keeps crashing is one problem. */
+export const RESOLVE_AFTER: Millis = 20 * SECOND;
+/** Problems that begin within this time share a notification. */
+export const GROUP_WAIT: Millis = 5 * SECOND;
+/** The least time between writes of a destination's state, and between its requests. Slack allows one a second. */
+export const PACE: Millis = SECOND;
+/** How often the conditions that depend only on the time are checked. */
+export const SWEEP_EVERY: Millis = MINUTE;
+/** Shorter than a sweep, so that each sweep starts a measurement for the next. */
+export const MEASURE_EVERY: Millis = 45 * SECOND;
+export const MEASUREMENT_EXPIRY: Millis = 3 * MINUTE;
+
+/** Below this share of its size, an oplog's window is still growing. */
+export const OPLOG_FULL = 0.8;
+/** A measurement must be better than its threshold by this factor to resolve an alert, so that it does not flap. */
+export const RECOVERY_MARGIN = 1.2;
+
+/** Outlasts the intended deletion of a claim together with its pod. */
+export const RISK_AFTER: Millis = 10 * SECOND;
+export const BACKUP_FAULT_AFTER: Millis = 5 * MINUTE;
+export const BACKUP_NOT_READY_AFTER: Millis = 30 * MINUTE;
+/** The time that a scheduled drill has to finish. */
+export const OVERDUE_AFTER: Millis = 2 * HOUR;
+export const RUNNING_OVERDUE_AFTER: Millis = DAY;
+/** Belay renews its own certificates within this time. */
+export const CERTIFICATE_AFTER: Millis = HOUR;
+export const AGENT_CERTIFICATE_WARNING: Millis = 7 * DAY;
+
+export const REQUEST_TIMEOUT: Millis = 10 * SECOND;
+/** Mail servers delay their greeting on purpose. The CLI waits longer than this for a test. */
+export const SMTP_TIMEOUT: Millis = 20 * SECOND;
+export const FIRST_RETRY: Millis = 5 * SECOND;
+export const MAX_RETRY: Millis = 5 * MINUTE;
+export const MAX_RETRY_AFTER: Millis = HOUR;
+
+export const ALERTS_PER_NOTIFICATION = 100;
+export const DELIVERIES_KEPT = 10;
+/** These keep a destination's state below the store's limit for one value. Further problems wait for room. */
+export const MAX_QUEUED = 300;
+export const MAX_OPEN = 10_000;
+export const MAX_CAUSES = 20;
+export const MAX_REMEDIES = 6;
+export const MAX_TEXT = 600;

@@ -1,0 +1,128 @@
+/** A destination's persisted state, and its pure updates. */
+
+import { backoff } from '../../../base/backoff.ts';
+import { equalValues } from '../../../base/equal.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
+import type {
+  Alert,
+  DeliveryStatus,
+  DestinationFormat,
+  Notification,
+} from '../../../protocol/notifications.ts';
+import {
+  ALERTS_PER_NOTIFICATION,
+  DELIVERIES_KEPT,
+  FIRST_RETRY,
+  GROUP_WAIT,
+  MAX_RETRY,
+  MAX_RETRY_AFTER,
+  PACE,
+} from './limits.ts';
+import { summaryOf } from './text.ts';
+import type { OpenAlerts, Transitions } from './tracker.ts';
+import type { SendFailure } from './webhook.ts';
+
+export interface Outbox {
+  readonly open: OpenAlerts;
+  readonly queue: readonly Alert[];
+  /** Stored before its first attempt, so that every attempt, from any control plane, has the same id and body. */
+  readonly sending: Notification | null;
+  readonly sendAt: Millis;
+  readonly failure: {
+    readonly message: string;
+    readonly attempts: number;
+    readonly since: Millis;
+    /** Of the destination. A change to it ends the backoff. */
+    readonly generation: number;
+  } | null;
+  readonly delivered: DeliveryStatus['delivered'];
+}
+
+export const EMPTY_OUTBOX: Outbox = {
+  open: {},
+  queue: [],
+  sending: null,
+  sendAt: 0,
+  failure: null,
+  delivered: [],
+};
+
+export const queuedIn = ({ queue, sending }: Outbox): number => queue.length + (sending?.alerts.length ?? 0);
+
+/** A firing alert replaces the queued ones with its key, so a flapping problem cannot fill the queue. */
+export function withTransitions(outbox: Outbox, transitions: Transitions, now: Millis): Outbox {
+  // A reminder adds nothing to an alert that the receiver has yet to get.
+  const waits = (key: string): boolean =>
+    [...(outbox.sending?.alerts ?? []), ...outbox.queue].some((alert) => alert.key === key);
+  const alerts = transitions.alerts.filter(({ key, reminder }) => !reminder || !waits(key));
+  const { open } = transitions;
+  if (alerts.length === 0) return equalValues(open, outbox.open) ? outbox : { ...outbox, open };
+  const firing = new Set(alerts.filter(({ state }) => state === 'firing').map(({ key }) => key));
+  return {
+    ...outbox,
+    open,
+    queue: [...outbox.queue.filter(({ key }) => !firing.has(key)), ...alerts],
+    sendAt: queuedIn(outbox) === 0 ? now + GROUP_WAIT : outbox.sendAt,
+  };
+}
+
+/** Infinite if there is nothing to send. */
+export function sendTime(outbox: Outbox, generation: number): Millis {
+  if (queuedIn(outbox) === 0) return Number.POSITIVE_INFINITY;
+  return outbox.failure !== null && outbox.failure.generation !== generation ? 0 : outbox.sendAt;
+}
+
+/** With more alerts than one notification holds, the critical ones go first. */
+export function withNotification(outbox: Outbox, id: string, format: DestinationFormat): Outbox {
+  const size = format === 'pagerduty' ? 1 : ALERTS_PER_NOTIFICATION;
+  // A larger one was made for the destination's earlier format.
+  if (outbox.sending !== null && outbox.sending.alerts.length <= size) return outbox;
+  const all = [...(outbox.sending?.alerts ?? []), ...outbox.queue];
+  const rank = ({ severity }: Alert): number => Number(all.length > size && severity !== 'critical');
+  const alerts = all.toSorted((a, b) => rank(a) - rank(b));
+  return { ...outbox, sending: { id, alerts: alerts.slice(0, size) }, queue: alerts.slice(size) };
+}
+
+export function withDelivery(
+  outbox: Outbox,
+  { id, alerts }: Notification,
+  now: Millis,
+  warning?: string,
+): Outbox {
+  const delivery = { id, at: formatMoment(now), summary: summaryOf(alerts), ...(warning && { warning }) };
+  return {
+    ...outbox,
+    sending: null,
+    sendAt: now + PACE,
+    failure: null,
+    delivered: [delivery, ...outbox.delivered].slice(0, DELIVERIES_KEPT),
+  };
+}
+
+export function withFailure(outbox: Outbox, failure: SendFailure, generation: number, now: Millis): Outbox {
+  const before = outbox.failure?.generation === generation ? outbox.failure : null;
+  const attempts = (before?.attempts ?? 0) + 1;
+  const asked = Math.min(failure.retryAfter ?? 0, MAX_RETRY_AFTER);
+  return {
+    ...outbox,
+    sendAt: now + Math.max(asked, backoff(attempts, FIRST_RETRY, MAX_RETRY)),
+    failure: { message: failure.message, attempts, since: before?.since ?? now, generation },
+  };
+}
+
+export function statusOf(outbox: Outbox): DeliveryStatus {
+  const { open, failure, sendAt, delivered } = outbox;
+  return {
+    firing: Object.keys(open).length,
+    queued: queuedIn(outbox),
+    ...(failure && {
+      failure: {
+        message: failure.message,
+        attempts: failure.attempts,
+        since: formatMoment(failure.since),
+        retryAt: formatMoment(sendAt),
+      },
+    }),
+    delivered,
+  };
+}

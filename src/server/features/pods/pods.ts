@@ -1,0 +1,124 @@
+/** The Hosts of pods: created when an agent registers, and deleted when its pod is gone and no longer listed. */
+import { z } from 'zod';
+import { asBelayError, BelayError } from '../../../base/error.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import { podHostName } from '../../../channel/dedicatedHosts.ts';
+import type { Registration } from '../../../channel/registration.ts';
+import { type Informer, keyOf } from '../../../engine/informer.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { podHostnameText } from '../../../model/kinds/kubernetes.ts';
+import { podHosts } from '../../../platforms/kubernetes/platform.ts';
+import type { CertificateAuthority } from '../../../security/types.ts';
+import { enrollHost } from '../../auth/hostKeys.ts';
+import { verifyAgentKey } from '../projects/projects.ts';
+import { type DisruptionDeps, Disruptions } from './disruptions.ts';
+import { HOSTNAME_ANNOTATION, PodIndex, PROJECT_LABEL } from './podIndex.ts';
+
+/** An unlisted Host is deleted when two consecutive sweeps find it disconnected. */
+const SWEEP_INTERVAL: Millis = MINUTE;
+/** More than the processes of the largest sharded cluster. */
+const MAX_AGENTS = 1000;
+
+export const registrationRequest = z.object({
+  project: z.string().max(63),
+  key: z.string().max(1000),
+  hostname: podHostnameText(),
+  csrPem: z.string().max(10_000).includes('-----BEGIN CERTIFICATE REQUEST-----'),
+});
+
+interface Deps extends DisruptionDeps {
+  readonly informer: Informer;
+  readonly ca: CertificateAuthority;
+  readonly agentUrls: readonly string[];
+}
+
+interface PodAgent {
+  readonly hostname: string;
+  readonly host: string;
+  readonly connected: boolean;
+  /** Null if the agent has not connected since the control plane started. */
+  readonly seenAt: Millis | null;
+  readonly agentVersion: string | null;
+}
+
+export class Pods {
+  readonly disruptions: Disruptions;
+  readonly #deps: Deps;
+  readonly #index: PodIndex;
+  #absent: ReadonlySet<StoredObject> = new Set();
+  #cancelSweep = (): void => {};
+
+  /** Call before the informer opens. */
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#index = new PodIndex(deps.informer);
+    this.disruptions = new Disruptions(deps, this.#index);
+    this.#sweep();
+  }
+
+  /** Registering again revokes the earlier certificate of that hostname. Null for a wrong project or key. */
+  async register({
+    project,
+    key,
+    hostname,
+    csrPem,
+  }: z.output<typeof registrationRequest>): Promise<Registration | null> {
+    const { store, ca, agentUrls: urls } = this.#deps;
+    if ((await verifyAgentKey(store, project, key)) === null) return null;
+    const name = podHostName(project, hostname);
+    const listed = this.#listed(project).includes(name);
+    if (!listed && this.#index.hostsOf(project).length >= MAX_AGENTS)
+      throw new BelayError('Refused', `project ${project} already has ${MAX_AGENTS} agents`);
+    const certificatePem = await enrollHost(this.#deps, name, csrPem, {
+      labels: { [PROJECT_LABEL]: project },
+      annotations: { [HOSTNAME_ANNOTATION]: hostname },
+    });
+    return { certificatePem, caPem: ca.caPem, urls, listed };
+  }
+
+  agentsOf(project: string): readonly PodAgent[] {
+    return this.#index.hostsOf(project).map(({ metadata: { name, annotations } }) => {
+      const { connected = false, seenAt = null, facts } = this.#deps.agents.host(name) ?? {};
+      const hostname = annotations[HOSTNAME_ANNOTATION] ?? name;
+      return { hostname, host: name, connected, seenAt, agentVersion: facts?.agentVersion ?? null };
+    });
+  }
+
+  /** Revokes the certificates of the project's agents. Those with a valid key register again. */
+  async forgetProject(project: string): Promise<void> {
+    await Promise.all(this.#index.hostsOf(project).map((host) => this.#delete(host)));
+  }
+
+  close(): void {
+    this.#cancelSweep();
+    this.disruptions.close();
+  }
+
+  #listed(project: string): readonly string[] {
+    const spec = this.#index.databaseOf(project)?.spec;
+    return spec?.suspend ? [] : podHosts(spec?.kubernetes);
+  }
+
+  #sweep(): void {
+    const { clock, agents, log } = this.#deps;
+    const absent = this.#index.projects().flatMap((project) => {
+      const away = this.#index
+        .hostsOf(project)
+        .filter(({ metadata }) => !agents.host(metadata.name)?.connected);
+      const listed = new Set(away.length === 0 ? [] : this.#listed(project));
+      return away.filter(({ metadata }) => !listed.has(metadata.name));
+    });
+    for (const host of absent.filter((one) => this.#absent.has(one)))
+      this.#delete(host).catch((error) =>
+        log.warn('failed to delete the Host of a pod', { error: String(error) }),
+      );
+    this.#absent = new Set(absent);
+    this.#cancelSweep = clock.at(clock.now() + SWEEP_INTERVAL, () => this.#sweep());
+  }
+
+  async #delete(host: StoredObject): Promise<void> {
+    await this.#deps.store.update(keyOf(host), { delete: true }).catch((error: unknown) => {
+      if (asBelayError(error).code !== 'NotFound') throw error;
+    });
+  }
+}

@@ -1,0 +1,56 @@
+/** Lets a dry run see the Secrets that will be applied together with its document. */
+import { BelayError } from '../../../base/error.ts';
+import { type SecretDocument, validate } from '../../../model/index.ts';
+import { isMap } from '../../../model/paths.ts';
+import { namedSecretPrefix } from '../../../mongodb/effects/core/names.ts';
+import type { Secrets } from '../../../security/types.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { withNamespace } from '../../objects/admission.ts';
+
+/** Unwraps a body `{document, pendingSecrets}`. Invalid Secrets are skipped, because their own dry runs report them. */
+export function withPendingSecrets(
+  deps: ApiDeps,
+  body: unknown,
+  namespace: string,
+): readonly [deps: ApiDeps, document: unknown] {
+  if (!isMap(body) || !Array.isArray(body['pendingSecrets'])) return [deps, body];
+  const pending = body['pendingSecrets'].flatMap(
+    (secret) => validate(withNamespace(secret, namespace)).secret ?? [],
+  );
+  const secrets = overlay(deps.secrets, pending);
+  return [
+    {
+      ...deps,
+      secrets,
+      provider: { ...deps.provider, look: (cluster) => deps.provider.look(cluster, secrets) },
+    },
+    body['document'],
+  ];
+}
+
+function overlay(stored: Secrets, pending: readonly SecretDocument[]): Secrets {
+  const byPrefix = new Map(
+    pending.map(({ namespace, name, values }) => [
+      namedSecretPrefix(namespace, name),
+      new Map(Object.entries(values)),
+    ]),
+  );
+  const refuse = (): Promise<never> =>
+    Promise.reject(new BelayError('Refused', 'a dry run cannot change secrets', { retry: 'never' }));
+  return {
+    get: async (path) => {
+      const keyAt = path.lastIndexOf('/') + 1;
+      const values = byPrefix.get(path.slice(0, keyAt));
+      return values === undefined ? stored.get(path) : (values.get(path.slice(keyAt)) ?? null);
+    },
+    list: async (prefix) => {
+      const added = [...byPrefix].flatMap(([start, values]) => [...values.keys()].map((key) => start + key));
+      return [
+        ...new Set([...(await stored.list(prefix)), ...added.filter((name) => name.startsWith(prefix))]),
+      ];
+    },
+    ensure: refuse,
+    put: refuse,
+    delete: refuse,
+  };
+}

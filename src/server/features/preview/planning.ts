@@ -1,0 +1,187 @@
+/** `?dryRun=plan`: runs the planner on a current observation without writing. */
+
+import type { StoredObject } from '../../../engine/store.ts';
+import { isKind } from '../../../engine/store.ts';
+import { isWatched } from '../../../model/kinds/watch.ts';
+import { isMap } from '../../../model/paths.ts';
+import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
+import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/adoption/status.ts';
+import {
+  type DetailedPreview,
+  detailedPreview,
+  operationWait,
+  type State,
+  views,
+} from '../../../mongodb/plan/index.ts';
+import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
+import type { PlanAnswer, PlannedSteps } from '../../../protocol/responses.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { asAdoptionWarning } from '../../objects/adoption.ts';
+import type { Applied } from '../../objects/objects.ts';
+import { type AdmittedOperation, sceneOf } from '../../objects/operationDocuments.ts';
+import { adoptionPlanWarnings, certificateRefusals } from './adoption.ts';
+import { expectationsOf, withExpected } from './durations.ts';
+import { waitsForLocks } from './planLocks.ts';
+import { lastRehearsal, planRehearsal } from './rehearsal.ts';
+import { planRestore } from './restore.ts';
+
+/** Previews applying a document. */
+export async function planDocument(
+  deps: ApiDeps,
+  applied: Applied,
+  current: StoredObject | null,
+): Promise<PlanAnswer> {
+  const { object, name } = applied;
+  if (name === null)
+    return {
+      kind: 'Nothing',
+      namespace: '',
+      name: '',
+      generation: { from: null, to: 0 },
+      changes: [],
+      steps: [],
+      refusals: [],
+      warnings: applied.warnings,
+      converges: true,
+    };
+  const changes =
+    object === null ? [] : differences(current?.spec ?? null, object.spec, 'spec').slice(0, MAX_CHANGES);
+  const from = current?.metadata.generation ?? null;
+  const base = {
+    kind: name.kind,
+    namespace: name.namespace,
+    name: name.name,
+    // The defaults in the spec of a watched set do not describe it.
+    changes: current === null || isWatched(current) !== isWatched(object) ? [] : changes,
+    ...(applied.deletes && { deletes: applied.deletes }),
+    warnings: applied.warnings,
+  };
+  const to = from === null ? 1 : changes.length > 0 ? from + 1 : from;
+  if (isKind(object, 'Restore') && current === null)
+    return { ...base, generation: { from, to }, ...(await planRestore(deps, object)) };
+  if (isKind(object, 'Rehearsal') && current === null) {
+    const { warnings, ...steps } = await planRehearsal(deps, object);
+    return { ...base, warnings: [...base.warnings, ...warnings], generation: { from, to }, ...steps };
+  }
+  if (!isKind(object, 'MongoDB') || isWatched(object)) {
+    const step = {
+      number: 1,
+      verb: 'store',
+      targets: [name.name],
+      detail: `${applied.outcome === 'unchanged' ? 'keep' : 'store'} this ${name.kind}`,
+      impact: NO_IMPACT,
+      effect: 'None' as const,
+      reason: 'Requested',
+    };
+    return {
+      ...base,
+      generation: { from, to },
+      steps: applied.outcome === 'unchanged' ? [] : [step],
+      refusals: [],
+      converges: true,
+    };
+  }
+  const { warnings, ...steps } = await previewOf(deps, object, current, to);
+  const rehearsal =
+    isKind(current, 'MongoDB') && !isWatched(current) && lastRehearsal(deps, current, object.spec.version);
+  return {
+    ...base,
+    warnings: [...base.warnings, ...warnings],
+    generation: { from, to },
+    ...steps,
+    ...rehearsal,
+  };
+}
+
+/** Previews an operation. */
+export async function planOperation(
+  deps: ApiDeps,
+  { operation, cluster }: AdmittedOperation,
+): Promise<PlanAnswer> {
+  const { desired, state, observed, now } = await sceneOf(deps, cluster);
+  const request = {
+    uid: 'planned',
+    name: operation.metadata.name,
+    spec: operation.spec,
+    createdAt: now,
+    cancelRequested: false,
+  };
+  const asked = { ...observed, requests: [...observed.requests, request] };
+  const seen = detailedPreview(asked, desired, state, now);
+  const over = seen.state.ended.find((e) => e.uid === request.uid);
+  const why = over === undefined ? (operationWait({ ...seen, desired, now }, request) ?? '') : '';
+  // An abort ends in the block AdoptionAborted, which is its goal.
+  const aborted = operation.spec.type === 'AbortAdoption' && over?.state === 'Succeeded';
+  const waits: DetailedPreview['waits'] =
+    why === '' ? seen.waits : [{ on: 'OperationInProgress', detail: why }, ...seen.waits];
+  return {
+    kind: operation.kind,
+    namespace: operation.metadata.namespace,
+    name: operation.metadata.name,
+    about: `${operation.spec.type} of ${cluster.metadata.namespace}/${cluster.metadata.name}`,
+    generation: { from: null, to: 1 },
+    changes: [],
+    warnings: adoptionPlanWarnings({ desired, state, observed }, operation.spec.type),
+    // The cluster's current blocks do not belong to an operation that has not started.
+    ...(await annotatePlan(deps, cluster, state, {
+      ...seen,
+      waits,
+      refusals: why === '' && !aborted ? seen.refusals : [],
+    })),
+    converges: over?.state === 'Succeeded' && (seen.converges || aborted),
+  };
+}
+
+/** Keeps the diff readable. */
+const MAX_CHANGES = 50;
+
+async function previewOf(
+  deps: ApiDeps,
+  object: StoredObject<'MongoDB'>,
+  current: StoredObject | null,
+  generation: number,
+): Promise<PlannedSteps & Pick<PlanAnswer, 'warnings'>> {
+  const uid = current?.metadata.uid ?? 'new';
+  const metadata = { ...object.metadata, uid, generation, annotations: object.metadata.annotations };
+  const { observed, desired, state, now } = await sceneOf(deps, { ...object, metadata });
+  const preview = withBackupPreview(detailedPreview(observed, desired, state, now), desired, now);
+  const warnings = [
+    ...clientWarnings({ observed, desired, state }),
+    ...finishWarnings({ ...preview, desired, now, all: views(preview.state, preview.observed) }),
+  ].map(asAdoptionWarning);
+  const refusals = await certificateRefusals(deps, { observed, desired, state }, preview);
+  const checked = refusals.length === 0 ? preview : { ...preview, refusals, converges: false };
+  return {
+    ...(await annotatePlan(deps, { ...object, metadata }, state, checked)),
+    warnings: [...adoptionPlanWarnings({ observed, desired, state }), ...warnings],
+  };
+}
+
+/** Adds duration estimates and blocking maintenance tasks. */
+async function annotatePlan(
+  deps: ApiDeps,
+  cluster: StoredObject,
+  state: State,
+  { observed: _, state: __, disruptions, ...seen }: DetailedPreview,
+): Promise<PlannedSteps> {
+  const clusterUid = cluster.metadata.uid;
+  const expected = expectationsOf(await deps.store.journal({ clusterUid, limit: JOURNAL_ROWS }));
+  const steps = withExpected(seen.steps, expected);
+  const locks = await waitsForLocks(deps, cluster, state, { disruptions });
+  return { ...seen, steps, waits: [...seen.waits, ...locks] };
+}
+
+/** The journal's retention per cluster. */
+const JOURNAL_ROWS = 500;
+
+/** Leaves that differ, with their paths. */
+export function differences(
+  before: unknown,
+  after: unknown,
+  path: string,
+): readonly { readonly path: string; readonly from: unknown; readonly to: unknown }[] {
+  if (JSON.stringify(before) === JSON.stringify(after)) return [];
+  if (!isMap(before) || !isMap(after)) return [{ path, from: before ?? null, to: after ?? null }];
+  const keys = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
+  return keys.flatMap((key) => differences(before[key], after[key], `${path}.${key}`));
+}

@@ -1,0 +1,55 @@
+/** `?dryRun=plan` of a new Rehearsal, and what the plan of an upgrade says about rehearsing it. */
+
+import { belay } from '../../../base/commandLine.ts';
+import { formatDuration } from '../../../base/units.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { changeText } from '../../../model/rehearsalText.ts';
+import { seriesOf, upgradeStep } from '../../../model/series.ts';
+import { isRehearsalOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { previewRehearsal } from '../../../mongodb/plan/protection/rehearsal/status.ts';
+import type { Plan } from '../../../protocol/responses.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { getObject } from '../../objects/objects.ts';
+import { rehearsalInput } from '../../objects/rehearsals.ts';
+
+export async function planRehearsal(
+  deps: ApiDeps,
+  { metadata, spec }: StoredObject<'Rehearsal'>,
+): Promise<Omit<Plan, 'changes'>> {
+  const { namespace, name } = metadata;
+  const database = await getObject(deps, { kind: 'MongoDB', namespace, name: spec.mongodbResourceRef.name });
+  return previewRehearsal(...(await rehearsalInput(deps, database, name, spec)));
+}
+
+/** For a major upgrade of a replica set. */
+export function lastRehearsal(
+  { informer, clock }: Pick<ApiDeps, 'informer' | 'clock'>,
+  current: StoredObject<'MongoDB'>,
+  version: string,
+): Pick<Plan, 'rehearsal'> {
+  const { metadata, spec } = current;
+  if (spec.type === 'ShardedCluster' || upgradeStep(spec.version, version) !== 'next') return {};
+  const [last] = informer
+    .all('Rehearsal')
+    .filter(
+      (each) => isRehearsalOf(each, current) && ['Succeeded', 'Failed'].includes(each.status?.state ?? ''),
+    )
+    .filter(({ status }) => seriesOf(status?.toVersion ?? '') === seriesOf(version))
+    .filter(({ status }) => seriesOf(status?.fromVersion ?? '') === seriesOf(spec.version))
+    .sort((a, b) => b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp));
+  const rehearse = belay(metadata.namespace, 'rehearse', metadata.name, '--to', version);
+  if (last === undefined)
+    return { rehearsal: { message: 'This upgrade has not been rehearsed.', command: rehearse } };
+  const { finishedAt = '', toVersion, message, report, state } = last.status ?? {};
+  const age = formatDuration(Math.max(0, clock.now() - Date.parse(finishedAt)));
+  const [isSame, failed] = [toVersion === version, state === 'Failed'];
+  return {
+    rehearsal: {
+      name: last.metadata.name,
+      regressions: report?.verdict === 'Regressions',
+      message: `${failed ? 'A rehearsal failed' : 'Rehearsed'} ${age} ago${isSame ? '' : ' with another build'} (${changeText(last.spec, last.status)}): ${message}`,
+      command:
+        isSame && !failed ? belay(metadata.namespace, 'describe', 'rehearsal', last.metadata.name) : rehearse,
+    },
+  };
+}

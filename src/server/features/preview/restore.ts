@@ -1,0 +1,53 @@
+/** `?dryRun=plan` of a new Restore: its stages, what they destroy, and what it would wait for. */
+
+import { BelayError } from '../../../base/error.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
+import { disruptionsOf, views } from '../../../mongodb/plan/index.ts';
+import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
+import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/progress.ts';
+import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
+import { acceptRestore } from '../../../mongodb/plan/protection/restore/method.ts';
+import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
+import type { PlannedSteps } from '../../../protocol/responses.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { getObject } from '../../objects/objects.ts';
+import { sceneOf } from '../../objects/operationDocuments.ts';
+import { requestOf, restoreTarget } from '../../objects/restores.ts';
+import { waitsForLocks } from './planLocks.ts';
+
+export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>): Promise<PlannedSteps> {
+  const { spec } = object;
+  const cluster = await getObject(deps, restoreTarget(object.metadata.namespace, spec));
+  const backup = await deps.store.get(backupKeyOf(object.metadata.namespace, spec));
+  const { desired, state, observed, now } = await sceneOf(deps, cluster);
+  const scene = { desired, state, observed, now, all: views(state, observed) };
+  const requested = await requestOf(deps, object.metadata, spec);
+  if (spec.restoreAs !== undefined) {
+    const copy = { ...requested, restoreAs: spec.restoreAs };
+    const detail = waitReason(scene, copy);
+    const waits = detail === null ? [] : [{ on: 'RestoreQueued', detail }];
+    return { steps: previewCollection(scene, copy), refusals: [], waits, converges: true };
+  }
+  const accepted = acceptRestore(scene, requested);
+  if (!accepted.ok)
+    throw new BelayError('Refused', accepted.error.map(({ message }) => message).join('; '), {
+      retry: 'never',
+    });
+  const request = accepted.value;
+  const obstacle = externalObstacle(scene, request);
+  const locks = disruptionsOf({ kind: 'beginRestore', request }, state, observed, desired);
+  return {
+    destroys: describeLoss(scene, request),
+    undoable: canBeUndone(scene, request),
+    steps: previewRestore(scene, request, backup?.status?.destination ?? ''),
+    refusals: [],
+    waits: [
+      ...(obstacle === null ? [] : [{ on: 'RestoreQueued', detail: obstacle }]),
+      ...(await waitsForLocks(deps, cluster, state, {
+        disruptions: locks.map((lock) => ({ ...lock, step: 1 })),
+      })),
+    ],
+    converges: true,
+  };
+}

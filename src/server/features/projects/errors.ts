@@ -1,0 +1,67 @@
+/** Errors in Ops Manager's format. */
+import { STATUS_CODES } from 'node:http';
+import type { z } from 'zod';
+import type { Problem } from '../../../base/error.ts';
+import { problemsFromIssues } from '../../../model/index.ts';
+import { type Loose, withoutNulls } from '../../../model/paths.ts';
+import type { ProblemDocument } from '../../http/problem.ts';
+
+export class ApiError extends Error {
+  readonly status: number;
+  readonly errorCode: string;
+  readonly problems: readonly Problem[];
+
+  /** Clients show only the detail, so it repeats the problems. */
+  constructor(status: number, errorCode: string, detail: string, problems: readonly Problem[] = []) {
+    super(problems.length === 0 ? detail : `${detail}: ${problems.map(problemText).join('; ')}`);
+    this.status = status;
+    this.errorCode = errorCode;
+    this.problems = problems;
+  }
+}
+
+export const problemText = ({ path, message }: Problem): string =>
+  path === '' ? message : `${path}: ${message}`;
+
+export const invalidRequest = (problems: readonly Problem[]): ApiError =>
+  new ApiError(400, 'INVALID_ATTRIBUTE', 'invalid request', problems);
+
+export const invalidConfig = (problems: readonly Problem[]): ApiError =>
+  new ApiError(400, 'INVALID_AUTOMATION_CONFIG', 'invalid automation config', problems);
+
+export const notFound = (what: string, errorCode = 'RESOURCE_NOT_FOUND'): ApiError =>
+  new ApiError(404, errorCode, `${what} does not exist`);
+
+/** Go clients send null for unset fields. */
+export function parse<T>(schema: z.ZodType<T>, input: unknown, toError = invalidRequest): T {
+  const value = withoutNulls(input);
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  throw toError(problemsFromIssues(parsed.error.issues, value, { namesAt: () => [] }));
+}
+
+const ERROR_CODES: Readonly<Record<string, string>> = {
+  Internal: 'UNEXPECTED_ERROR',
+  Invalid: 'INVALID_ATTRIBUTE',
+  Malformed: 'INVALID_JSON',
+  NotFound: 'RESOURCE_NOT_FOUND',
+};
+
+export const fromProblem = ({ status, code, detail, fix, errors }: ProblemDocument): ApiError =>
+  new ApiError(
+    status === 422 ? 400 : status,
+    ERROR_CODES[code] ?? code.replace(/(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase(),
+    fix === undefined ? detail : `${detail}; ${fix}`,
+    errors,
+  );
+
+export const errorBody = ({ status, errorCode, message, problems }: ApiError): Loose => ({
+  error: status,
+  reason: STATUS_CODES[status],
+  errorCode,
+  detail: message,
+  parameters: problems.map(({ path }) => path),
+  ...(problems.length > 0 && {
+    badRequestDetail: { fields: problems.map((p) => ({ field: p.path, description: p.message })) },
+  }),
+});

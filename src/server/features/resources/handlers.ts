@@ -1,0 +1,278 @@
+/** HTTP handlers for objects. */
+
+import { BelayError } from '../../../base/error.ts';
+import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
+import { isKind } from '../../../engine/store.ts';
+import { DEFAULT_NAMESPACE, type KindInfo } from '../../../model/index.ts';
+import { textAt } from '../../../model/paths.ts';
+import { namespacesWith } from '../../../security/grants.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { noteAudit } from '../../http/auditRequest.ts';
+import { type Call, dryRunOf, flag, type Json, limitOf } from '../../http/route.ts';
+import { keyOf, withNamespace } from '../../objects/admission.ts';
+import { authorizeTarget, namespaceOfDocument } from '../../objects/namespaceAccess.ts';
+import {
+  type Applied,
+  applyDocument,
+  type Conditions,
+  deleteObject,
+  getObject,
+  patchObject,
+} from '../../objects/objects.ts';
+import {
+  presentEvent,
+  presentHost,
+  presentList,
+  presentObject,
+  presentTopology,
+} from '../../objects/present.ts';
+import { withPendingSecrets } from '../preview/pendingSecrets.ts';
+import { differences, planDocument } from '../preview/planning.ts';
+import { streamEvents, streamWatch } from './stream.ts';
+
+export function keyOfCall(call: Call, info: KindInfo): ObjectKey {
+  const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns');
+  return { kind: info.kind, namespace, name: call.param('name') };
+}
+
+/** Adds live status to Hosts and Topologies. */
+export function view(deps: ApiDeps, object: StoredObject): Json {
+  const { name } = object.metadata;
+  if (isKind(object, 'Host')) {
+    const held = deps.maintenance.hostHolderOf(name);
+    return presentHost(object, deps.agents.host(name), deps.membersOn(name), held);
+  }
+  return isKind(object, 'Topology') ? presentTopology(object, deps.clock.now()) : presentObject(object);
+}
+
+/** A page of objects, or their changes as a stream. */
+export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+  const { kind } = info;
+  const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns') || undefined;
+  const name = nameSelector(call.query['fieldSelector']);
+  const labelSelector = call.query['labelSelector'];
+  const namespaces = namespacesWith(call.identity, 'viewer');
+  const limit = limitOf(call);
+  if (flag(call, 'watch') && call.request.method === 'GET') {
+    await streamWatch(deps, call.request, call.reply, {
+      kind,
+      namespace,
+      namespaces,
+      name,
+      labelSelector,
+      since: sinceOf(call),
+      present: (object) => view(deps, object),
+      ...(kind === 'Host' ? { liveUpdates: (look) => hostUpdates(deps, look) } : {}),
+    });
+    return call.reply;
+  }
+  const next = call.query['continue'];
+  const page = await deps.store.list({
+    kind,
+    namespaces,
+    ...(namespace === undefined ? {} : { namespace }),
+    ...(labelSelector === undefined ? {} : { labelSelector }),
+    ...(next === undefined ? {} : { continue: next }),
+    // The page limit must not hide an object selected by name.
+    ...(name === undefined ? { limit } : {}),
+  });
+  const items = name === undefined ? page.items : page.items.filter((o) => o.metadata.name === name);
+  return presentList(
+    kind,
+    items.map((object) => view(deps, object)),
+    page.resourceVersion,
+    name === undefined ? page.continue : null,
+  );
+}
+
+const hostUpdates = (deps: ApiDeps, look: (name: string) => void): (() => void) =>
+  both(
+    deps.agents.onChange((change) => {
+      if (change.kind === 'host') look(change.host);
+    }),
+    lockUpdates(deps, look),
+  );
+
+const both = (one: () => void, other: () => void) => (): void => {
+  one();
+  other();
+};
+
+/** Notifies when a host is locked or released. */
+function lockUpdates({ maintenance }: ApiDeps, look: (name: string) => void): () => void {
+  const heldNow = (): ReadonlyMap<string, string> =>
+    new Map([...maintenance.heldHosts()].map(([host, { task, until }]) => [host, `${task} ${until}`]));
+  let before = heldNow();
+  return maintenance.onChange(() => {
+    const now = heldNow();
+    for (const name of new Set([...before.keys(), ...now.keys()]))
+      if (before.get(name) !== now.get(name)) look(name);
+    before = now;
+  });
+}
+
+const sinceOf = (call: Call): string | undefined =>
+  call.header('last-event-id') ?? call.query['resourceVersion'];
+
+function nameSelector(text: string | undefined): string | undefined {
+  if (text === undefined) return undefined;
+  const name = /^metadata\.name==?([^,=!]+)$/.exec(text)?.[1];
+  if (name !== undefined) return name;
+  throw new BelayError('InvalidSelector', `unsupported field selector '${text}'`, {
+    retry: 'never',
+    fix: 'only metadata.name=NAME can be selected',
+  });
+}
+
+/** One object with its version as ETag. */
+export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+  const object = await getObject(deps, keyOfCall(call, info));
+  const tag = object.metadata.resourceVersion;
+  call.reply.header('etag', `"${tag}"`);
+  // A Host's live status is not covered by its resourceVersion.
+  if (info.kind !== 'Host' && etag(call.header('if-none-match')) === tag)
+    return call.reply.status(304).send();
+  return view(deps, object);
+}
+
+/** The version in an ETag: `"17"`, `W/"17"` or plain `17`. */
+export const etag = (text: string | undefined): string | undefined =>
+  text?.trim().replace(/^(W\/)?"|"$/g, '');
+
+export async function store(
+  deps: ApiDeps,
+  call: Call,
+  info: KindInfo,
+  conditions: Omit<Conditions, 'dryRun' | 'by'>,
+): Promise<unknown> {
+  const mode = dryRunOf(call);
+  const namespace = call.param('ns') || DEFAULT_NAMESPACE;
+  const document = bodyFor(call, info, namespace);
+  noteTarget(call, document);
+  const key = keyOf(document, namespace);
+  const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
+  const applied = await applyDocument(deps, document, namespace, {
+    ...conditions,
+    by: call.identity,
+    dryRun: mode !== null,
+    beforeWrite: (change) => noteChange(call, change),
+  });
+  if (mode === 'plan') return planDocument(deps, applied, current);
+  return answer(call, applied, mode !== null);
+}
+
+export async function patch(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+  const mode = dryRunOf(call);
+  const key = keyOfCall(call, info);
+  const current = mode === 'plan' ? await deps.store.get(key) : null;
+  const ifMatch = etag(call.header('if-match'));
+  const applied = await patchObject(deps, key, call.body, {
+    ifMatch,
+    by: call.identity,
+    dryRun: mode !== null,
+    beforeWrite: (change) => noteChange(call, change),
+  });
+  if (mode === 'plan') return planDocument(deps, applied, current);
+  return answer(call, applied, mode !== null);
+}
+
+function answer(call: Call, applied: Applied, dry: boolean): unknown {
+  const { object, outcome, warnings } = applied;
+  if (object === null)
+    throw new BelayError('Malformed', 'the document’s kind does not match the path', { retry: 'never' });
+  noteChange(call, applied);
+  if (!dry) call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
+  for (const { path, message } of warnings)
+    call.reply.header('warning', warningHeader(`${path}: ${message}`));
+  return call.reply.status(outcome === 'created' && !dry ? 201 : 200).send(presentObject(object));
+}
+
+function noteTarget({ request }: Call, document: unknown): void {
+  const target = [textAt(document, 'kind'), textAt(document, 'metadata', 'name')].join('/');
+  noteAudit(request, { namespace: namespaceOfDocument(document), target });
+}
+
+/** Records the paths of changed fields. Their values can be secret. */
+function noteChange({ request }: Call, { outcome, previous, object }: Applied): void {
+  const changes = previous && object ? differences(previous.spec, object.spec, 'spec') : [];
+  const fields = changes.map(({ path }) => path).join(', ') || 'metadata';
+  noteAudit(request, { skip: outcome === 'unchanged', detail: previous ? `changed ${fields}` : outcome });
+}
+
+/** An RFC 7234 warning, restricted to characters valid in headers. */
+const warningHeader = (text: string): string =>
+  `299 belay "${text.replace(/[^\x20-\x7e]/g, '?').replace(/["\\]/g, '\\$&')}"`;
+
+/** The body must match the object in the path. */
+function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
+  const document = withNamespace(call.body, namespace);
+  const kind = (document as { readonly kind?: unknown } | null)?.kind;
+  const key = keyOf(document, namespace);
+  const path = keyOfCall(call, info);
+  const otherKind = typeof kind === 'string' && kind !== info.kind;
+  const otherPlace =
+    key !== null && (key.namespace !== path.namespace || (path.name !== '' && key.name !== path.name));
+  if (!otherKind && !otherPlace) return document;
+  const about = otherKind ? kind : `${info.kind} ${key?.namespace}/${key?.name}`;
+  throw new BelayError(
+    'Malformed',
+    `the document (${about}) does not match the path (${path.kind} ${path.namespace}/${path.name || '…'})`,
+    { retry: 'never', fix: 'send it to its own path, or to /api/v1/apply' },
+  );
+}
+
+/** Delete, or suspend when volumes are to be kept. */
+export async function remove(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+  authorizeTarget(call.identity, await deps.store.get(keyOfCall(call, info)));
+  const object = await deleteObject(deps, keyOfCall(call, info), {
+    keepVolumes: flag(call, 'keepVolumes'),
+    keepBackups: flag(call, 'keepBackups'),
+    ifMatch: etag(call.header('if-match')),
+    ...(call.identity === null ? {} : { by: call.identity.name }),
+  });
+  return object === null ? call.reply.status(204).send() : call.reply.status(202).send(presentObject(object));
+}
+
+/** Events of an object, a namespace or all, as a list or a stream. */
+export async function listEvents(
+  deps: ApiDeps,
+  call: Call,
+  about: { readonly namespace: string | undefined; readonly uid?: string },
+): Promise<unknown> {
+  const namespaces = namespacesWith(call.identity, 'viewer');
+  const limit = limitOf(call);
+  if (flag(call, 'watch') && call.request.method === 'GET') {
+    await streamEvents(deps, call.request, call.reply, { ...about, namespaces, since: sinceOf(call) });
+    return call.reply;
+  }
+  const { namespace, uid } = about;
+  const items = await deps.store.events({
+    namespaces,
+    ...(namespace === undefined ? {} : { namespace }),
+    ...(uid === undefined ? {} : { uid }),
+    limit,
+  });
+  const newest = Math.max(0, ...items.map((event) => event.at));
+  return presentList('Event', items.map(presentEvent), String(newest), null);
+}
+
+/** Applies or previews a document of any kind. */
+export async function apply(stored: ApiDeps, call: Call): Promise<unknown> {
+  const namespace = call.query['namespace'] ?? DEFAULT_NAMESPACE;
+  const mode = dryRunOf(call);
+  const [deps, document] =
+    mode === null ? [stored, call.body] : withPendingSecrets(stored, call.body, namespace);
+  noteTarget(call, withNamespace(document, namespace));
+  const key = keyOf(withNamespace(document, namespace), namespace);
+  const current = mode === 'plan' && key !== null ? await deps.store.get(key) : null;
+  const applied = await applyDocument(deps, document, namespace, {
+    by: call.identity,
+    dryRun: mode !== null,
+    beforeWrite: (change) => noteChange(call, change),
+  });
+  if (mode === 'plan') return planDocument(deps, applied, current);
+  noteChange(call, applied);
+  const objects = applied.object === null ? [] : [presentObject(applied.object)];
+  const { outcome, name, warnings, deletes } = applied;
+  return { outcome, name, objects, warnings, deletes };
+}

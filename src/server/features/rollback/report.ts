@@ -1,0 +1,54 @@
+import type { Millis } from '../../../base/units.ts';
+import { keyOf } from '../../../engine/informer.ts';
+import { listAll } from '../../../engine/listAll.ts';
+import { withTransitionTimes } from '../../../engine/status.ts';
+import type { Store } from '../../../engine/store.ts';
+import type { Health } from '../../../model/kinds/health.ts';
+import { knownStatus } from '../../../mongodb/plan/index.ts';
+
+export const ROLLED_BACK = 'StoreRolledBack';
+const ADOPT = "belay state adopt --data DIR on a control plane's machine";
+const ADOPT_IN_POD =
+  "kubectl exec RELEASE-server-0 -- belay state adopt --data /data/server in the release's namespace";
+
+const UNKNOWN: Health = {
+  state: 'Unknown',
+  reads: 'Unknown',
+  writes: 'Unknown',
+  replicaSets: [],
+  problems: [],
+};
+
+/** Blocks the status of every database, which would otherwise still show the health that it had in the copy. */
+export async function reportRollback(store: Store, needsRestart: boolean, now: Millis): Promise<void> {
+  for (const object of await listAll(store, 'MongoDB')) {
+    const before = knownStatus(object.status);
+    if (before === null) continue;
+    const adopt = object.spec.kubernetes ? ADOPT_IN_POD : ADOPT;
+    const description = `${needsRestart ? 'restart the control planes, then ' : ''}run ${adopt}`;
+    const message =
+      "the control plane's store went back in time, so this spec and status may be out of date and nothing is reconciled";
+    const { namespace, name, uid, generation } = object.metadata;
+    const cause = { reason: ROLLED_BACK, message };
+    const conditions = [
+      { type: 'Ready', status: 'Unknown', observedGeneration: generation, ...cause },
+      { type: 'Blocked', status: 'True', observedGeneration: generation, ...cause },
+      ...before.conditions.filter(({ type }) => type !== 'Ready' && type !== 'Blocked'),
+    ];
+    const remedies = [{ reason: ROLLED_BACK, action: 'Manual', description, losesData: false }];
+    const status = {
+      ...before,
+      phase: 'Reconciling',
+      now: undefined,
+      message,
+      conditions,
+      health: UNKNOWN,
+      blocks: [{ ...cause, members: [] }],
+      remedies,
+    };
+    await store.commit({
+      status: [{ key: keyOf(object), uid, value: withTransitionTimes(status, before, now) }],
+      events: [{ namespace, regarding: { kind: 'MongoDB', name, uid }, type: 'Warning', ...cause, at: now }],
+    });
+  }
+}

@@ -1,0 +1,522 @@
+/** Create, apply, patch and delete: admission, then one write. */
+
+import { isDeepStrictEqual } from 'node:util';
+import { BelayError, type Problem } from '../../base/error.ts';
+import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
+import { isKind } from '../../engine/store.ts';
+import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
+import { mapAt, textAt } from '../../model/paths.ts';
+import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
+import type { ApiDeps, Identity } from '../deps.ts';
+import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';
+import { oplogWindowWarnings, refuseStrandingDeletion } from './adoption.ts';
+import { backupDeletion, backupProblems, backupWarnings } from './backups.ts';
+import { reservedDomainProblems } from './certificateDomains.ts';
+import { diskWarnings } from './disks.ts';
+import { existingNames } from './existingNames.ts';
+import { heldNodeProblems } from './heldNodes.ts';
+import { refuseInUse } from './inUse.ts';
+import { lostHostProblems } from './lostHosts.ts';
+import { ownerProblems, ungrantableWarnings } from './maintenanceRequest.ts';
+import { checkManagedDeletion, checkManager, platformProblems } from './managed.ts';
+import { hostMemoryWarnings } from './memory.ts';
+import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
+import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
+import { deletionOf } from './operationDocuments.ts';
+import { pbmProblems } from './pbmVersions.ts';
+import { presentObject } from './present.ts';
+import { newRehearsalProblems } from './rehearsals.ts';
+import { restoreSettingsWarnings } from './restoreSettings.ts';
+import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
+import { deletedByChange, deletionWarnings } from './retention.ts';
+import { applySecret } from './secretDocuments.ts';
+import {
+  certificateProblems,
+  lacksCertificates,
+  missingCertificateWarnings,
+  unusedCertificateWarnings,
+} from './suppliedCertificates.ts';
+import { missingReferences } from './userReferences.ts';
+import { type VersionedDocument, withExactVersion } from './versions.ts';
+import { refuseWatched, refuseWatchedTarget } from './watched.ts';
+import { authorizeZerops, zeropsProblems } from './zerops.ts';
+
+export type Outcome = 'created' | 'configured' | 'unchanged';
+
+export interface Applied {
+  readonly outcome: Outcome;
+  /** Null for secrets and skipped documents. */
+  readonly object: StoredObject | null;
+  /** The object that a write replaced. */
+  readonly previous?: StoredObject;
+  readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
+  readonly warnings: readonly Warning[];
+  /** As in `Plan`. */
+  readonly deletes?: string;
+}
+
+/** Request preconditions and options. */
+export interface Conditions {
+  /** Checks everything and writes nothing. */
+  readonly dryRun: boolean;
+  /** The caller; null is unrestricted. */
+  readonly by: Identity | null;
+  /** The Ops Manager project or organisation that owns the object. */
+  readonly manager?: string;
+  /** No other build may replace the version of a database in pods. */
+  readonly exactVersion?: boolean;
+  /** `If-Match`: a resourceVersion or `*`. A mismatch is `PreconditionFailed`. */
+  readonly ifMatch?: string | undefined;
+  /** Create only. Fails with `AlreadyExists`, or `PreconditionFailed` for `If-None-Match: *`. */
+  readonly absent?: 'create' | 'if-none-match' | undefined;
+  /** A PUT, which also honours the resourceVersion of a converted document. */
+  readonly replace?: true;
+  /** Receives the result that the write is about to have. */
+  readonly beforeWrite?: (change: Applied) => void;
+}
+
+/** Attempts on write conflicts, which status updates cause often. */
+const ATTEMPTS = 10;
+
+/** Creates or updates an object. An unchanged document causes no write. */
+export function applyDocument(
+  deps: ApiDeps,
+  document: unknown,
+  namespace: string,
+  conditions: Conditions,
+): Promise<Applied> {
+  const placed = withNamespace(document, namespace);
+  const key = keyOf(placed, namespace);
+  return untilSettled(async () => {
+    const current = key === null ? null : await deps.store.get(key);
+    return applyOver(deps, placed, current, conditions);
+  });
+}
+
+/** Changes a stored object by a JSON merge patch (RFC 7386) of its document. */
+export function patchObject(
+  deps: ApiDeps,
+  key: ObjectKey,
+  change: unknown,
+  conditions: Conditions,
+): Promise<Applied> {
+  if (typeof change !== 'object' || change === null || Array.isArray(change))
+    throw new BelayError('Malformed', 'a merge patch must be an object', { retry: 'never' });
+  return untilSettled(async () => {
+    const current = await getObject(deps, key);
+    const { status: _, ...whole } = presentObject(current);
+    const { resourceVersion: __, ...metadata } = whole['metadata'] as Readonly<Record<string, unknown>>;
+    const merged = mergePatch({ ...whole, metadata }, change);
+    const about = keyOf(merged, key.namespace);
+    if (about?.kind !== key.kind || about.namespace !== key.namespace || about.name !== key.name)
+      throw new BelayError('Malformed', 'a patch cannot change kind, namespace or name', { retry: 'never' });
+    return applyOver(deps, merged, current, conditions);
+  });
+}
+
+function mergePatch(target: unknown, change: unknown): unknown {
+  if (typeof change !== 'object' || change === null || Array.isArray(change)) return change;
+  const base: Record<string, unknown> =
+    typeof target === 'object' && target !== null && !Array.isArray(target) ? { ...target } : {};
+  for (const [key, value] of Object.entries(change)) {
+    if (value === null) delete base[key];
+    else base[key] = mergePatch(base[key], value);
+  }
+  return base;
+}
+
+/** A write conflict without a client precondition; triggers a retry. */
+class WriteConflict extends Error {}
+
+async function untilSettled<T>(attempt: () => Promise<T>): Promise<T> {
+  for (let left = ATTEMPTS; ; left--) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof WriteConflict)) throw error;
+      if (left <= 1) throw error.cause;
+    }
+  }
+}
+
+/** Defaults a maintenance task's owner to the stored owner, then to the caller. */
+function withOwner(document: unknown, current: StoredObject | null, by: Identity | null): unknown {
+  const task = document as { readonly kind?: unknown; readonly spec?: { readonly owner?: unknown } } | null;
+  if (task?.kind !== 'MaintenanceTask' || typeof task.spec !== 'object' || task.spec === null)
+    return document;
+  const owner = isKind(current, 'MaintenanceTask') ? current.spec.owner : by?.name;
+  return task.spec.owner == null ? { ...task, spec: { ...task.spec, owner } } : document;
+}
+
+async function applyOver(
+  deps: ApiDeps,
+  given: unknown,
+  current: StoredObject | null,
+  conditions: Conditions,
+): Promise<Applied> {
+  authorizeDocument(conditions, given, current);
+  authorizeZerops(deps, conditions, given);
+  checkManager(current, conditions.manager);
+  if (current === null) await refuseWatchedTarget(deps.store, given);
+  const versioned = await withExactVersion(
+    deps,
+    withOwner(given, current, conditions.by),
+    current,
+    conditions.exactVersion,
+  );
+  const { document } = versioned;
+  const clashes = [
+    ...(versioned.problems ?? []),
+    ...platformProblems(document, conditions.manager),
+    ...(await zeropsProblems(deps, document, current)),
+    ...(await nameClashes(deps, document)),
+    ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
+    ...(await reservedDomainProblems(deps, document, current)),
+    ...(await lostHostProblems(deps, document, current)),
+    ...(current?.kind === 'Topology' ? await heldNodeProblems(deps, current.metadata.name, document) : []),
+  ];
+  const noCertificates = await lacksCertificates(deps, document, current);
+  const admitted = admit(document, current, deps.clock.now(), clashes, noCertificates);
+  const unusable = await certificateProblems(deps, admitted, current);
+  if (unusable.length > 0) throw invalid(document, unusable);
+  if (admitted.kind === 'nothing')
+    return { outcome: 'unchanged', object: null, name: null, warnings: admitted.warnings };
+  if (admitted.kind === 'secret') {
+    const { namespace, name } = admitted.secret;
+    authorizeDocument(conditions, { metadata: { namespace } }, null);
+    const result = await applySecret(deps, admitted.secret, conditions);
+    const warnings = [...result.warnings, ...(await unusedCertificateWarnings(deps, admitted.secret))];
+    return { ...result, warnings, object: null, name: { kind: 'Secret', namespace, name } };
+  }
+  const { key, object } = admitted;
+  // Conversion can produce references that the given document spelled differently.
+  const converted = { kind: key.kind, metadata: key, spec: object.spec };
+  authorizeDocument(conditions, converted, current);
+  authorizeZerops(deps, conditions, converted);
+  authorizeOptions(conditions, object.spec, current);
+  checkConditions(
+    conditions.replace ? withGivenVersion(admitted, given, current) : admitted,
+    current,
+    conditions,
+  );
+  await checkRestore(deps, admitted, document, current);
+  const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
+  // Check before storing, or the task would conflict with its own name.
+  const ungrantable =
+    object.kind === 'MaintenanceTask' && current === null
+      ? await newTask(deps, object, document, conditions)
+      : [];
+  const missing =
+    object.kind === 'MongoDBUser'
+      ? await missingReferences(deps, key.namespace, object.spec)
+      : await backupWarnings(deps, key, object);
+  const unrestored = current === null ? await restoreSettingsWarnings(deps, key, object) : [];
+  const deletes = await deletedByChange(deps, current, dryRunResult(found, current).object);
+  const told = (applied: Applied): Applied => {
+    const all = withDisks(deps, found, current, applied);
+    return {
+      ...all,
+      ...(deletes && { deletes }),
+      warnings: [
+        ...all.warnings,
+        ...ungrantable,
+        ...missing,
+        ...unrestored,
+        ...deletionWarnings(deletes),
+        ...oplogWindowWarnings(object, current),
+        ...(noCertificates ? missingCertificateWarnings(admitted) : []),
+      ],
+    };
+  };
+  if (conditions.dryRun) return told(dryRunResult(found, current));
+  conditions.beforeWrite?.({ ...dryRunResult(found, current), ...(current && { previous: current }) });
+  try {
+    return told(await write(deps, withManager(found, conditions), current));
+  } catch (error) {
+    const code = error instanceof BelayError ? error.code : '';
+    throw ['Conflict', 'AlreadyExists', 'NotFound'].includes(code)
+      ? new WriteConflict('raced', { cause: error })
+      : error;
+  }
+}
+
+async function newTask(
+  { maintenance }: ApiDeps,
+  { metadata, spec }: MaintenanceTask,
+  document: unknown,
+  { by }: Conditions,
+): Promise<readonly Warning[]> {
+  const problems = ownerProblems(spec.owner ?? '', by, 'spec.owner');
+  if (problems.length > 0) throw invalid(document, problems);
+  return ungrantableWarnings(maintenance, metadata.name, spec);
+}
+
+/** Runs on the raw document, so that conflicts are reported with the other errors. */
+async function nameClashes({ store }: ApiDeps, document: unknown): Promise<readonly Problem[]> {
+  const key = keyOf(document, DEFAULT_NAMESPACE);
+  return key?.kind === 'MongoDB' ? clashesWithStored(store, { ...key, spec: mapAt(document, 'spec') }) : [];
+}
+
+async function checkRestore(
+  deps: ApiDeps,
+  { key, object }: AdmittedObject,
+  document: unknown,
+  current: StoredObject | null,
+): Promise<void> {
+  const problems = [
+    ...(current === null ? await newRestoreProblems(deps, key, object) : []),
+    ...(current === null && object.kind === 'Rehearsal'
+      ? await newRehearsalProblems(deps, key, object.spec)
+      : []),
+    ...(await pbmProblems(deps, key, object, current)),
+  ];
+  if (problems.length > 0) throw invalid(document, problems);
+}
+
+type AdmittedObject = Extract<Admitted, { kind: 'object' }>;
+
+const withVersionNotes = (
+  admitted: AdmittedObject,
+  { annotations, warnings = [] }: VersionedDocument,
+): AdmittedObject => ({
+  ...admitted,
+  annotations: { ...admitted.annotations, ...annotations },
+  warnings: [...warnings, ...admitted.warnings],
+});
+
+const withManager = (admitted: AdmittedObject, { manager }: Conditions): AdmittedObject =>
+  manager === undefined
+    ? admitted
+    : { ...admitted, annotations: { ...admitted.annotations, [MANAGER_ANNOTATION]: manager } };
+
+/** Warn at creation, while the name is easy to change. */
+async function withNames(
+  { store }: ApiDeps,
+  admitted: AdmittedObject,
+  current: StoredObject | null,
+): Promise<AdmittedObject> {
+  if (current !== null || admitted.object.kind !== 'MongoDB') return admitted;
+  const more = await shardNamesTaken(store, { ...admitted.key, spec: admitted.object.spec });
+  return more.length === 0 ? admitted : { ...admitted, warnings: [...admitted.warnings, ...more] };
+}
+
+/** Disk and memory warnings are transient and not stored. */
+function withDisks(
+  deps: ApiDeps,
+  { object }: AdmittedObject,
+  current: StoredObject | null,
+  applied: Applied,
+): Applied {
+  if (object.kind !== 'MongoDB' || isWatched(object)) return applied;
+  const more = [diskWarnings, hostMemoryWarnings].flatMap((check) => check(deps, object.spec, current));
+  return { ...applied, warnings: [...applied.warnings, ...more] };
+}
+
+/** Conversion drops the resourceVersion. In an export from Kubernetes, which has a foreign uid, it means nothing here. */
+function withGivenVersion(
+  admitted: AdmittedObject,
+  given: unknown,
+  current: StoredObject | null,
+): AdmittedObject {
+  const uid = textAt(given, 'metadata', 'uid');
+  const resourceVersion = textAt(given, 'metadata', 'resourceVersion');
+  if (!resourceVersion || (uid !== undefined && uid !== current?.metadata.uid)) return admitted;
+  return { ...admitted, expect: { ...admitted.expect, resourceVersion } };
+}
+
+function checkConditions(
+  { key, expect }: AdmittedObject,
+  current: StoredObject | null,
+  conditions: Conditions,
+): void {
+  const what = `${key.kind} ${key.namespace}/${key.name}`;
+  const version = current?.metadata.resourceVersion;
+  const { ifMatch, absent } = conditions;
+  if (current !== null && absent === 'create') {
+    throw new BelayError('AlreadyExists', `${what} already exists`, {
+      retry: 'never',
+      fix: 'use belay apply to change it',
+    });
+  }
+  if (current !== null && absent === 'if-none-match') throw preconditionFailed(`${what} already exists`);
+  if (ifMatch !== undefined) checkIfMatch(what, current, ifMatch);
+  if (expect.uid !== undefined && current !== null && expect.uid !== current.metadata.uid)
+    throw conflict(`${what} was recreated since this document was read`, 'metadata.uid');
+  if (expect.resourceVersion === undefined || expect.resourceVersion === version) return;
+  throw conflict(
+    current === null
+      ? `${what} no longer exists`
+      : `${what} was modified: its version is ${version}, not ${expect.resourceVersion}`,
+    'metadata.resourceVersion',
+  );
+}
+
+function checkIfMatch(what: string, current: StoredObject | null, ifMatch: string): void {
+  const version = current?.metadata.resourceVersion;
+  if (version === undefined) throw preconditionFailed(`${what} does not exist`);
+  if (ifMatch !== '*' && ifMatch !== version)
+    throw preconditionFailed(`${what} was modified: its version is ${version}, not ${ifMatch}`);
+}
+
+const preconditionFailed = (message: string): BelayError =>
+  new BelayError('PreconditionFailed', message, {
+    retry: 'never',
+    fix: 'get the latest version and retry',
+  });
+
+const conflict = (message: string, field: string): BelayError =>
+  new BelayError('Conflict', message, {
+    retry: 'never',
+    fix: `get the latest version and retry, or omit ${field} to overwrite it`,
+  });
+
+async function write(
+  deps: ApiDeps,
+  admitted: AdmittedObject,
+  current: StoredObject | null,
+): Promise<Applied> {
+  const { key, labels, annotations, finalizers, warnings } = admitted;
+  const { spec } = admitted.object;
+  if (current === null) {
+    const object = await deps.store.create({ ...key, spec, labels, annotations, finalizers });
+    return { outcome: 'created', object, name: key, warnings };
+  }
+  const version = current.metadata.resourceVersion;
+  const object = await deps.store.update(key, { spec, labels, annotations }, version);
+  const outcome = object?.metadata.resourceVersion === version ? 'unchanged' : 'configured';
+  return { outcome, object, previous: current, name: key, warnings };
+}
+
+/** The result of a dry run. A new object's server-assigned fields are empty. */
+function dryRunResult(admitted: AdmittedObject, current: StoredObject | null): Applied {
+  const { key, labels, annotations, warnings } = admitted;
+  const { spec } = admitted.object;
+  const metadata = current?.metadata ?? {
+    namespace: key.namespace,
+    name: key.name,
+    uid: '',
+    generation: 1,
+    resourceVersion: '',
+    creationTimestamp: '',
+    deletionTimestamp: null,
+    finalizers: [],
+  };
+  const sameSpec = current !== null && isDeepStrictEqual(plain(current.spec), plain(spec));
+  const same =
+    sameSpec &&
+    isDeepStrictEqual(plain(current.metadata.labels), plain(labels)) &&
+    isDeepStrictEqual(plain(current.metadata.annotations), plain(annotations));
+  const generation = current !== null && !sameSpec ? metadata.generation + 1 : metadata.generation;
+  const object: StoredObject = {
+    kind: key.kind,
+    metadata: { ...metadata, generation, labels, annotations },
+    spec,
+    status: current?.status ?? null,
+  };
+  return {
+    outcome: current === null ? 'created' : same ? 'unchanged' : 'configured',
+    object,
+    name: key,
+    warnings,
+  };
+}
+
+const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
+
+/** Throws `NotFound`, listing existing names. */
+export async function getObject<Kind extends string>(
+  deps: Pick<ApiDeps, 'store'>,
+  key: ObjectKey<Kind>,
+): Promise<StoredObject<Kind>> {
+  const object = await deps.store.get(key);
+  if (object !== null) return object;
+  const info = findKind(key.kind);
+  const others = await existingNames(deps, key);
+  const place = info?.scope === 'cluster' ? key.name : `${key.namespace}/${key.name}`;
+  throw new BelayError('NotFound', `${info?.plural ?? key.kind} ${place} does not exist`, {
+    retry: 'never',
+    ...(others === '' ? {} : { fix: `available: ${others}` }),
+  });
+}
+
+/** Marks for deletion; null if deleted immediately. `keepVolumes` suspends the cluster instead. */
+export async function deleteObject(
+  deps: ApiDeps,
+  key: ObjectKey,
+  options: {
+    readonly keepVolumes: boolean;
+    readonly keepBackups?: boolean;
+    readonly ifMatch?: string | undefined;
+    readonly by?: string;
+    readonly manager?: string;
+  },
+): Promise<StoredObject | null> {
+  return untilSettled(async () => {
+    const object = await getObject(deps, key);
+    checkManagedDeletion(object, options.manager);
+    if (options.ifMatch !== undefined)
+      checkIfMatch(`${key.kind} ${key.namespace}/${key.name}`, object, options.ifMatch);
+    const change = options.keepVolumes
+      ? suspension(object)
+      : {
+          ...(await deletionOf(deps, object)),
+          ...(await backupDeletion(deps, object, options.keepBackups === true)),
+        };
+    await refuseInUse(deps, key);
+    refuseRunningRestore(object);
+    await refuseStrandingDeletion(deps, object, options.keepVolumes);
+    if (await droppedTask(deps, object, options.by)) return null;
+    return replaced(deps, object, change);
+  });
+}
+
+/** Drops a task in the caller's name, for its events. False for other kinds and tasks without locks. */
+async function droppedTask({ maintenance }: ApiDeps, object: StoredObject, by = ''): Promise<boolean> {
+  if (!isKind(object, 'MaintenanceTask')) return false;
+  const { metadata, spec } = object;
+  const uid = spec.uid ?? metadata.name;
+  const entry = await maintenance.find(uid);
+  if (entry === null || maintenance.nameOf(entry) !== metadata.name) return false;
+  return (await maintenance.drop(uid, {}, by)).status === 'SUCCESS';
+}
+
+/** Read-modify-write; a null change writes nothing. */
+export function changeObject<Kind extends string>(
+  deps: ApiDeps,
+  key: ObjectKey<Kind>,
+  decide: (object: StoredObject<Kind>) => ObjectChange | null,
+): Promise<StoredObject | null> {
+  return untilSettled(async () => {
+    const object = await getObject(deps, key);
+    const change = decide(object);
+    return change === null ? object : replaced(deps, object, change);
+  });
+}
+
+async function replaced(
+  deps: ApiDeps,
+  { kind, metadata }: StoredObject,
+  change: ObjectChange,
+): Promise<StoredObject | null> {
+  const { namespace, name, resourceVersion } = metadata;
+  try {
+    return await deps.store.update({ kind, namespace, name }, change, resourceVersion);
+  } catch (error) {
+    if (error instanceof BelayError && error.code === 'Conflict')
+      throw new WriteConflict('raced', { cause: error });
+    throw error;
+  }
+}
+
+function suspension(object: StoredObject) {
+  if (!isKind(object, 'MongoDB'))
+    throw new BelayError('Malformed', 'keepVolumes applies only to MongoDB', { retry: 'never' });
+  if (object.metadata.deletionTimestamp !== null)
+    throw new BelayError('Conflict', `${object.metadata.name} is already being deleted with its volumes`, {
+      retry: 'never',
+    });
+  refuseWatched(object);
+  const spec = { ...object.spec, suspend: true };
+  return { spec, annotations: { ...object.metadata.annotations, [KEPT_ANNOTATION]: 'true' } };
+}

@@ -1,0 +1,157 @@
+/** `v1` Secrets. Each value is encrypted separately; the API returns only names and keys. */
+import { BelayError, type Problem } from '../../base/error.ts';
+import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
+import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
+import { allows, type Identity } from '../../security/grants.ts';
+import type { ApiDeps } from '../deps.ts';
+import type { Json } from '../http/route.ts';
+import { snapshotUsing } from './backups.ts';
+import { refuseManagedSecret } from './managed.ts';
+
+type SecretDeps = Pick<ApiDeps, 'secrets' | 'store'>;
+
+const ALL = 'users/';
+/** Hidden key that names the MongoDBUser owning a connection secret. */
+const OWNER_KEY = '.owner';
+/** Keys that Belay writes to a connection secret. */
+const PUBLISHED_KEYS: readonly string[] = [OWNER_KEY, 'username', 'connectionString.standard'];
+
+/** Names become store paths, so they must not escape their prefix. */
+export function secretProblems(secret: SecretDocument): readonly Problem[] {
+  const problems: Problem[] = [];
+  if (!isDnsLabel(secret.namespace))
+    problems.push({
+      path: 'metadata.namespace',
+      message: 'must be lower-case letters, digits and dashes, at most 63',
+    });
+  const keys = Object.keys(secret.values);
+  if (keys.length === 0) problems.push({ path: 'stringData', message: 'is required: at least one value' });
+  for (const key of keys)
+    if (!/^[A-Za-z0-9_-][A-Za-z0-9._-]*$/.test(key))
+      problems.push({
+        path: `stringData.${key}`,
+        message:
+          'a key must contain only letters, digits, dots, dashes and underscores, and not start with a dot',
+      });
+  return problems;
+}
+
+/** Stores changed values and removes omitted keys. Throws `Refused` for a managed secret or the password of a snapshot. */
+export async function applySecret(
+  deps: SecretDeps,
+  secret: SecretDocument,
+  { dryRun, by }: { readonly dryRun: boolean; readonly by: Identity | null },
+): Promise<{
+  readonly outcome: 'created' | 'configured' | 'unchanged';
+  readonly warnings: readonly Problem[];
+}> {
+  const { namespace, name, values } = secret;
+  const known = await keysOf(deps, namespace, name);
+  if (by !== null) await refuseManagedSecret(deps.store, namespace, name);
+  await refuseOwned(deps, namespace, name, known, 'written');
+  // A comparison would let the caller test guesses of a value that it cannot read.
+  if (dryRun && known.length > 0 && by !== null && !allows(by, 'admin', namespace)) {
+    const message = 'may be unchanged: a dry run compares the values of a Secret only for the role admin';
+    return { outcome: 'configured', warnings: [{ path: 'data', message }] };
+  }
+  const changed = await changedKeys(deps, secret);
+  const published = known.includes(OWNER_KEY) ? PUBLISHED_KEYS : [];
+  const dropped = known.filter((key) => !Object.hasOwn(values, key) && !published.includes(key));
+  const outcome =
+    known.length === 0 ? 'created' : changed.length + dropped.length > 0 ? 'configured' : 'unchanged';
+  const lost = [...changed, ...dropped]
+    .filter((key) => known.includes(key))
+    .map((key) => namedSecret(namespace, name, key));
+  const snapshot =
+    lost.length === 0 ? null : await snapshotUsing(deps.store, namespace, (one) => lost.includes(one));
+  const message = `replaces the password of ${snapshot}; keep the previous one, unless you have added this one with restic key add`;
+  const warnings = snapshot === null ? [] : [{ path: 'data', message }];
+  if (dryRun || outcome === 'unchanged') return { outcome, warnings };
+  // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
+  for (const key of dropped) await deps.secrets.delete(namedSecret(namespace, name, key));
+  for (const key of dropped.length === 0 ? changed : await changedKeys(deps, secret)) {
+    const value = values[key];
+    if (value !== undefined) await deps.secrets.put(namedSecret(namespace, name, key), value);
+  }
+  return { outcome, warnings };
+}
+
+async function changedKeys(deps: SecretDeps, secret: SecretDocument): Promise<readonly string[]> {
+  const changed: string[] = [];
+  for (const [key, value] of Object.entries(secret.values)) {
+    const before = await deps.secrets.get(namedSecret(secret.namespace, secret.name, key));
+    if (before === null || before.reveal() !== value.reveal()) changed.push(key);
+  }
+  return changed;
+}
+
+/** Names and keys of the secrets of a namespace, or of all. */
+export async function listSecrets(deps: SecretDeps, namespace: string | undefined): Promise<readonly Json[]> {
+  const paths = await deps.secrets.list(namespace === undefined ? ALL : `${ALL}${namespace}/`);
+  const found = new Map<string, { namespace: string; name: string; keys: string[] }>();
+  for (const path of paths) {
+    const [, place = '', name = '', key = ''] = path.split('/');
+    const entry = found.get(`${place}/${name}`) ?? { namespace: place, name, keys: [] };
+    if (key !== OWNER_KEY) entry.keys.push(key);
+    found.set(`${place}/${name}`, entry);
+  }
+  return [...found.values()].map(view);
+}
+
+/** One secret's keys. `NotFound`. */
+export async function readSecret(deps: SecretDeps, namespace: string, name: string): Promise<Json> {
+  const keys = await keysOf(deps, namespace, name);
+  if (keys.length === 0)
+    throw new BelayError('NotFound', `secrets ${namespace}/${name} does not exist`, { retry: 'never' });
+  return view({ namespace, name, keys: keys.filter((key) => key !== OWNER_KEY) });
+}
+
+/** Throws `NotFound`, or `Refused` for a managed secret. */
+export async function removeSecret(deps: SecretDeps, namespace: string, name: string): Promise<void> {
+  await readSecret(deps, namespace, name);
+  await refuseManagedSecret(deps.store, namespace, name);
+  await refuseOwned(deps, namespace, name, await keysOf(deps, namespace, name), 'deleted');
+  const prefix = namedSecretPrefix(namespace, name);
+  const snapshot = await snapshotUsing(deps.store, namespace, (one) => one.startsWith(prefix));
+  if (snapshot !== null)
+    throw new BelayError('Refused', `secret ${namespace}/${name} holds the password of ${snapshot}`, {
+      retry: 'never',
+      fix: 'delete the snapshots first, or remove spec.encryption from the BackupStorage',
+    });
+  await deps.secrets.delete(prefix);
+}
+
+async function keysOf(deps: SecretDeps, namespace: string, name: string): Promise<readonly string[]> {
+  const prefix = namedSecretPrefix(namespace, name);
+  return (await deps.secrets.list(prefix)).map((path) => path.slice(prefix.length));
+}
+
+/** Connection secrets are read-only, unless the user's password is read from the same secret. */
+async function refuseOwned(
+  deps: SecretDeps,
+  namespace: string,
+  name: string,
+  keys: readonly string[],
+  what: string,
+): Promise<void> {
+  if (!keys.includes(OWNER_KEY)) return;
+  const uid = (await deps.secrets.get(namedSecret(namespace, name, OWNER_KEY)))?.reveal();
+  const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
+  const owner = items.find((user) => user.metadata.uid === uid);
+  if (owner === undefined || owner.spec.passwordSecretKeyRef?.name === name) return;
+  throw new BelayError(
+    'Refused',
+    `secret ${namespace}/${name} is managed for MongoDBUser ${owner.metadata.name} and cannot be ${what}`,
+    {
+      retry: 'never',
+      fix: 'store the password in another secret and reference it in spec.passwordSecretKeyRef',
+    },
+  );
+}
+
+const view = (secret: { namespace: string; name: string; keys: readonly string[] }): Json => ({
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { namespace: secret.namespace, name: secret.name },
+  spec: { keys: secret.keys },
+});
