@@ -6,7 +6,7 @@ import { operatorMongodbSpec, operatorUserSpec } from '../src/model/convert/mong
 import { backupObjectSchema, backupStorageSchema, restoreSchema } from '../src/model/kinds/backup.ts';
 import { healthSchema } from '../src/model/kinds/health.ts';
 import { roleSchema } from '../src/model/kinds/role.ts';
-import { flatMongodbJsonSchema, jsonSchema } from '../src/model/schema.ts';
+import { flatMongodbJsonSchema, jsonSchema } from '../src/model/reference/jsonSchema.ts';
 import {
   drillResourceSchema,
   operationResourceSchema,

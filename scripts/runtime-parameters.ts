@@ -1,5 +1,5 @@
 /**
- * Writes src/model/runtimeParameters.json from the servers of every tested series, which must be installed.
+ * Writes src/model/mongodb/runtimeParameters.json from the servers of every tested series, which must be installed.
  * Usage: npx node scripts/runtime-parameters.ts
  */
 import { execFileSync, spawn } from 'node:child_process';
@@ -8,11 +8,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { type Db, MongoClient } from 'mongodb';
-import { managedKey } from '../src/model/managedKeys.ts';
+import { managedKey } from '../src/model/mongodb/managedKeys.ts';
 import { freePort } from '../test/support/engine/freePort.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3, MONGODB_DIR } from '../test/support/mongodb.ts';
 
-const TABLE = path.join(import.meta.dirname, '../src/model/runtimeParameters.json');
+const TABLE = path.join(import.meta.dirname, '../src/model/mongodb/runtimeParameters.json');
 const VERSIONS = [MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3];
 /** Their defaults depend on the machine, or on other options. */
 const COMPUTED = /^tcmalloc|Concurren|MemoryUsageThreshold$|Directory/;

@@ -9,10 +9,10 @@ import { makeRng, type Rng } from '../src/base/rng.ts';
 import { decodeGoalConfig, encodeGoalConfig } from '../src/channel/protocol.ts';
 import type { StoredObject } from '../src/engine/store.ts';
 import { findKind, KINDS } from '../src/model/index.ts';
-import { nestConfig } from '../src/model/managedKeys.ts';
-import { isDnsName } from '../src/model/network.ts';
-import type { Loose } from '../src/model/paths.ts';
-import { schemaAt } from '../src/model/shapes.ts';
+import { nestConfig } from '../src/model/mongodb/managedKeys.ts';
+import { isDnsName } from '../src/model/schema/network.ts';
+import type { Loose } from '../src/model/schema/paths.ts';
+import { schemaAt } from '../src/model/schema/shapes.ts';
 import { Credentials } from '../src/mongodb/effects/core/credentials.ts';
 import { singleCa } from '../src/mongodb/effects/core/databaseCas.ts';
 import {

@@ -23,8 +23,8 @@ import {
   type MongoDBStatus,
   type Topology,
 } from '../src/model/index.ts';
-import { formatPath, isMap, type Loose, valueAt } from '../src/model/paths.ts';
-import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/shapes.ts';
+import { formatPath, isMap, type Loose, valueAt } from '../src/model/schema/paths.ts';
+import { fieldsOf, schemaAt, shapeOf, unwrap } from '../src/model/schema/shapes.ts';
 import { clusterKeyOf, UserSecrets } from '../src/mongodb/effects/changes/users/userObjects.ts';
 import { databaseKeyOf } from '../src/mongodb/effects/protection/backup/objects.ts';
 import {

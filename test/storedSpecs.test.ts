@@ -1,6 +1,6 @@
 /** Stored specs are read through today's types without parsing, so a release must have stored every field that the types require. */
 import { expect, test } from 'vitest';
-import { documentJsonSchema } from '../src/model/schema.ts';
+import { documentJsonSchema } from '../src/model/reference/jsonSchema.ts';
 import { breaks } from './support/interfaces.ts';
 import { RELEASES } from './support/release.ts';
 import { released } from './support/releaseFixtures.ts';

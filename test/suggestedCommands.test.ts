@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commandLine } from '../src/base/commandLine.ts';
 import { buildProgram } from '../src/cli/program.ts';
-import { DATA_RISK, type Remedy, remedyCommand } from '../src/model/remedy.ts';
+import { DATA_RISK, type Remedy, remedyCommand } from '../src/model/remedies/remedy.ts';
 import { check } from '../src/operator/plan/validate.ts';
 import { usageProblem } from './support/markdown.ts';
 
@@ -28,7 +28,7 @@ function unscopedCommands(source: string): string[] {
 
 test('suggested commands carry their namespace: format them with belay(namespace, …)', () => {
   const files = globSync('src/**/*.{ts,tsx}').filter((file) => !file.endsWith('.test.ts'));
-  expect(files).toContain('src/model/remedy.ts');
+  expect(files).toContain('src/model/remedies/remedy.ts');
   expect(
     files.flatMap((file) =>
       unscopedCommands(readFileSync(file, 'utf8')).map((words) => `${file}: belay ${words}`),

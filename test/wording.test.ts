@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { buildProgram } from '../src/cli/program.ts';
-import { KINDS } from '../src/model/registry.ts';
-import { jsonSchema } from '../src/model/schema.ts';
+import { KINDS } from '../src/model/kinds/registry.ts';
+import { jsonSchema } from '../src/model/reference/jsonSchema.ts';
 
 const REQUIREMENT_ID = /\b[A-E]\d{1,2}\.\d+\b|\b[A-Z]{3}-\d\d\b|\([A-ELS]\d{1,2}\)/;
 

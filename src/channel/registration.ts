@@ -1,7 +1,7 @@
 /** An agent in a pod exchanges its project's agent key for a channel certificate. */
 
 import type { Secret } from '../base/secret.ts';
-import { isLoopback } from '../model/network.ts';
+import { isLoopback } from '../model/schema/network.ts';
 import { flag, list, object, text } from '../protocol/schema.ts';
 import type { AgentIdentity } from './clientOptions.ts';
 import { makeSigningRequest } from './csr.ts';

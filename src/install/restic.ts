@@ -5,7 +5,7 @@ import { delimiter, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { BelayError } from '../base/error.ts';
 import { HOUR, MINUTE } from '../base/units.ts';
-import { compareVersions } from '../model/series.ts';
+import { compareVersions } from '../model/mongodb/series.ts';
 import { processEnvironment } from '../system/environment.ts';
 import { isWritable } from './cache.ts';
 import { condaSource } from './conda.ts';

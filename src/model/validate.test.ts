@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type MongoDB, memberSettings, parseDocuments, validate, validateAll } from './index.ts';
-import { withoutNulls } from './paths.ts';
+import { withoutNulls } from './schema/paths.ts';
 
 type Spec = Record<string, unknown>;
 

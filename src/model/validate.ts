@@ -6,12 +6,12 @@ import { hasOptionalCertificates, resolveCertificates } from './convert/optional
 import { refuseOtherOperator } from './convert/otherOperators.ts';
 import { specSizeProblem } from './input/limits.ts';
 import { withCpuStrings } from './input/numericCpu.ts';
-import { API_VERSION, DEFAULT_NAMESPACE, metadataSchema } from './meta.ts';
-import { isMap, type Loose, textAt, withoutNulls } from './paths.ts';
-import { describe, problemsFromIssues, type Warning } from './problems.ts';
-import { type BelayObject, type Findings, findKind, KINDS, type KindInfo } from './registry.ts';
-import { namesAt } from './shapes.ts';
-import { nearest } from './suggest.ts';
+import { type BelayObject, type Findings, findKind, KINDS, type KindInfo } from './kinds/registry.ts';
+import { API_VERSION, DEFAULT_NAMESPACE, metadataSchema } from './schema/meta.ts';
+import { isMap, type Loose, textAt, withoutNulls } from './schema/paths.ts';
+import { describe, problemsFromIssues, type Warning } from './schema/problems.ts';
+import { namesAt } from './schema/shapes.ts';
+import { nearest } from './schema/suggest.ts';
 
 /** The outcome of checking one document. With problems there is neither an object nor a secret. */
 export interface Validation {

@@ -1,6 +1,6 @@
 /** The operator's Prometheus metrics. */
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
-import { textAt } from '../model/paths.ts';
+import { textAt } from '../model/schema/paths.ts';
 import type { Context } from './controllers/reader.ts';
 
 export interface Metrics {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import Fastify, { type RouteHandlerMethod } from 'fastify';
 import { BelayError } from '../base/error.ts';
 import { MIB, SECOND } from '../base/units.ts';
-import { mapAt, textAt } from '../model/paths.ts';
+import { mapAt, textAt } from '../model/schema/paths.ts';
 import type { Context } from './controllers/reader.ts';
 import { messageOf } from './http.ts';
 import type { Metrics } from './metrics.ts';

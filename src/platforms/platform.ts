@@ -9,7 +9,7 @@ import { BelayError } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
-import type { Capabilities } from '../model/platforms.ts';
+import type { Capabilities } from '../model/kinds/platforms.ts';
 import type {
   Desired,
   MemberSpec,

@@ -1,6 +1,6 @@
 /** The request and the report of `belay adopt NAME`. */
 import { z } from 'zod';
-import { nameText } from '../model/fields.ts';
+import { nameText } from '../model/schema/fields.ts';
 
 const MAX_TEXT = 262_144;
 const file = (description: string): z.ZodOptional<z.ZodString> =>

@@ -1,6 +1,6 @@
 /** Public routes, as requested from and reported by agents. */
 import { z } from 'zod';
-import { isCidr } from '../model/network.ts';
+import { isCidr } from '../model/schema/network.ts';
 import { flag, list, number, type ObjectOf, object, port, text } from './schema.ts';
 
 /** One member's `host:port` by horizon name. */

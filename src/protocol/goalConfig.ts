@@ -4,8 +4,8 @@
  */
 
 import { z } from 'zod';
-import { CLUSTER_AUTH_MODES } from '../model/clusterAuth.ts';
 import { TLS_MODES } from '../model/kinds/security.ts';
+import { CLUSTER_AUTH_MODES } from '../model/mongodb/clusterAuth.ts';
 import { databaseSettingsCommands } from './databaseSettings.ts';
 import { dataCheckCommands } from './dataCheck.ts';
 import { dataDirectoryCommands, dataGoal } from './dataDirectory.ts';

@@ -1,6 +1,6 @@
 /** Reads the structured log lines of mongod and mongos, for the agent, the CLI and the console. */
 import { formatDuration, type Millis } from '../base/units.ts';
-import { isMap, type Loose, mapAt, numberAt, textAt } from '../model/paths.ts';
+import { isMap, type Loose, mapAt, numberAt, textAt } from '../model/schema/paths.ts';
 
 /** Session and routing fields, which every command has. */
 const ENVELOPE =

@@ -3,7 +3,7 @@ import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import saslprep from '@mongodb-js/saslprep';
 import { BelayError } from '../base/error.ts';
-import { SCRAM, type ScramCredentials, type ScramMechanism } from '../model/scram.ts';
+import { SCRAM, type ScramCredentials, type ScramMechanism } from '../model/mongodb/scram.ts';
 
 /** Equal to `existing` if those verify the password, so that an unchanged password changes no document. */
 export async function scramCredentials(

@@ -9,7 +9,7 @@ import { HOUR } from '../base/units.ts';
 import type { Informer } from '../engine/informer.ts';
 import type { Store } from '../engine/store.ts';
 import { isKind } from '../engine/store.ts';
-import { isDnsLabel, isDnsName } from '../model/network.ts';
+import { isDnsLabel, isDnsName } from '../model/schema/network.ts';
 import { knownStatus } from '../mongodb/plan/index.ts';
 import { isSecureUrl } from '../platforms/zerops/api.ts';
 import { agentArtifact } from '../platforms/zerops/artifact.ts';

@@ -1,7 +1,7 @@
 // @module-tag adoption
 /** One adoption into pods that meets many obstacles, with its key in Vault. The tests build on each other. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Loose, textAt } from '../../src/model/paths.ts';
+import { type Loose, textAt } from '../../src/model/schema/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import {
   manifestOf,

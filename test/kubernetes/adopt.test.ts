@@ -3,7 +3,7 @@
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
-import { type Loose, listAt, textAt } from '../../src/model/paths.ts';
+import { type Loose, listAt, textAt } from '../../src/model/schema/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import {

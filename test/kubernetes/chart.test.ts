@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { type Loose, listAt } from '../../src/model/paths.ts';
+import { type Loose, listAt } from '../../src/model/schema/paths.ts';
 import { newApiKey, newCertificate, newMasterKey } from '../../src/operator/release/objects.ts';
 import { declareDestinations } from '../../src/server/features/notifications/declared.ts';
 import { listDestinations } from '../../src/server/features/notifications/destinations.ts';

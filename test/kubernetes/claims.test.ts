@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { listAt, textAt } from '../../src/model/paths.ts';
+import { listAt, textAt } from '../../src/model/schema/paths.ts';
 import type { Alert, Notification } from '../../src/protocol/notifications.ts';
 import { auditedWrites, ownCluster } from '../support/kubernetes/cluster.ts';
 import { CHART, Installation, mongodb } from '../support/kubernetes/installation.ts';

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { listAt, textAt } from '../../src/model/paths.ts';
+import { listAt, textAt } from '../../src/model/schema/paths.ts';
 import type { Destination } from '../../src/protocol/notifications.ts';
 import { argoHealth } from '../support/argocd/health.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';

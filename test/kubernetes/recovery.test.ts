@@ -1,7 +1,7 @@
 // @module-tag restore
 /** Restores, drills and the loss of the whole cluster, with kubectl and Helm alone. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Remedy, remedyCommand } from '../../src/model/remedy.ts';
+import { type Remedy, remedyCommand } from '../../src/model/remedies/remedy.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';

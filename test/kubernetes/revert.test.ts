@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, type ExpectStatic, test } from 'vitest';
 import { equalValues } from '../../src/base/equal.ts';
-import { isMap, type Loose, mapAt, textAt } from '../../src/model/paths.ts';
+import { isMap, type Loose, mapAt, textAt } from '../../src/model/schema/paths.ts';
 import { hasStatus } from '../../src/operator/http.ts';
 import { KubeClient } from '../../src/operator/kubernetes/client.ts';
 import { OpsManagerClient } from '../../src/operator/opsmanager/client.ts';

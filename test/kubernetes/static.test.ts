@@ -1,6 +1,6 @@
 /** Static pods, with images that have different versions of MongoDB. The tests build on each other. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { listAt } from '../../src/model/paths.ts';
+import { listAt } from '../../src/model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from '../../src/operator/plan/architecture.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { ownCluster } from '../support/kubernetes/cluster.ts';

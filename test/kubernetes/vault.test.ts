@@ -7,7 +7,7 @@ import path from 'node:path';
 import { connect } from 'node:tls';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { listAt, textAt } from '../../src/model/paths.ts';
+import { listAt, textAt } from '../../src/model/schema/paths.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { makeCertificate, type TestCertificate, tlsFiles } from '../support/certificates.ts';
 import { auditedWrites, ownCluster } from '../support/kubernetes/cluster.ts';

@@ -1,6 +1,6 @@
 /** Bad pod templates, a second release, and the pods for Ops Manager. */
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { type Loose, textAt } from '../../src/model/paths.ts';
+import { type Loose, textAt } from '../../src/model/schema/paths.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { INIT_CONTAINER } from '../../src/operator/plan/opsManagerPod.ts';
 import { CONTAINER, statefulSetOf } from '../../src/operator/plan/statefulSet.ts';

@@ -1,4 +1,4 @@
-import { parseKeyfile } from '../../src/model/keyfile.ts';
+import { parseKeyfile } from '../../src/model/mongodb/keyfile.ts';
 
 function keysOf(keyfile: string): readonly string[] {
   const keys = parseKeyfile(keyfile);

@@ -1,4 +1,4 @@
-import { seriesOf } from '../../src/model/series.ts';
+import { seriesOf } from '../../src/model/mongodb/series.ts';
 
 /** The simulated servers have one release series per major version. */
 export const majorOf = (version: string): number | undefined =>

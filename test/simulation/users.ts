@@ -4,8 +4,8 @@ import { BelayError } from '../../src/base/error.ts';
 import { secret } from '../../src/base/secret.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import { type MongoDBSpec, validate } from '../../src/model/index.ts';
-import { unsupportedFeatures } from '../../src/model/platforms.ts';
-import { CURRENT_REVISION, REVISION_ANNOTATION } from '../../src/model/specRevision.ts';
+import { unsupportedFeatures } from '../../src/model/kinds/platforms.ts';
+import { CURRENT_REVISION, REVISION_ANNOTATION } from '../../src/model/kinds/specRevision.ts';
 import {
   CANCEL_ANNOTATION,
   OPERATION_FINALIZER,

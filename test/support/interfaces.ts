@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import path from 'node:path';
 import type { Command } from 'commander';
 import { parse } from 'yaml';
-import { isMap, listAt, mapAt, textAt } from '../../src/model/paths.ts';
+import { isMap, listAt, mapAt, textAt } from '../../src/model/schema/paths.ts';
 import { inlineRefs } from './jsonRefs.ts';
 import { Stack } from './stack.ts';
 

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { MongoClient } from 'mongodb';
 import type { MemberRow } from '../../src/cli/display/rows.ts';
-import { parseKeyfile } from '../../src/model/keyfile.ts';
+import { parseKeyfile } from '../../src/model/mongodb/keyfile.ts';
 import type { Database } from './database.ts';
 
 /** The different keys in the keyfiles below a directory. */

@@ -1,6 +1,6 @@
 /** Inputs for the operator's pure functions. */
 import type { MongoDB } from '../../src/model/index.ts';
-import type { Loose } from '../../src/model/paths.ts';
+import type { Loose } from '../../src/model/schema/paths.ts';
 import { type Database, describeDatabase } from '../../src/operator/plan/database.ts';
 import { merge } from '../../src/operator/plan/merge.ts';
 import { type Kind, type KubeObject, RESOURCES } from '../../src/operator/plan/objects.ts';

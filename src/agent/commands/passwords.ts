@@ -3,7 +3,7 @@ import { createHash, createHmac, pbkdf2 } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Db } from 'mongodb';
 import type { Secret } from '../../base/secret.ts';
-import { SCRAM, type ScramCredentials } from '../../model/scram.ts';
+import { SCRAM, type ScramCredentials } from '../../model/mongodb/scram.ts';
 
 /** False if the user does not exist. Generated passwords are ASCII, so SASLprep does not change them. */
 export async function hasPassword(

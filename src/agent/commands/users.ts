@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Db, Document } from 'mongodb';
-import { parseUserCredentials } from '../../model/scram.ts';
+import { parseUserCredentials } from '../../model/mongodb/scram.ts';
 import type {
   CommandOutcome,
   Login,

@@ -1,7 +1,7 @@
 /** Sizes the cache of a member in a pod. The control plane does not know the memory of the container. */
 import { BelayError } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
-import { cacheGb, MEMORY_VARIABLE } from '../../model/cacheSize.ts';
+import { cacheGb, MEMORY_VARIABLE } from '../../model/mongodb/cacheSize.ts';
 import type { ConfigInputs } from '../../protocol/goalConfig.ts';
 
 /** Null outside a pod. Kubernetes passes 0 for a container without a request. */

@@ -1,10 +1,10 @@
 /** The server's configuration file, from a member config and the paths of its service. Pure. */
 
 import { stringify } from 'yaml';
-import { requiresClientCertificates } from '../../model/clientCertificates.ts';
-import { nestConfig } from '../../model/managedKeys.ts';
-import { enforcedMechanisms } from '../../model/mechanisms.ts';
-import { mapAt } from '../../model/paths.ts';
+import { requiresClientCertificates } from '../../model/mongodb/clientCertificates.ts';
+import { nestConfig } from '../../model/mongodb/managedKeys.ts';
+import { enforcedMechanisms } from '../../model/mongodb/mechanisms.ts';
+import { mapAt } from '../../model/schema/paths.ts';
 import type { ConfigInputs } from '../../protocol/goalConfig.ts';
 import type { ServicePaths } from '../layout.ts';
 

@@ -6,8 +6,8 @@ import { type Document, MongoClient, type MongoClientOptions, MongoServerError }
 import type { Clock } from '../../base/clock.ts';
 import { Secret } from '../../base/secret.ts';
 import { HOUR, type Millis } from '../../base/units.ts';
-import { sendsCertificate } from '../../model/clusterAuth.ts';
-import { parseKeyfile } from '../../model/keyfile.ts';
+import { sendsCertificate } from '../../model/mongodb/clusterAuth.ts';
+import { parseKeyfile } from '../../model/mongodb/keyfile.ts';
 import type { Login, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { type Refusal, refused } from '../commands/refusals.ts';
 import { CLIENT_IDLE, CONTEXTS_KEPT } from '../limits.ts';

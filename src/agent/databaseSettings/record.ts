@@ -15,8 +15,8 @@ import {
   type ReplicaSetSettings,
 } from '../../model/kinds/databaseSettings.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
-import { managedKey } from '../../model/managedKeys.ts';
-import { seriesOf } from '../../model/series.ts';
+import { managedKey } from '../../model/mongodb/managedKeys.ts';
+import { seriesOf } from '../../model/mongodb/series.ts';
 import type { ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { refusal } from '../database/mongo.ts';

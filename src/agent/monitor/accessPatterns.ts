@@ -1,6 +1,6 @@
 /** Lists the indexes that could serve a query. Each has the equality fields, then the sort, then the ranges. */
 
-import { type Loose, listAt } from '../../model/paths.ts';
+import { type Loose, listAt } from '../../model/schema/paths.ts';
 import type { AccessPattern } from '../../protocol/queryStatistics.ts';
 import {
   type Condition,

@@ -1,6 +1,6 @@
 /** Splits a filter into conditions, and says which of them the bounds of an ordinary index can enforce. */
 
-import { isMap, type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { isMap, type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import { conjuncts } from './queryParts.ts';
 
 const MAX_FIELD_LENGTH = 200;

@@ -4,7 +4,7 @@ import { type AggregationCursor, BSON, type Document, type MongoClient } from 'm
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { listAt, mapAt, textAt } from '../../model/paths.ts';
+import { listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { CurrentOp } from '../../protocol/queries.ts';
 import { MAX_CURRENT_OPS } from '../../protocol/queryStatistics.ts';
 import { OBSERVE_TIMEOUT, pause } from '../../system/clock.ts';

@@ -4,7 +4,7 @@
  */
 import { BSON, type Db, type Document, type MongoClient } from 'mongodb';
 import { type Millis, SECOND } from '../../base/units.ts';
-import { type Loose, numberAt } from '../../model/paths.ts';
+import { type Loose, numberAt } from '../../model/schema/paths.ts';
 import { type AccessPattern, type IndexEstimate, isWorthwhile } from '../../protocol/queryStatistics.ts';
 import { allOf, fieldsIn, type IndexOption, indexOptions } from './accessPatterns.ts';
 import { conditionsOf, type DataTraits, prefixesOf } from './conditions.ts';

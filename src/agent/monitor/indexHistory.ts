@@ -7,7 +7,7 @@ import { z } from 'zod';
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
 import { DAY, HOUR, type Millis, SECOND } from '../../base/units.ts';
-import { isMap } from '../../model/paths.ts';
+import { isMap } from '../../model/schema/paths.ts';
 import type { IndexUsage } from '../../protocol/queryStatistics.ts';
 import { derivedWrite, PRIVATE, readJson } from '../../system/files.ts';
 

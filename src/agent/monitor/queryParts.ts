@@ -1,6 +1,6 @@
 /** Takes a command apart into the filter, sort and limit that the query planner gets. The parts contain values. */
 
-import { isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 
 const COMMAND_NAME = /^[a-zA-Z_]{1,60}$/;
 

@@ -1,6 +1,6 @@
 /** Reduces a command to its shape. Only field names and known operators are copied, so no value can get through. */
 
-import { isMap, type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { isMap, type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { AccessPattern, Collation, QueryShape } from '../../protocol/queryStatistics.ts';
 import { indexOptions } from './accessPatterns.ts';
 import { partsOf, type QueryParts, stageName } from './queryParts.ts';

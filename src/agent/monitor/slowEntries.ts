@@ -1,6 +1,6 @@
 /** Picks the applications' slow operations from a mongod log. */
 import type { Millis } from '../../base/units.ts';
-import { type Loose, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { logTime } from '../../protocol/logEntry.ts';
 import type { Execution, QueryShape } from '../../protocol/queryStatistics.ts';
 import { shapeOf } from './queryShape.ts';

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { ManualClock } from '../../../test/support/engine/clock.ts';
 import { HOUR, MINUTE } from '../../base/units.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { readableEntry } from '../../protocol/logEntry.ts';
 import { MAX_SHAPES, p95Millis } from '../../protocol/queryStatistics.ts';
 import { currentOpOf } from './currentOps.ts';

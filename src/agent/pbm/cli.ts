@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { MIB, MINUTE, type Millis } from '../../base/units.ts';
 import type { PbmBuild } from '../../install/pbm.ts';
-import { compareVersions } from '../../model/series.ts';
+import { compareVersions } from '../../model/mongodb/series.ts';
 import type { PbmJob } from '../../protocol/pbm.ts';
 import { processEnvironment } from '../../system/environment.ts';
 

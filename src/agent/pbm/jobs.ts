@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { requireMarker } from '../../backup/storage/marker.ts';
 import { openStorage } from '../../backup/storage/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { profileName, RESERVED_PROFILE } from '../../model/pbmSupport.ts';
+import { profileName, RESERVED_PROFILE } from '../../model/mongodb/pbmSupport.ts';
 import { type PbmJob, type PbmStorage, storageLocation } from '../../protocol/pbm.ts';
 import type { ClusterSnapshotJob, SnapshotJob } from '../../protocol/snapshot.ts';
 import { whileProgressing } from '../../system/progress.ts';

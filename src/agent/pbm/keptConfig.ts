@@ -7,7 +7,7 @@ import { existsSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { BSON } from 'mongodb';
 import { GIB, MINUTE, type Millis } from '../../base/units.ts';
-import { flattenConfig } from '../../model/managedKeys.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { derivedWriteIfChanged, makeFolder, readJson } from '../../system/files.ts';

@@ -11,8 +11,8 @@ import { commandLine } from '../../base/commandLine.ts';
 import { asBelayError } from '../../base/error.ts';
 import { type Bytes, formatBytes, MIB, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import type { PbmBuild } from '../../install/pbm.ts';
-import { pbmRefusal } from '../../model/pbmSupport.ts';
-import type { BackupKind } from '../../model/series.ts';
+import { pbmRefusal } from '../../model/mongodb/pbmSupport.ts';
+import type { BackupKind } from '../../model/mongodb/series.ts';
 import type { Login } from '../../protocol/goalConfig.ts';
 import type { PbmFacts } from '../../protocol/pbm.ts';
 import {

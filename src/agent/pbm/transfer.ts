@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stateOf } from '../../backup/pbmMetadata.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { backupKinds } from '../../model/pbmSupport.ts';
+import { backupKinds } from '../../model/mongodb/pbmSupport.ts';
 import { type TransferJob, transferArguments } from './cli.ts';
 import type { SentCommand } from './collections.ts';
 import {

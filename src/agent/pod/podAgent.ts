@@ -9,7 +9,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { POD_UID_LABEL, registerPod } from '../../channel/registration.ts';
 import { controlPlaneCas } from '../../channel/serverIdentity.ts';
-import { isLoopback } from '../../model/network.ts';
+import { isLoopback } from '../../model/schema/network.ts';
 import { derivedWriteIfChanged } from '../../system/files.ts';
 import { type AgentOptions, type LocalAgent, startAgent } from '../agent.ts';
 import { loadMembership, saveMembership } from '../host/identity.ts';

@@ -4,7 +4,7 @@ import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { formatDuration, formatMoment, type Millis, SECOND } from '../../base/units.ts';
 import type { MeasuredIndex, RehearsalResult } from '../../model/kinds/rehearsal.ts';
 import type { SamplingSummary } from '../../model/kinds/rehearsalReport.ts';
-import { compareSeries } from '../../model/series.ts';
+import { compareSeries } from '../../model/mongodb/series.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type { RehearsalJob } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';

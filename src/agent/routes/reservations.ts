@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { LAST_PORT } from '../../base/address.ts';
 import { BelayError } from '../../base/error.ts';
-import { isCidr } from '../../model/network.ts';
+import { isCidr } from '../../model/schema/network.ts';
 import type { RouteRequest } from '../../protocol/exposure.ts';
 import { readJson, writeJson } from '../../system/files.ts';
 import { portsInUse } from '../../system/procfs.ts';

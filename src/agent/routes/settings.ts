@@ -2,7 +2,7 @@
 import { BlockList, isIP, SocketAddress } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { BelayError } from '../../base/error.ts';
-import { isCidr, isDnsName } from '../../model/network.ts';
+import { isCidr, isDnsName } from '../../model/schema/network.ts';
 
 export interface PublicSettings {
   /** The name or IP address that external clients use. */

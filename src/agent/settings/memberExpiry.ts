@@ -1,7 +1,7 @@
 /** Gives a running process the TTL monitor setting of its config. A new process reads it from mongod.conf. */
 import type { Clock } from '../../base/clock.ts';
-import { nestConfig } from '../../model/managedKeys.ts';
-import { valueAt } from '../../model/paths.ts';
+import { nestConfig } from '../../model/mongodb/managedKeys.ts';
+import { valueAt } from '../../model/schema/paths.ts';
 import type { ExpiryFacts } from '../../protocol/expiry.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { bounded } from '../../system/clock.ts';

@@ -1,8 +1,8 @@
 /** Reads and writes the settings of a running server. */
 import type { Document } from 'mongodb';
 import { MIB } from '../../base/units.ts';
-import { valueAt } from '../../model/paths.ts';
-import type { Setting } from '../../model/runtimeSettings.ts';
+import type { Setting } from '../../model/mongodb/runtimeSettings.ts';
+import { valueAt } from '../../model/schema/paths.ts';
 import { leaseOf, ownSettings } from '../rehearsal/sampling/lease.ts';
 import { releaseLease } from '../rehearsal/sampling/profiler.ts';
 

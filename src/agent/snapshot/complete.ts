@@ -14,7 +14,7 @@ import { compressed } from '../../backup/storage/compress.ts';
 import type { StorageFiles } from '../../backup/storage/files.ts';
 import { openStorage } from '../../backup/storage/run.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { compareSeries } from '../../model/series.ts';
+import { compareSeries } from '../../model/mongodb/series.ts';
 import {
   type ClusterSnapshotJob,
   PART_OPLOG,

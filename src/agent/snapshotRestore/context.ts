@@ -4,7 +4,7 @@ import { Discontinuity } from '../../backup/oplog/cursor.ts';
 import { isDiskFull } from '../../base/error.ts';
 import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
-import { LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
+import { LAYOUT_OPTIONS } from '../../model/mongodb/serverOptions.ts';
 import type { RecoveryFault, RecoverySource, RecoveryStage } from '../../protocol/recovery.ts';
 
 export interface RecoveryContext {

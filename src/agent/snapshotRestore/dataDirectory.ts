@@ -7,7 +7,7 @@ import type { Cursor } from '../../backup/oplog/cursor.ts';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../backup/settings/cluster.ts';
 import { type Bytes, GIB, MIB, SECOND } from '../../base/units.ts';
-import { OPLOG_SIZE } from '../../model/serverOptions.ts';
+import { OPLOG_SIZE } from '../../model/mongodb/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../protocol/databaseSettings.ts';
 import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../protocol/recovery.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';

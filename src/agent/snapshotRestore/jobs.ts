@@ -10,7 +10,7 @@ import { Redactor } from '../../backup/redact.ts';
 import type { Log } from '../../base/log.ts';
 import type { Bytes } from '../../base/units.ts';
 import type { ResticBuild } from '../../install/restic.ts';
-import { flattenConfig } from '../../model/managedKeys.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import type {
   RecoveryCommand,

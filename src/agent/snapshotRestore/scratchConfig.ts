@@ -1,10 +1,10 @@
 /** The configuration of a temporary mongod. */
 import { availableParallelism } from 'node:os';
 import { type Bytes, GIB, MIB } from '../../base/units.ts';
-import { nestConfig } from '../../model/managedKeys.ts';
-import { mapAt } from '../../model/paths.ts';
-import { compareSeries, compareVersions } from '../../model/series.ts';
-import { ENGINE_CONFIG, KEY_OPTIONS, LAYOUT_OPTIONS } from '../../model/serverOptions.ts';
+import { nestConfig } from '../../model/mongodb/managedKeys.ts';
+import { compareSeries, compareVersions } from '../../model/mongodb/series.ts';
+import { ENGINE_CONFIG, KEY_OPTIONS, LAYOUT_OPTIONS } from '../../model/mongodb/serverOptions.ts';
+import { mapAt } from '../../model/schema/paths.ts';
 import { isSmall, workersWithin } from '../../system/memoryBudget.ts';
 import type { MongodContext } from './context.ts';
 

@@ -1,18 +1,18 @@
 /** Reads everything that an adoption must carry over or name. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
 import { GIB } from '../../base/units.ts';
-import { isHarmlessOption } from '../../model/harmlessOptions.ts';
 import { LISTED_NAMES } from '../../model/kinds/databaseSettings.ts';
-import { flattenConfig, managedKey } from '../../model/managedKeys.ts';
-import { CACHE_SIZE, optionOfParameter, parameterDefault } from '../../model/runtimeSettings.ts';
-import { seriesOf } from '../../model/series.ts';
+import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
+import { flattenConfig, managedKey } from '../../model/mongodb/managedKeys.ts';
+import { CACHE_SIZE, optionOfParameter, parameterDefault } from '../../model/mongodb/runtimeSettings.ts';
+import { seriesOf } from '../../model/mongodb/series.ts';
 import {
   ENGINE_CONFIG,
   JOURNAL_COMPRESSOR,
   LAYOUT_OPTIONS,
   MIN_OPLOG_RESIZE_MB,
   OPLOG_SIZE,
-} from '../../model/serverOptions.ts';
+} from '../../model/mongodb/serverOptions.ts';
 import type { EffectiveSettings, OptionValue } from '../../protocol/effectiveSettings.ts';
 import { readExistingPbm } from '../existingPbm.ts';
 import { clusterSettingsOf, describeValue, normalised, readClusterDocuments } from './cluster.ts';

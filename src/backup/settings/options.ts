@@ -1,11 +1,11 @@
 /** Reads the options in effect on a member, which commands may have changed since it started. */
 import type { Document, MongoClient } from 'mongodb';
 import { MIB, MINUTE } from '../../base/units.ts';
-import { isHarmlessOption } from '../../model/harmlessOptions.ts';
 import { VALUE_NOT_RECORDED } from '../../model/kinds/databaseSettings.ts';
-import { flattenConfig } from '../../model/managedKeys.ts';
-import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/runtimeSettings.ts';
-import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/serverOptions.ts';
+import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
+import { optionOfParameter, RUNTIME_PARAMETERS } from '../../model/mongodb/runtimeSettings.ts';
+import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../model/mongodb/serverOptions.ts';
 
 export const ask = (client: MongoClient, command: Document, db = 'admin'): Promise<Document> =>
   client.db(db).command(command, { readPreference: 'primaryPreferred', timeoutMS: MINUTE });

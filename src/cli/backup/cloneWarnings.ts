@@ -1,5 +1,5 @@
 import { formatMoment } from '../../base/units.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { type Candidate, reachOf, selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
 import { type Options, text } from '../definitions/options.ts';
 import { LATEST } from './time.ts';

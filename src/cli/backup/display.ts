@@ -8,8 +8,8 @@ import {
   type Millis,
   SECOND,
 } from '../../base/units.ts';
+import { changeText } from '../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../model/index.ts';
-import { changeText } from '../../model/rehearsalText.ts';
 import { rangeNote } from '../../mongodb/plan/protection/backup/selection.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { hasKind } from '../connection/client.ts';

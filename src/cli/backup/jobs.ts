@@ -3,7 +3,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { nextSteps, nextStepText } from '../../model/summary.ts';
+import { nextSteps, nextStepText } from '../../model/display/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { hasKind } from '../connection/client.ts';
 import { type ApiKind, type Context, kindOf, structured } from '../context.ts';

@@ -1,5 +1,5 @@
 import { BelayError } from '../../base/error.ts';
-import { timestampText } from '../../model/fields.ts';
+import { timestampText } from '../../model/schema/fields.ts';
 
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?(?:Z|UTC|([+-]\d\d):?(\d\d)?)$/i;
 

@@ -2,7 +2,7 @@ import { tokenCommand } from '../../base/commandLine.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
 import type { SourceDocument } from '../../model/index.ts';
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { type Identity, namespacesWith } from '../../security/grants.ts';
 import { confirm, confirmRestore } from '../backup/confirm.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../backup/jobs.ts';

@@ -1,6 +1,6 @@
 import { belay } from '../../base/commandLine.ts';
 import { formatList } from '../../base/units.ts';
-import { needsAttention, nextSteps, nextStepText, summarize } from '../../model/summary.ts';
+import { needsAttention, nextSteps, nextStepText, summarize } from '../../model/display/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { inLine } from '../display/output.ts';
 import { statusOf } from '../display/rows.ts';

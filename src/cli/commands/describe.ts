@@ -1,10 +1,7 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../base/units.ts';
-import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import { isWatched } from '../../model/kinds/watch.ts';
-import { seriesOf } from '../../model/series.ts';
-import type { Summary } from '../../model/summary.ts';
+import type { Summary } from '../../model/display/summary.ts';
 import {
   activityOf,
   isSummarized,
@@ -15,7 +12,10 @@ import {
   nextSteps,
   nextStepText,
   summarize,
-} from '../../model/summary.ts';
+} from '../../model/display/summary.ts';
+import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
+import { isWatched } from '../../model/kinds/watch.ts';
+import { seriesOf } from '../../model/mongodb/series.ts';
 import { backupFields } from '../backup/display.ts';
 import type { ApiList, ApiObject } from '../connection/client.ts';
 import { hasKind, objectPath } from '../connection/client.ts';

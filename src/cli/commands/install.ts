@@ -8,7 +8,7 @@ import { type InstallFlags, mongodbInstaller } from '../../install/mongodb.ts';
 import { installPbm, pbmInstaller } from '../../install/pbm.ts';
 import { installRestic, resticInstaller } from '../../install/restic.ts';
 import { chooseBuild, resolveVersion } from '../../model/index.ts';
-import { findSeries, SUPPORTED_SERIES } from '../../model/series.ts';
+import { findSeries, SUPPORTED_SERIES } from '../../model/mongodb/series.ts';
 import { MCP_VERSION } from '../../server/features/mcp/installation.ts';
 import { terminalOf } from '../display/output.ts';
 import { EXIT, Exit } from '../exit.ts';

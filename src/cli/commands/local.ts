@@ -13,7 +13,7 @@ import {
   type Validation,
   validate,
 } from '../../model/index.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { type Context, kindOf, structured } from '../context.ts';
 import { asText, table } from '../display/output.ts';
 import { noteText, type Report, report, syntaxReports, titleOf, warningsOf } from '../display/reports.ts';

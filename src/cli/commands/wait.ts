@@ -1,6 +1,6 @@
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { CONDITIONS_BY_KIND, PHASES } from '../../model/meta.ts';
+import { CONDITIONS_BY_KIND, PHASES } from '../../model/schema/meta.ts';
 import { isJob, waitForJobs } from '../backup/jobs.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { type ApiKind, type Context, structured, targetsOf } from '../context.ts';

@@ -2,8 +2,8 @@
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
 import { asBelayError, BelayError } from '../../base/error.ts';
-import { isDnsLabel } from '../../model/network.ts';
-import { isMap, type Loose } from '../../model/paths.ts';
+import { isDnsLabel } from '../../model/schema/network.ts';
+import { isMap, type Loose } from '../../model/schema/paths.ts';
 import { runOperator } from '../../operator/operator.ts';
 import type { Architecture } from '../../operator/plan/architecture.ts';
 import { makeLog } from '../../security/log.ts';

@@ -1,5 +1,5 @@
 /** The creation of a database as a short log, for output that is not a terminal. */
-import { blocksOf, nextSteps, nextStepText } from '../../model/summary.ts';
+import { blocksOf, nextSteps, nextStepText } from '../../model/display/summary.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { statusOf } from './rows.ts';
 

@@ -3,7 +3,6 @@
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatLimit, type Millis } from '../../base/units.ts';
-import { textAt } from '../../model/paths.ts';
 import {
   activityOf,
   blocksOf,
@@ -13,7 +12,8 @@ import {
   nextSteps,
   nextStepText,
   summarize,
-} from '../../model/summary.ts';
+} from '../../model/display/summary.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
 import type { ApiKind, Context } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';

@@ -2,7 +2,7 @@
 import type { BelayError, Problem } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import { documentId, type SourceDocument, type SourceProblem } from '../../model/index.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { type NamedSpec, nameClash } from '../../mongodb/plan/spec/nameClash.ts';
 import { type Context, structured } from '../context.ts';
 import { asText } from './output.ts';

@@ -1,10 +1,10 @@
 /** The table columns of each kind. `–` marks an empty cell. */
 
 import { formatDuration } from '../../base/units.ts';
+import { labelText, type NextStep, summarize } from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
 import type { BlockStatus } from '../../model/kinds/health.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { labelText, type NextStep, summarize } from '../../model/summary.ts';
 import { BACKUP_COLUMNS } from '../backup/display.ts';
 import type { ApiObject } from '../connection/client.ts';
 import type { Column, ColumnsByKind } from './columns.ts';

@@ -1,5 +1,5 @@
 import type { SourceDocument, Warning } from '../../model/index.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 
 /** Whether a warning is about a missing object that one of the documents declares. */
 export function isResolvedInBatch(

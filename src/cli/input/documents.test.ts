@@ -10,7 +10,7 @@ import {
   USER_YAML,
 } from '../../../test/support/cli/rig.ts';
 import { INPUT_LIMITS, OVER_LIMIT } from '../../model/input/limits.ts';
-import { parseDocuments } from '../../model/yaml.ts';
+import { parseDocuments } from '../../model/input/yaml.ts';
 import { apiRoutes } from '../../server/routes.ts';
 
 const SLOW = { timeout: 120_000 };

@@ -4,8 +4,8 @@ import path from 'node:path';
 import { BelayError } from '../../base/error.ts';
 import { isExpandable } from '../../model/convert/otherOperators.ts';
 import { INPUT_LIMITS } from '../../model/input/limits.ts';
-import { mapAt } from '../../model/paths.ts';
-import { type ParsedFile, parseDocuments, type SourceDocument } from '../../model/yaml.ts';
+import { type ParsedFile, parseDocuments, type SourceDocument } from '../../model/input/yaml.ts';
+import { mapAt } from '../../model/schema/paths.ts';
 import type { Io } from '../io.ts';
 
 /** All documents of the given sources, and a problem with line and column for each unreadable one. */

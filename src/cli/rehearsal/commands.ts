@@ -2,9 +2,9 @@
 
 import { BelayError } from '../../base/error.ts';
 import type { Millis } from '../../base/units.ts';
-import { type Loose, textAt, valueAt } from '../../model/paths.ts';
-import { withQuotedFields } from '../../model/rehearsalText.ts';
-import { seriesOf } from '../../model/series.ts';
+import { withQuotedFields } from '../../model/display/rehearsalText.ts';
+import { seriesOf } from '../../model/mongodb/series.ts';
+import { type Loose, textAt, valueAt } from '../../model/schema/paths.ts';
 import { create, jobDocument } from '../backup/commands.ts';
 import { planOf } from '../backup/confirm.ts';
 import { finishJob, followJob, resultOf, show } from '../backup/jobs.ts';

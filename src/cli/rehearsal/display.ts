@@ -1,8 +1,8 @@
 /** The report of a rehearsal as text. */
 
 import { formatCount } from '../../base/units.ts';
+import { findingText, measurementText, rehearsalFacts } from '../../model/display/rehearsalText.ts';
 import { type Finding, type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
-import { findingText, measurementText, rehearsalFacts } from '../../model/rehearsalText.ts';
 import type { ApiObject } from '../connection/client.ts';
 import { inLine } from '../display/output.ts';
 

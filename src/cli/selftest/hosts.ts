@@ -1,5 +1,5 @@
 import { BelayError } from '../../base/error.ts';
-import { SELFTEST_LABEL } from '../../model/selftest.ts';
+import { SELFTEST_LABEL } from '../../model/kinds/selftest.ts';
 import { type ApiClient, type ApiObject, getObject, listAll, objectPath } from '../connection/client.ts';
 import type { Context } from '../context.ts';
 import { commonSpec, ignoreNotFound, isMarked, type Platform } from './platform.ts';

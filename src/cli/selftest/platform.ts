@@ -1,7 +1,7 @@
 /** What differs between a scratch database on hosts and one in pods. */
 import { BelayError } from '../../base/error.ts';
-import type { Loose } from '../../model/paths.ts';
-import { SELFTEST_LABEL, SELFTEST_TAG } from '../../model/selftest.ts';
+import { SELFTEST_LABEL, SELFTEST_TAG } from '../../model/kinds/selftest.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import type { ApiObject } from '../connection/client.ts';
 
 export interface Request {

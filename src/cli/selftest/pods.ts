@@ -1,7 +1,7 @@
 /** Only a resource can create a database in pods, so this uses the Kubernetes API with the caller's own access. */
 import { BelayError } from '../../base/error.ts';
-import { textAt } from '../../model/paths.ts';
-import { SELFTEST_LABEL, selftestOf } from '../../model/selftest.ts';
+import { SELFTEST_LABEL, selftestOf } from '../../model/kinds/selftest.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { messageOf } from '../../operator/http.ts';
 import { KubeClient, KubeError } from '../../operator/kubernetes/client.ts';
 import { isDeleting, type Kind, type KubeObject, OWNER_LABEL } from '../../operator/plan/objects.ts';

@@ -3,7 +3,7 @@ import type { MongoClient } from 'mongodb';
 import { formatBytes, formatCount, formatMoment, type Millis, SECOND } from '../../base/units.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { OPERATIONS } from '../../selftest/operations.ts';
 import { differences, type RecordedState, recordState } from '../../selftest/state.ts';
 import { type Moment, Workload } from '../../selftest/workload.ts';

@@ -1,7 +1,7 @@
 /** Deletes the marked objects, and reads back that they and their files are gone. */
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis } from '../../base/units.ts';
-import { SELFTEST_LABEL, selftestOf } from '../../model/selftest.ts';
+import { SELFTEST_LABEL, selftestOf } from '../../model/kinds/selftest.ts';
 import { type ApiClient, type ApiList, type ApiObject, listAll, objectPath } from '../connection/client.ts';
 import type { Attempt, Check } from './checklist.ts';
 import { requestDeletion } from './hosts.ts';

@@ -1,5 +1,5 @@
 /** `spec.backup` of a mongodb.com/v1 MongoDB: the operator's `mode`, and Belay's own fields beside it. */
-import { booleanAt } from '../paths.ts';
+import { booleanAt } from '../schema/paths.ts';
 import type { Conversion } from './conversion.ts';
 import { BACKUP_EXTENSIONS } from './mongodbComSchema.ts';
 import type { Spec } from './read.ts';

@@ -1,6 +1,6 @@
 import type { Problem } from '../../base/error.ts';
-import { formatPath, isMap, type Loose, mapAt, splitPath, textAt } from '../paths.ts';
-import { redact } from '../redact.ts';
+import { formatPath, isMap, type Loose, mapAt, splitPath, textAt } from '../schema/paths.ts';
+import { redact } from '../schema/redact.ts';
 
 /** How one field of an operator resource was converted. */
 export interface ReportEntry {

@@ -3,8 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { formatPath, isMap, type Loose, valueAt } from '../paths.ts';
-import { fieldsOf, shapeOf, unwrap } from '../shapes.ts';
+import { formatPath, isMap, type Loose, valueAt } from '../schema/paths.ts';
+import { fieldsOf, shapeOf, unwrap } from '../schema/shapes.ts';
 import { type Validation, validate } from '../validate.ts';
 import { operatorMongodbSpec, operatorUserSpec } from './mongodbComSchema.ts';
 

@@ -1,5 +1,5 @@
 /** Applies the field table to a spec, and lists its rows. */
-import { isMap } from '../paths.ts';
+import { isMap } from '../schema/paths.ts';
 import type { Conversion } from './conversion.ts';
 import { FIELD_TABLE, type Row } from './fieldTable.ts';
 import type { Spec } from './read.ts';

@@ -1,9 +1,9 @@
 import type { Problem } from '../../base/error.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import { Secret } from '../../base/secret.ts';
-import { DEFAULT_NAMESPACE } from '../meta.ts';
-import { isDnsName } from '../network.ts';
-import { isMap, type Loose, mapAt, textAt } from '../paths.ts';
+import { DEFAULT_NAMESPACE } from '../schema/meta.ts';
+import { isDnsName } from '../schema/network.ts';
+import { isMap, type Loose, mapAt, textAt } from '../schema/paths.ts';
 
 /** A Kubernetes Secret. Its values are only ever stored encrypted. */
 export interface SecretDocument {

@@ -1,10 +1,10 @@
 /** Rules for the fields that only pods use, and for fields that have no effect because of another one. */
 import { MIB } from '../../base/units.ts';
 import { POD_SET_NAME, POD_SET_NAME_RULE } from '../kinds/kubernetes.ts';
-import { isDnsLabel, isDnsName } from '../network.ts';
-import { formatPath, isMap, listAt, textAt, valueAt } from '../paths.ts';
-import { parseBytes } from '../quantity.ts';
-import { seriesOf, upgradeStep } from '../series.ts';
+import { seriesOf, upgradeStep } from '../mongodb/series.ts';
+import { isDnsLabel, isDnsName } from '../schema/network.ts';
+import { formatPath, isMap, listAt, textAt, valueAt } from '../schema/paths.ts';
+import { parseBytes } from '../schema/quantity.ts';
 import type { Conversion } from './conversion.ts';
 import { DATABASE_CONTAINER, dataVolume, NO_SUCH_SHARD, podSpecsOf } from './podSpec.ts';
 import type { Spec } from './read.ts';

@@ -1,10 +1,10 @@
 import type { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { resolveVersion } from '../catalog.ts';
 import { NO_ARBITERS } from '../kinds/mongodbRules.ts';
-import { API_VERSION } from '../meta.ts';
-import { isMap, type Loose, mapAt, textAt, valueAt, withoutNulls } from '../paths.ts';
-import { seriesOf } from '../series.ts';
+import { resolveVersion } from '../mongodb/catalog.ts';
+import { seriesOf } from '../mongodb/series.ts';
+import { API_VERSION } from '../schema/meta.ts';
+import { isMap, type Loose, mapAt, textAt, valueAt, withoutNulls } from '../schema/paths.ts';
 import { convertBackup } from './backup.ts';
 import {
   Conversion,

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { type DeepReadonly, quotedText, someText, wholeNumber } from '../fields.ts';
 import { backupSchema } from '../kinds/mongodbParts.ts';
+import { type DeepReadonly, quotedText, someText, wholeNumber } from '../schema/fields.ts';
 
 // The one schema of mongodb.com/v1, from which the CRDs are generated. Objects allow unknown fields; the converter reports
 // them. fieldTable.ts says what each field does.

@@ -1,5 +1,5 @@
-import { flattenConfig, keyPath, nestConfig, unclearKeyProblems } from '../managedKeys.ts';
-import { isMap, type Loose } from '../paths.ts';
+import { flattenConfig, keyPath, nestConfig, unclearKeyProblems } from '../mongodb/managedKeys.ts';
+import { isMap, type Loose } from '../schema/paths.ts';
 import type { Conversion } from './conversion.ts';
 
 const TLS_MODES: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 import type { Problem } from '../../base/error.ts';
-import { isDnsName, isIpLiteral } from '../network.ts';
+import { isDnsName, isIpLiteral } from '../schema/network.ts';
 import type { Spec } from './read.ts';
 
 /** Whether TLS is enabled by a certificate prefix, the deprecated `tls.enabled`, or Belay's `tls.mode`. */

@@ -2,7 +2,7 @@
  * `belay convert` cannot see the Secrets or the running database, which decide whether the certificate fields of a
  * `mongodb.com/v1` resource take effect. It marks its output, and admission decides as it does for the resource itself.
  */
-import { type Loose, mapAt, textAt, valueAt } from '../paths.ts';
+import { type Loose, mapAt, textAt, valueAt } from '../schema/paths.ts';
 import {
   Conversion,
   type ConversionResult,

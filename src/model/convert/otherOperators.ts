@@ -1,5 +1,5 @@
 /** Recognises the resources of other operators, which the CLI expands into several objects. */
-import { textAt } from '../paths.ts';
+import { textAt } from '../schema/paths.ts';
 import { type ConversionResult, unsupported } from './conversion.ts';
 
 const KIND_BY_GROUP: ReadonlyMap<string, string> = new Map([

@@ -1,5 +1,5 @@
 /** On hosts, converts the CPU, memory and data volume of pod and StatefulSet settings, and reports the rest as ignored. */
-import { type Loose, listAt, mapAt, textAt, valueAt } from '../paths.ts';
+import { type Loose, listAt, mapAt, textAt, valueAt } from '../schema/paths.ts';
 import { type Conversion, KUBERNETES_ONLY } from './conversion.ts';
 import type { PodSpec } from './mongodbComSchema.ts';
 import type { Read, Spec } from './read.ts';

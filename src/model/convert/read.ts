@@ -1,10 +1,10 @@
 /** Reads a mongodb.com/v1 spec into typed values. A malformed value is reported and left out, so that the rest is still checked. */
 import { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { isMap } from '../paths.ts';
-import { problemsFromIssues } from '../problems.ts';
-import { fieldsOf, namesAt, schemaAt, unwrap } from '../shapes.ts';
-import { nearest } from '../suggest.ts';
+import { isMap } from '../schema/paths.ts';
+import { problemsFromIssues } from '../schema/problems.ts';
+import { fieldsOf, namesAt, schemaAt, unwrap } from '../schema/shapes.ts';
+import { nearest } from '../schema/suggest.ts';
 import type { Conversion } from './conversion.ts';
 import type { MongodbComSpec } from './mongodbComSchema.ts';
 

@@ -1,6 +1,6 @@
 import { equalValues } from '../../base/equal.ts';
 import { type AuthMode, memberX509Obstacle, securitySchema } from '../kinds/security.ts';
-import { mapAt, textAt } from '../paths.ts';
+import { mapAt, textAt } from '../schema/paths.ts';
 import { Conversion, keptFields } from './conversion.ts';
 import type { TlsSetting } from './mongodbConfig.ts';
 import { usesTls } from './operatorRules.ts';

@@ -1,7 +1,7 @@
 /** Limits on input files and request bodies. They bound the work of everything that later walks a document. */
 import type { Problem } from '../../base/error.ts';
 import { MIB } from '../../base/units.ts';
-import { formatPath, isMap, type Loose } from '../paths.ts';
+import { formatPath, isMap, type Loose } from '../schema/paths.ts';
 
 /** Listed for users in docs/input-files.md. */
 export const INPUT_LIMITS = {

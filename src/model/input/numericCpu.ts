@@ -1,4 +1,4 @@
-import { isMap, type Loose, mapAt, numberAt } from '../paths.ts';
+import { isMap, type Loose, mapAt, numberAt } from '../schema/paths.ts';
 
 /** Turns `cpu: 2` in a MongoDB into `cpu: "2"`, as Kubernetes does. Quantities are stored as strings. */
 export function withCpuStrings(document: Loose): Loose {

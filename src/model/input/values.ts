@@ -3,7 +3,7 @@
  * expanded size, accepts cycles, and reports errors without a position.
  */
 import { type Alias, isAlias, isNode, isScalar, isSeq, type Scalar, type YAMLMap } from 'yaml';
-import { isMap, type Loose } from '../paths.ts';
+import { isMap, type Loose } from '../schema/paths.ts';
 import { INPUT_LIMITS, OVER_LIMIT } from './limits.ts';
 import { offsetOf } from './locate.ts';
 import { SourceError, UNSUPPORTED_TAG } from './syntax.ts';

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { LAST_PORT } from '../../base/address.ts';
 import type { Problem } from '../../base/error.ts';
 import { DAY } from '../../base/units.ts';
-import { checkedText, type DeepReadonly, durationWithin, secretKeyReference } from '../fields.ts';
-import { isIpv6 } from '../network.ts';
-import { booleanAt, isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
-import { seriesOf } from '../series.ts';
+import { seriesOf } from '../mongodb/series.ts';
+import { checkedText, type DeepReadonly, durationWithin, secretKeyReference } from '../schema/fields.ts';
+import { isIpv6 } from '../schema/network.ts';
+import { booleanAt, isMap, type Loose, mapAt, textAt, valueAt } from '../schema/paths.ts';
 
 export const replicaSetNameSchema = checkedText('rs0', (text) =>
   /^[^/\p{Cc}]{1,255}$/u.test(text) ? undefined : 'must have 1 to 255 characters, and no slash',

@@ -10,8 +10,8 @@ import {
   secretKeyReference,
   someText,
   timestampText,
-} from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
+} from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
 import { databaseSettingsSchema } from './databaseSettings.ts';
 import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS, pauseExpiryField } from './mongodbParts.ts';
 

@@ -2,10 +2,10 @@
 
 import type { Problem } from '../../base/error.ts';
 import { DAY, SECOND } from '../../base/units.ts';
-import { distributionOf } from '../catalog.ts';
-import { booleanAt, type Loose, listAt, mapAt, textAt } from '../paths.ts';
-import { parseDuration } from '../quantity.ts';
-import { neverComes, parseCron } from '../schedule.ts';
+import { distributionOf } from '../mongodb/catalog.ts';
+import { booleanAt, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
+import { parseDuration } from '../schema/quantity.ts';
+import { neverComes, parseCron } from '../schema/schedule.ts';
 import { shardedSnapshotProblem } from './snapshotRules.ts';
 
 type Found = { problems: Problem[]; warnings: Problem[] };

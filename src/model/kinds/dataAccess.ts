@@ -1,5 +1,5 @@
 import type { Problem } from '../../base/error.ts';
-import { type Loose, listAt } from '../paths.ts';
+import { type Loose, listAt } from '../schema/paths.ts';
 import { isDatabaseName } from './roleRules.ts';
 
 /** The users of the MCP server, in `admin`. */

@@ -1,6 +1,6 @@
 /** The settings of a database: what defines it beside its documents. A backup records them, and a restore sets them again. */
 import { z } from 'zod';
-import type { DeepReadonly } from '../fields.ts';
+import type { DeepReadonly } from '../schema/fields.ts';
 
 /** The most users, and the most TTL collections, that the settings list by name. */
 export const LISTED_NAMES = 100;

@@ -10,9 +10,9 @@ import {
   nameText,
   timestampText,
   wholeNumber,
-} from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
-import { isMap } from '../paths.ts';
+} from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
+import { isMap } from '../schema/paths.ts';
 
 /** The operator keeps a project for each name, so the drills of one database share theirs. */
 export const scratchNameInPods = (database: string): string => `drill-${hash(database).toString(36)}`;

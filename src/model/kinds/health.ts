@@ -1,6 +1,6 @@
 /** The health of a database and its blocks, as reported in the status. */
 import { z } from 'zod';
-import { type DeepReadonly, timestampText } from '../fields.ts';
+import { type DeepReadonly, timestampText } from '../schema/fields.ts';
 
 /** Most urgent first. */
 export const HEALTH_STATES = ['Down', 'Unknown', 'Degraded', 'Interrupted', 'Healthy', 'Inactive'] as const;

@@ -1,8 +1,8 @@
 /** The schema and rules of `spec.connectivity`. */
 import { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { isDnsName, isIpLiteral } from '../network.ts';
-import { isMap, type Loose, listAt, numberAt, textAt } from '../paths.ts';
+import { isDnsName, isIpLiteral } from '../schema/network.ts';
+import { isMap, type Loose, listAt, numberAt, textAt } from '../schema/paths.ts';
 
 /** The horizon of the routes that `spec.exposure` opens. */
 export const PUBLIC_HORIZON = 'belay-public';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { checkedText, type DeepReadonly, timestampText, wholeNumber } from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
-import { advertisedHostProblem } from '../network.ts';
+import { checkedText, type DeepReadonly, timestampText, wholeNumber } from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
+import { advertisedHostProblem } from '../schema/network.ts';
 
 const hostSpec = z.strictObject({
   address: checkedText('db1.example.com', advertisedHostProblem)

@@ -1,9 +1,9 @@
 /** The processes of a database that runs in pods. The Ops Manager API derives them from an automation config. */
 import { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { checkedText, type DeepReadonly, labelText, wholeNumber } from '../fields.ts';
-import { isDnsName, isIpLiteral } from '../network.ts';
-import { isMap, type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
+import { checkedText, type DeepReadonly, labelText, wholeNumber } from '../schema/fields.ts';
+import { isDnsName, isIpLiteral } from '../schema/network.ts';
+import { isMap, type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../schema/paths.ts';
 import { shardSize } from './shards.ts';
 
 export const podHostnameText = (): z.ZodString =>

@@ -9,8 +9,8 @@ import {
   someText,
   timestampText,
   wholeNumber,
-} from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
+} from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
 
 /** How much unavailability a task may cause (C2). */
 export const AVAILABILITY_MODES = ['strong', 'weak', 'force', 'smart'] as const;

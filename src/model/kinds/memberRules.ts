@@ -1,6 +1,6 @@
 /** Rules for member counts, `memberConfig` and the shard list of `shardOverrides`. */
 import type { Problem } from '../../base/error.ts';
-import { booleanAt, type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
+import { booleanAt, type Loose, listAt, mapAt, numberAt, textAt } from '../schema/paths.ts';
 import { MAX_MEMBERS, type MemberConfig, memberSettings, VOTING_COUNTS } from './mongodb.ts';
 import {
   componentSections,

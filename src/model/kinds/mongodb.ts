@@ -1,8 +1,7 @@
 import { z } from 'zod';
-import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../fields.ts';
-import { envelope } from '../meta.ts';
-import { DEFAULT_SERIES } from '../series.ts';
-import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { DEFAULT_SERIES } from '../mongodb/series.ts';
+import { bytesText, cpuText, type DeepReadonly, quotedText, wholeNumber } from '../schema/fields.ts';
+import { envelope } from '../schema/meta.ts';
 import { adoptionSchema, replicaSetNameSchema } from './adoption.ts';
 import { connectivitySchema } from './horizons.ts';
 import { kubernetesSchema } from './kubernetes.ts';
@@ -17,6 +16,7 @@ import {
 import { mongodbStatusSchema } from './mongodbStatus.ts';
 import { securitySchema } from './security.ts';
 import { MAX_SHARDS } from './shards.ts';
+import { DEFAULT_VOLUME_SIZE } from './specRevision.ts';
 import { timingSchema } from './timing.ts';
 import { watchSchema } from './watch.ts';
 

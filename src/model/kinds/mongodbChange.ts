@@ -1,16 +1,16 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { resolveVersion } from '../catalog.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
-import type { Warning } from '../problems.ts';
-import { parseBytes } from '../quantity.ts';
-import { compareVersions, seriesOf, upgradePath, upgradeStep } from '../series.ts';
-import { DEFAULT_VOLUME_SIZE } from '../specRevision.ts';
+import { resolveVersion } from '../mongodb/catalog.ts';
+import { compareVersions, seriesOf, upgradePath, upgradeStep } from '../mongodb/series.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../schema/paths.ts';
+import type { Warning } from '../schema/problems.ts';
+import { parseBytes } from '../schema/quantity.ts';
 import { adoptionChangeProblems } from './adoption.ts';
 import { kubernetesChangeProblems } from './kubernetes.ts';
 import { laterFcvWarnings } from './mongodbFcv.ts';
 import { checkOptionChanges } from './mongodbOptions.ts';
 import { inherited, shardSections, splitByOverride } from './shards.ts';
+import { DEFAULT_VOLUME_SIZE } from './specRevision.ts';
 import { isWatched, watchChangeProblems } from './watch.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };

@@ -5,9 +5,9 @@
 
 import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
-import { resolveVersion } from '../catalog.ts';
-import { type Loose, mapAt, textAt } from '../paths.ts';
-import { seriesOf } from '../series.ts';
+import { resolveVersion } from '../mongodb/catalog.ts';
+import { seriesOf } from '../mongodb/series.ts';
+import { type Loose, mapAt, textAt } from '../schema/paths.ts';
 
 const PATH = 'spec.featureCompatibilityVersion';
 const FIELD = 'featureCompatibilityVersion';

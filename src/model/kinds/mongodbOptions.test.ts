@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { MANAGED_KEYS } from '../managedKeys.ts';
-import type { Loose } from '../paths.ts';
-import { CURRENT_REVISION, REVISION_ANNOTATION } from '../specRevision.ts';
+import { MANAGED_KEYS } from '../mongodb/managedKeys.ts';
+import type { Loose } from '../schema/paths.ts';
 import { type CurrentObject, validate } from '../validate.ts';
+import { CURRENT_REVISION, REVISION_ANNOTATION } from './specRevision.ts';
 
 const documentOf = (additionalMongodConfig: Loose, spec: Loose = {}): Loose => ({
   apiVersion: 'belay.dev/v1',

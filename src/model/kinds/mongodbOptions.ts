@@ -1,10 +1,8 @@
 /** Admission rules for additionalMongodConfig. Messages never repeat values, which may be passwords. */
 import type { Problem } from '../../base/error.ts';
-import { distributionOf, newestOfSeries } from '../catalog.ts';
-import { flattenConfig, managedKey } from '../managedKeys.ts';
-import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../paths.ts';
-import type { Warning } from '../problems.ts';
-import { compareSeries, compareVersions, seriesOf } from '../series.ts';
+import { distributionOf, newestOfSeries } from '../mongodb/catalog.ts';
+import { flattenConfig, managedKey } from '../mongodb/managedKeys.ts';
+import { compareSeries, compareVersions, seriesOf } from '../mongodb/series.ts';
 import {
   CHECKED_RELEASES,
   ENCRYPTION,
@@ -18,10 +16,12 @@ import {
   SERVER_OPTIONS,
   type ServerOption,
   UNUSABLE_OPTIONS,
-} from '../serverOptions.ts';
-import { hasCurrentRevision } from '../specRevision.ts';
-import { nearest } from '../suggest.ts';
+} from '../mongodb/serverOptions.ts';
+import { isMap, type Loose, listAt, mapAt, splitPath, textAt, valueAt } from '../schema/paths.ts';
+import type { Warning } from '../schema/problems.ts';
+import { nearest } from '../schema/suggest.ts';
 import { overrideSections, shardSections, splitByOverride } from './shards.ts';
+import { hasCurrentRevision } from './specRevision.ts';
 
 type Found = { problems: Problem[]; warnings: Warning[] };
 type Options = ReadonlyMap<string, unknown>;

@@ -12,8 +12,8 @@ import {
   timestampText,
   timeZoneText,
   wholeNumber,
-} from '../fields.ts';
-import { isTimeOfDay, WEEKDAYS } from '../schedule.ts';
+} from '../schema/fields.ts';
+import { isTimeOfDay, WEEKDAYS } from '../schema/schedule.ts';
 import { drillPolicySchema } from './drill.ts';
 
 /** Kinds of backup that can be scheduled. */

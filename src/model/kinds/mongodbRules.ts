@@ -1,9 +1,9 @@
 import type { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { resolveVersion } from '../catalog.ts';
-import { keyPath, managedKeyProblems, routerlessKeys, unclearKeyProblems } from '../managedKeys.ts';
-import { envelope } from '../meta.ts';
-import { hasHostBits, isDnsLabel, isDnsName, isWholeInternet } from '../network.ts';
+import { resolveVersion } from '../mongodb/catalog.ts';
+import { keyPath, managedKeyProblems, routerlessKeys, unclearKeyProblems } from '../mongodb/managedKeys.ts';
+import { envelope } from '../schema/meta.ts';
+import { hasHostBits, isDnsLabel, isDnsName, isWholeInternet } from '../schema/network.ts';
 import {
   booleanAt,
   isMap,
@@ -14,9 +14,9 @@ import {
   splitPath,
   textAt,
   valueAt,
-} from '../paths.ts';
-import { parseDuration } from '../quantity.ts';
-import { neverComes, parseCron } from '../schedule.ts';
+} from '../schema/paths.ts';
+import { parseDuration } from '../schema/quantity.ts';
+import { neverComes, parseCron } from '../schema/schedule.ts';
 import { adoptionProblems } from './adoption.ts';
 import { backupPolicyProblems } from './backupRules.ts';
 import { dataAccessProblems } from './dataAccess.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { type DeepReadonly, timestampText } from '../fields.ts';
-import { commonStatus } from '../meta.ts';
-import { DATA_RISK } from '../remedy.ts';
+import { DATA_RISK } from '../remedies/remedy.ts';
+import { type DeepReadonly, timestampText } from '../schema/fields.ts';
+import { commonStatus } from '../schema/meta.ts';
 import { adoptionStatusSchema } from './adoption.ts';
 import { drillSummarySchema } from './drill.ts';
 import { blockSchema, healthSchema, lockSchema } from './health.ts';

@@ -8,8 +8,8 @@ import {
   objectReference,
   someText,
   timestampText,
-} from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
+} from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
 
 const target = {
   mongodbResourceRef: objectReference('MongoDB').describe('The MongoDB that the operation applies to.'),

@@ -1,7 +1,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { isLoopback } from '../network.ts';
-import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
+import { isLoopback } from '../schema/network.ts';
+import { booleanAt, isMap, type Loose, listAt, mapAt, numberAt, textAt } from '../schema/paths.ts';
 import { inFlightProblem } from './maintenance.ts';
 
 type Found = { problems: Problem[]; warnings: Problem[] };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { withQuotedFields } from '../display/rehearsalText.ts';
 import { validate } from '../index.ts';
-import { withQuotedFields } from '../rehearsalText.ts';
 
 const problemsOf = (spec: object): readonly string[] =>
   validate({

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import { resolveVersion } from '../catalog.ts';
+import { resolveVersion } from '../mongodb/catalog.ts';
 import {
   checkedText,
   type DeepReadonly,
@@ -9,9 +9,9 @@ import {
   nameText,
   timestampText,
   wholeNumber,
-} from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
-import { isMap, type Loose } from '../paths.ts';
+} from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
+import { isMap, type Loose } from '../schema/paths.ts';
 import { applicationCollection } from './drill.ts';
 import { rehearsalReport } from './rehearsalReport.ts';
 

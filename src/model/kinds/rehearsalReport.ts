@@ -1,6 +1,6 @@
 /** What a rehearsal found. It holds query shapes, counts and error codes, and no value from a query or a document. */
 import { z } from 'zod';
-import type { DeepReadonly } from '../fields.ts';
+import type { DeepReadonly } from '../schema/fields.ts';
 
 export const MAX_FINDINGS = 100;
 export const MAX_UNCOMPARED = 50;

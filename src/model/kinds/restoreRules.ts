@@ -1,5 +1,5 @@
 import type { Problem } from '../../base/error.ts';
-import { type Loose, listAt, mapAt } from '../paths.ts';
+import { type Loose, listAt, mapAt } from '../schema/paths.ts';
 
 const MAX_NAME = 255;
 /** Leaves room for the prefix of a time series collection's buckets. */

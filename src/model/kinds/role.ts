@@ -1,6 +1,6 @@
 /** User-defined roles, and the authentication restrictions that roles and users share. */
 import { z } from 'zod';
-import { someText } from '../fields.ts';
+import { someText } from '../schema/fields.ts';
 
 export const restrictionsSchema = z.array(
   z.strictObject({

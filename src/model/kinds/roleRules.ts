@@ -1,7 +1,7 @@
 /** Admission rules for user-defined roles: the mistakes that every supported MongoDB version rejects. */
 import type { Problem } from '../../base/error.ts';
-import { isCidr, isIpLiteral } from '../network.ts';
-import { isMap, type Loose, listAt, mapAt, textAt } from '../paths.ts';
+import { isCidr, isIpLiteral } from '../schema/network.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 
 /** The roles in admin that Belay defines for its system users. */
 const SYSTEM_ROLES: readonly string[] = ['admin.explainRole', 'admin.pbmAnyAction'];

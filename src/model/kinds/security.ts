@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { checkedText, type DeepReadonly, nameText } from '../fields.ts';
-import { isDnsName, isIpLiteral } from '../network.ts';
-import { booleanAt, type Loose, textAt } from '../paths.ts';
+import { checkedText, type DeepReadonly, nameText } from '../schema/fields.ts';
+import { isDnsName, isIpLiteral } from '../schema/network.ts';
+import { booleanAt, type Loose, textAt } from '../schema/paths.ts';
 import { roleSchema } from './role.ts';
 
 /** Modes of TLS, from none to only. The safe way from one to another goes through every mode between. */

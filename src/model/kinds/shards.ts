@@ -1,5 +1,5 @@
 /** Resolves the settings that a replica set of a sharded cluster inherits. Tolerates invalid documents. */
-import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt, valueAt } from '../schema/paths.ts';
 
 /** Belay's limit on the shards of a cluster. */
 export const MAX_SHARDS = 100;

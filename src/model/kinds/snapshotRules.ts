@@ -1,7 +1,7 @@
 /** What a snapshot requires of its database and its storage. */
 import { type Millis, SECOND } from '../../base/units.ts';
-import { parseDuration } from '../quantity.ts';
-import { seriesOf } from '../series.ts';
+import { seriesOf } from '../mongodb/series.ts';
+import { parseDuration } from '../schema/quantity.ts';
 
 const DEFAULT_WRITE_STALL: Millis = 10 * SECOND;
 

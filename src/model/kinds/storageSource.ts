@@ -1,6 +1,6 @@
 /** The form of `spec.dataSource` that finds its backup in a storage. The operator resolves it to a Backup. */
 import { z } from 'zod';
-import { type DeepReadonly, nameText, someText, timestampText } from '../fields.ts';
+import { type DeepReadonly, nameText, someText, timestampText } from '../schema/fields.ts';
 import { pauseExpiryField } from './mongodbParts.ts';
 
 export const storageSourceSchema = z.strictObject({

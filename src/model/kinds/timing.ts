@@ -1,8 +1,8 @@
 /** `spec.timing`. Its defaults are not stored, so that existing documents stay unchanged. */
 import { z } from 'zod';
 import type { Millis } from '../../base/units.ts';
-import { durationWithin } from '../fields.ts';
-import { parseDuration } from '../quantity.ts';
+import { durationWithin } from '../schema/fields.ts';
+import { parseDuration } from '../schema/quantity.ts';
 
 const FIELDS = {
   shutdownTimeout: {

@@ -4,7 +4,7 @@
  */
 import type { Problem } from '../../base/error.ts';
 import { formatCount, MINUTE, type Millis } from '../../base/units.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../schema/paths.ts';
 import type { Topology, TopologyHealth } from './maintenance.ts';
 
 /** Clocks of machines differ. A start that is told to be later than this from now is a mistake, and its ring would never settle. */

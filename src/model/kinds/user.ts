@@ -6,8 +6,8 @@ import {
   secretKeyReference,
   someText,
   timestampText,
-} from '../fields.ts';
-import { commonStatus, envelope } from '../meta.ts';
+} from '../schema/fields.ts';
+import { commonStatus, envelope } from '../schema/meta.ts';
 import { restrictionsSchema } from './role.ts';
 
 /** Database of users whose identity is kept outside, such as X.509 subjects. */

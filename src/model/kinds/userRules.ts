@@ -1,5 +1,5 @@
 import type { Problem } from '../../base/error.ts';
-import { type Loose, listAt, mapAt, textAt } from '../paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
 import { MCP_READER, MCP_WRITER } from './dataAccess.ts';
 import { checkRestrictions, isDatabaseName } from './roleRules.ts';
 import { EXTERNAL_DB, SYSTEM_USERNAMES } from './user.ts';

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { nameText } from '../fields.ts';
-import { DEFAULT_NAMESPACE } from '../meta.ts';
-import { isMap, type Loose, mapAt, textAt, valueAt } from '../paths.ts';
+import { nameText } from '../schema/fields.ts';
+import { DEFAULT_NAMESPACE } from '../schema/meta.ts';
+import { isMap, type Loose, mapAt, textAt, valueAt } from '../schema/paths.ts';
 
 /** The keys of the Secret that `spec.watch.secretRef` names. */
 export const WATCH_KEYS = { uri: 'connectionString', caPem: 'ca.crt', clientPem: 'client.pem' } as const;

@@ -1,8 +1,8 @@
 /** Fields that Zerops cannot honour. */
 import type { Problem } from '../../base/error.ts';
 import { GIB } from '../../base/units.ts';
-import { type Loose, textAt, valueAt } from '../paths.ts';
-import { parseBytes, parseCpuMillis } from '../quantity.ts';
+import { type Loose, textAt, valueAt } from '../schema/paths.ts';
+import { parseBytes, parseCpuMillis } from '../schema/quantity.ts';
 
 const PLACEMENT = [
   'placement.hosts',

@@ -6,8 +6,8 @@ import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
+import { risksOf, riskWarning } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
-import { risksOf, riskWarning } from '../../model/risk.ts';
 import type { Secrets } from '../../security/types.ts';
 import {
   advance,

@@ -2,7 +2,7 @@
 
 import type { Millis } from '../../base/units.ts';
 import type { OperationType } from '../../model/index.ts';
-import { capabilitiesOf } from '../../model/platforms.ts';
+import { capabilitiesOf } from '../../model/kinds/platforms.ts';
 import { START_BALANCER, STOP_BALANCER } from './changes/balancer/operations.ts';
 import { ROTATE_KEYFILE } from './changes/keyfile/rotateKeyfile.ts';
 import { RAISE_FCV } from './changes/rollout/raiseFcv.ts';

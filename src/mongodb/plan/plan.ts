@@ -1,7 +1,7 @@
 /** Decides the next safe steps from the observation, the spec and the persisted state. No clock, no I/O. */
 
 import type { Millis } from '../../base/units.ts';
-import { editSpec } from '../../model/remedy.ts';
+import { editSpec } from '../../model/remedies/remedy.ts';
 import { planBalancer } from './changes/balancer/balancer.ts';
 import { planClusterAuth } from './changes/clusterAuth/report.ts';
 import { planHorizons } from './changes/exposure/planHorizons.ts';

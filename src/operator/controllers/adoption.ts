@@ -1,6 +1,6 @@
 /** Runs discovery before the pods of an adoption are created, and gives the replica set back before they are deleted. */
-import { kubectlCreate } from '../../model/kubectl.ts';
-import { booleanAt, type Loose, textAt, valueAt } from '../../model/paths.ts';
+import { kubectlCreate } from '../../model/remedies/kubectl.ts';
+import { booleanAt, type Loose, textAt, valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { compared, type Finding, isUnfinished, reportSchema, stageOf } from '../plan/adoption.ts';

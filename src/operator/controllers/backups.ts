@@ -1,7 +1,7 @@
 /** Sends BackupStorages and jobs (Backup, Restore, RestoreDrill, Operation) to the control plane and mirrors their status. */
 import { MINUTE } from '../../base/units.ts';
 import type { BackupStorage } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { finishedStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';

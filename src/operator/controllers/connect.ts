@@ -1,5 +1,5 @@
 /** Opens the project that a ConfigMap and a credentials Secret describe. */
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { type Connection, OpsManagerClient } from '../opsmanager/client.ts';
 import { findProject, type Project } from '../opsmanager/project.ts';
 import { sharesReplicaSet } from '../plan/adoption.ts';

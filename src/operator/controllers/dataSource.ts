@@ -1,5 +1,5 @@
 /** Finds the backup that `spec.dataSource.storage` asks for, before any pod is created. */
-import { type Loose, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { type Loose, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';

@@ -1,6 +1,6 @@
 /** The control plane runs restore drills, and the operator provides their scratch databases. */
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { controllerOf, isDeleting, type KubeObject } from '../plan/objects.ts';

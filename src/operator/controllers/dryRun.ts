@@ -1,6 +1,6 @@
 /** Lets the API server judge the pod and Service settings of a MongoDB before it is admitted. */
 import { equalValues } from '../../base/equal.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { isUnknownField } from '../kubernetes/client.ts';
 import type { Database, Group } from '../plan/database.ts';

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
-import { listAt, mapAt, textAt, withoutNulls } from '../../model/paths.ts';
+import { listAt, mapAt, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import { ApiError, hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { adoptionStatus } from '../plan/adoption.ts';

@@ -1,6 +1,6 @@
 /** Sends Operation resources to the control plane, and deletes the pod and claim of a member that it has released. */
 import { SECOND } from '../../base/units.ts';
-import { listAt, textAt } from '../../model/paths.ts';
+import { listAt, textAt } from '../../model/schema/paths.ts';
 import { CLAIM_TERMINATING, RELEASE_ANNOTATION, replacementHold } from '../plan/claims.ts';
 import { isDeleting, OWNER_LABEL } from '../plan/objects.ts';
 import { type Outcome, pending } from '../plan/status.ts';

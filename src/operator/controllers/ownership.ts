@@ -1,5 +1,5 @@
 /** Finds out whether a resource is this operator's to manage. */
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { idOf, type KubeObject } from '../plan/objects.ts';
 import { claimObstacle, OPERATOR_ANNOTATION, operatorOf } from '../plan/ownership.ts';
 import { databaseOf } from '../plan/users.ts';

@@ -2,9 +2,9 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
-import { isDnsName } from '../../model/network.ts';
-import { mapAt } from '../../model/paths.ts';
-import type { Risk } from '../../model/risk.ts';
+import type { Risk } from '../../model/kinds/risk.ts';
+import { isDnsName } from '../../model/schema/network.ts';
+import { mapAt } from '../../model/schema/paths.ts';
 import { type Cache, indexKey, objectKey } from '../kubernetes/cache.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { Project } from '../opsmanager/project.ts';

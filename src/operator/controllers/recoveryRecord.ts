@@ -1,7 +1,7 @@
 /** Keeps each database's recovery record in a Secret, and hands it to a control plane that has lost its store. */
 import { commandLine } from '../../base/commandLine.ts';
 import { MINUTE } from '../../base/units.ts';
-import { textAt, valueAt } from '../../model/paths.ts';
+import { textAt, valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import { OpsManagerClient } from '../opsmanager/client.ts';
 import { isRestored, type Project } from '../opsmanager/project.ts';

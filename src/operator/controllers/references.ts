@@ -1,6 +1,6 @@
 /** Resolves the certificates, roles and backup storages that a MongoDB refers to. */
 
-import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { storageNames } from '../plan/backups.ts';

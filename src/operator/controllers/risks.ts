@@ -1,7 +1,7 @@
 /** Finds the deletions that endanger a MongoDB, and reports them in its status, in Events and to the control plane. */
 import { equalValues } from '../../base/equal.ts';
-import { listAt, textAt } from '../../model/paths.ts';
-import { isRiskWarning, MAX_RISKS, type Risk, riskWarning } from '../../model/risk.ts';
+import { isRiskWarning, MAX_RISKS, type Risk, riskWarning } from '../../model/kinds/risk.ts';
+import { listAt, textAt } from '../../model/schema/paths.ts';
 import { ignoreNotFound, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { Project } from '../opsmanager/project.ts';

@@ -4,7 +4,7 @@ import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { BelayObject } from '../../model/index.ts';
-import { type Loose, mapAt } from '../../model/paths.ts';
+import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import { ownershipConflict, specHash, stamped } from '../plan/apply.ts';

@@ -1,6 +1,6 @@
 /** Checks the images of a static MongoDB before its version or its pods change. */
 import { MINUTE, type Millis } from '../../base/units.ts';
-import { type Loose, textAt } from '../../model/paths.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
 import type { ArchitectureStatus, ImageContents } from '../plan/architecture.ts';
 import { buildFor, imageRefusal } from '../plan/binaries.ts';

@@ -1,8 +1,8 @@
 /** Reconciles a MongoDBUser. Its status records a user name before the user is created, so that none is left behind. */
 import { equalValues } from '../../base/equal.ts';
 import type { MongoDBUser } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
-import type { ScramCredentials } from '../../model/scram.ts';
+import type { ScramCredentials } from '../../model/mongodb/scram.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { scramCredentials } from '../../security/scram.ts';
 import { hostnamesOf, isReached } from '../plan/automationConfig.ts';
 import { clientService, serviceDomain } from '../plan/database.ts';

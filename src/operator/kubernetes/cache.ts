@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { backoff } from '../../base/backoff.ts';
 import type { Log } from '../../base/log.ts';
 import { SECOND } from '../../base/units.ts';
-import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { Multimap } from '../multimap.ts';
 import { storageNames } from '../plan/backups.ts';

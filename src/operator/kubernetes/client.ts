@@ -2,7 +2,7 @@
 import https from 'node:https';
 import { KubeConfig, Watch } from '@kubernetes/client-node';
 import { BelayError } from '../../base/error.ts';
-import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { ApiError, ignoreNotFound, messageOf, requestJson } from '../http.ts';
 import {
   type Kind,

@@ -4,7 +4,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Log } from '../../base/log.ts';
 import { SECOND } from '../../base/units.ts';
-import { numberAt, textAt } from '../../model/paths.ts';
+import { numberAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { RESOURCES } from '../plan/objects.ts';
 import type { Identity } from '../plan/ownership.ts';

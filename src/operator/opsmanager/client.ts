@@ -1,6 +1,6 @@
 /** Ops Manager public API requests with HTTP digest authentication. */
 import { createHash, randomBytes } from 'node:crypto';
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { ApiError, type JsonResponse, requestJson, unknownCaCode } from '../http.ts';
 import type { StringMap } from '../plan/objects.ts';
 import { failed, Halt } from '../plan/status.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import type { OpsManagerClient } from './client.ts';
 import { Project } from './project.ts';
 

@@ -1,6 +1,6 @@
 /** The calls that the operator makes on one project. */
 import { equalValues } from '../../base/equal.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { ApiError, ignoreNotFound } from '../http.ts';
 import { type Goal, goalSchema } from '../plan/automationConfig.ts';
 import type { Grant, Restart } from '../plan/rollout.ts';

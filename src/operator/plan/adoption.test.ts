@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { MongoDB } from '../../model/index.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { adoptionStatus, compared } from './adoption.ts';
 import { automationConfigOf, otherDeployment } from './automationConfig.ts';
 import { describeDatabase } from './database.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { database, object, resourceOf } from '../../../test/support/operator.ts';
-import { type Loose, mapAt } from '../../model/paths.ts';
+import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION, architectureOf } from './architecture.ts';
 import type { Goal } from './automationConfig.ts';
 import { buildFor, buildsInUse, imageRefusal, versionReport, withPublishedVersion } from './binaries.ts';

@@ -1,6 +1,6 @@
 /** Whether the pods of a MongoDB are static: they then download nothing, and run only the binaries of their image. */
 import { z } from 'zod';
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { changeHash } from './defaults.ts';
 import type { KubeObject } from './objects.ts';
 

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { memberSettings, seriesOf } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
 import { type Database, type Group, horizonsOf, hostnameOf, setNameOf } from './database.ts';
 import { reportedHealthSchema } from './health.ts';

@@ -1,6 +1,7 @@
 /** References to backup storages, and the outcome that the control plane reports for a backup object. */
-import { type Loose, listAt, textAt } from '../../model/paths.ts';
-import { withoutUndo } from '../../model/undo.ts';
+
+import { withoutUndo } from '../../model/display/undo.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import type { KubeObject } from './objects.ts';
 import { failed, type Outcome, pending, ready } from './status.ts';
 

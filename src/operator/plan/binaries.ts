@@ -1,7 +1,7 @@
 /** The MongoDB builds that the members run, that a static image must have, and that the automation config names. */
 
-import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
-import { compareVersions, seriesOf } from '../../model/series.ts';
+import { compareVersions, seriesOf } from '../../model/mongodb/series.ts';
+import { type Loose, listAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import type { Goal } from './automationConfig.ts';
 import type { Database } from './database.ts';
 import { type KubeObject, STATEFULSET_LABEL } from './objects.ts';

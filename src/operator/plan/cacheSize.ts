@@ -1,7 +1,8 @@
 /** Passes the memory of the database container to its agent, which sizes the WiredTiger cache from it. */
-import { MEMORY_VARIABLE } from '../../model/cacheSize.ts';
+
 import { DATABASE_CONTAINER } from '../../model/convert/podSpec.ts';
-import { type Loose, listAt, textAt, valueAt } from '../../model/paths.ts';
+import { MEMORY_VARIABLE } from '../../model/mongodb/cacheSize.ts';
+import { type Loose, listAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { merge } from './merge.ts';
 
 /** Takes the merged pod template. The kubelet fills in the value, so a pod that is not replaced yet keeps a cache that fits it. */

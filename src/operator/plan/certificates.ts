@@ -1,8 +1,8 @@
 /** Checks supplied certificates and names their files by content, so that a renewal changes the automation config. */
 
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
-import { attributeProblem, subjectAttributes } from '../../model/clusterAuth.ts';
 import { horizonHost } from '../../model/kinds/horizons.ts';
+import { attributeProblem, subjectAttributes } from '../../model/mongodb/clusterAuth.ts';
 import { type Database, type Group, horizonsOf, hostnameOf } from './database.ts';
 import { range, type StringMap } from './objects.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { database, object, SHARDED } from '../../../test/support/operator.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { stamped } from './apply.ts';
 import { automationConfigOf, type ConfigInputs, hostnamesOf } from './automationConfig.ts';
 import { claimRisk, holdOf, RELEASE_ANNOTATION, terminatingClaims } from './claims.ts';

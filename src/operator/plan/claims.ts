@@ -1,8 +1,8 @@
 /** Claims that were deleted while a pod uses them. Kubernetes keeps such a claim, and its data, only until that pod ends. */
 import { commandLine } from '../../base/commandLine.ts';
-import { kubectl } from '../../model/kubectl.ts';
-import { type Loose, listAt, numberAt, textAt } from '../../model/paths.ts';
-import type { Risk } from '../../model/risk.ts';
+import type { Risk } from '../../model/kinds/risk.ts';
+import { kubectl } from '../../model/remedies/kubectl.ts';
+import { type Loose, listAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { type Goal, lagging } from './automationConfig.ts';
 import type { Database } from './database.ts';
 import { merge } from './merge.ts';

@@ -1,7 +1,7 @@
 /** A valid MongoDB resource as groups of identical pods, one group per StatefulSet. */
 import type { MongodbComSpec, PodSpec } from '../../model/convert/mongodbComSchema.ts';
 import { DEFAULT_PORT, type MemberConfig, type MongoDBSpec } from '../../model/index.ts';
-import { type Loose, textAt, withoutNulls } from '../../model/paths.ts';
+import { type Loose, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import { merge } from './merge.ts';
 import { type KubeObject, range, type StringMap } from './objects.ts';
 

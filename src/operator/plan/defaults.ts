@@ -1,5 +1,5 @@
 /** Pod defaults that changed after a release. They restart members, so a database gets them with its next change. */
-import { type Loose, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, numberAt, textAt } from '../../model/schema/paths.ts';
 import { hashOf } from './certificates.ts';
 import type { KubeObject } from './objects.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { object } from '../../../test/support/operator.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { controlPlaneRefusal } from './drainOrder.ts';
 import { OWNER_LABEL } from './objects.ts';
 import { CONTAINER } from './statefulSet.ts';

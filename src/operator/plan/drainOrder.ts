@@ -1,5 +1,5 @@
 /** The order in which a drain evicts the control plane and the database pods of a node. */
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { isDeleting, type KubeObject, OWNER_LABEL } from './objects.ts';
 import { isReady, isRunning } from './pods.ts';
 

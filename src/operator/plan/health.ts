@@ -1,7 +1,7 @@
 /** The health that the control plane reports for a MongoDB, as a status field, a condition and Events. */
 import { z } from 'zod';
-import { listAt, textAt } from '../../model/paths.ts';
-import { nextStepText, urgentRemedies } from '../../model/summary.ts';
+import { nextStepText, urgentRemedies } from '../../model/display/summary.ts';
+import { listAt, textAt } from '../../model/schema/paths.ts';
 
 /** Loose, because a newer control plane may add fields and values. */
 export const reportedHealthSchema = z.looseObject({

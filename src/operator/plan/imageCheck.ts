@@ -1,5 +1,5 @@
 /** The pod that lists the MongoDB binaries of an image, so that no member has to stop to find out. */
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import type { ImageContents } from './architecture.ts';
 import { hashOf } from './certificates.ts';
 import { type KubeObject, MANAGED_BY_LABEL, type Manifest, OPERATOR, ownedBy } from './objects.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type CertificateOptions, makeCertificate, tlsFiles } from '../../../test/support/certificates.ts';
 import { database, SHARDED } from '../../../test/support/operator.ts';
-import { type Loose, listAt, mapAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt } from '../../model/schema/paths.ts';
 import { automationConfigOf } from './automationConfig.ts';
 import { filesOf, hashOf, memberCertificateProblems } from './certificates.ts';
 import type { Database } from './database.ts';

@@ -1,6 +1,6 @@
 /** X.509 between members. Earlier releases ignored the field, and upgrading the operator must restart no member. */
 import { asksForX509 } from '../../model/convert/security.ts';
-import { booleanAt, textAt } from '../../model/paths.ts';
+import { booleanAt, textAt } from '../../model/schema/paths.ts';
 import type { Database } from './database.ts';
 import type { KubeObject } from './objects.ts';
 

@@ -1,5 +1,5 @@
 /** Merges overrides into generated objects, and compares the result with what the API server stores. */
-import { isMap, type Loose, valueAt } from '../../model/paths.ts';
+import { isMap, type Loose, valueAt } from '../../model/schema/paths.ts';
 
 /** Lists that are merged item by item, with the field that identifies an item. Other lists are replaced. */
 const MERGE_KEYS: ReadonlyMap<string, readonly string[]> = new Map([

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { database } from '../../../test/support/operator.ts';
 import { type Document, replicaSetConfig } from '../../../test/support/opsManager.ts';
-import { type Loose, withoutNulls } from '../../model/paths.ts';
+import { type Loose, withoutNulls } from '../../model/schema/paths.ts';
 import { automationConfigOf } from './automationConfig.ts';
 import { configuredSettings } from './mergeOpsManager.ts';
 

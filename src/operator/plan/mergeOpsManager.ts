@@ -3,7 +3,7 @@
  * resource does not declare is kept, unless the resource declared it before.
  */
 import { flattenConfig, type MemberConfig, memberSettings } from '../../model/index.ts';
-import { isMap, type Loose, listAt } from '../../model/paths.ts';
+import { isMap, type Loose, listAt } from '../../model/schema/paths.ts';
 import type { Database, Group } from './database.ts';
 import { merge } from './merge.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { database, object, resourceOf, SHARDED } from '../../../test/support/operator.ts';
-import { type Loose, listAt, mapAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt } from '../../model/schema/paths.ts';
 import { ownershipConflict, specHash, stamped } from './apply.ts';
 import { automationConfigOf, type ConfigInputs, hostnamesOf, otherDeployment } from './automationConfig.ts';
 import type { Database } from './database.ts';

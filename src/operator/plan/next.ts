@@ -1,7 +1,7 @@
 /** Decides what a reconcile of a MongoDB does next, from the desired and the observed state alone. */
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
-import { type Loose, numberAt, withoutNulls } from '../../model/paths.ts';
+import { type Loose, numberAt, withoutNulls } from '../../model/schema/paths.ts';
 import { isApplied } from './apply.ts';
 import {
   automationConfigOf,

@@ -1,5 +1,5 @@
 /** Kubernetes objects as JSON, and the labels and ownership of those that the operator creates. */
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 
 export type StringMap = Readonly<Record<string, string>>;
 

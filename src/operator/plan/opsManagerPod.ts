@@ -1,5 +1,5 @@
 /** What MongoDB's database image and agent launcher need in a pod. */
-import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import type { Database, Group } from './database.ts';
 import type { KubeObject } from './objects.ts';
 

@@ -1,6 +1,6 @@
 /** What the status of pods says about a StatefulSet. */
 import type { Millis } from '../../base/units.ts';
-import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { isDeleting, type KubeObject, range } from './objects.ts';
 import { CONTAINER } from './statefulSet.ts';
 

@@ -1,12 +1,12 @@
 /** The schemas of the resources and fields for recovery that differ from belay.dev/v1 without Kubernetes. */
 import { z } from 'zod';
 import type { Problem } from '../../base/error.ts';
-import { nameText } from '../../model/fields.ts';
 import { problemsFromIssues } from '../../model/index.ts';
 import { restoreDrillSchema } from '../../model/kinds/drill.ts';
 import { cancelSchema, KUBERNETES_OPERATIONS, operationSpecSchema } from '../../model/kinds/operation.ts';
 import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
-import { isMap, type Loose, mapAt } from '../../model/paths.ts';
+import { nameText } from '../../model/schema/fields.ts';
+import { isMap, type Loose, mapAt } from '../../model/schema/paths.ts';
 
 const TYPES = [...KUBERNETES_OPERATIONS, 'Cancel'] as const;
 

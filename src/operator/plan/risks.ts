@@ -1,7 +1,7 @@
 /** How the risks of a MongoDB show in its status. */
 import { formatCount } from '../../base/units.ts';
-import { type Loose, listAt, textAt } from '../../model/paths.ts';
-import type { Risk } from '../../model/risk.ts';
+import type { Risk } from '../../model/kinds/risk.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { EVENT_MESSAGE_LIMIT } from './health.ts';
 
 /** The remedies that keep data come first, and those that discard it last. */

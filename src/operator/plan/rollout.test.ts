@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { database, object } from '../../../test/support/operator.ts';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { merge } from './merge.ts';
 import type { KubeObject } from './objects.ts';
 import { creationError } from './pods.ts';

@@ -1,6 +1,6 @@
 /** Which outdated pods to replace next. A pod template must run in one pod before it reaches another. */
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { listAt, numberAt } from '../../model/paths.ts';
+import { listAt, numberAt } from '../../model/schema/paths.ts';
 import type { Group } from './database.ts';
 import { isDeleting, type KubeObject, range } from './objects.ts';
 import { isAboutToStop, isReady, isRunning, isUpdated, readySince } from './pods.ts';

@@ -1,6 +1,6 @@
 /** The scratch MongoDB of a restore drill. It runs like its source, but no client of the source can reach it by mistake. */
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
-import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from './architecture.ts';
 import { merge } from './merge.ts';
 import { type KubeObject, type Manifest, ownedBy } from './objects.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { database, object, resourceOf, SHARDED } from '../../../test/support/operator.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hashOf } from './certificates.ts';
 import type { Database } from './database.ts';
 import { defaultsStatus, defaultsWarnings, keepsOldDefaults } from './defaults.ts';

@@ -1,5 +1,5 @@
 /** The StatefulSet of a group. */
-import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import type { Architecture } from './architecture.ts';
 import { withCacheSize } from './cacheSize.ts';
 import { hashOf } from './certificates.ts';

@@ -1,6 +1,6 @@
 /** The outcome of a reconcile and the status that reports it. */
 import { formatMoment, type Millis } from '../../base/units.ts';
-import { type Loose, listAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { availability, healthIn } from './health.ts';
 import type { KubeObject } from './objects.ts';
 import { riskCondition } from './risks.ts';

@@ -1,6 +1,6 @@
 /** Users in the automation config, and their connection strings. */
 import { withHorizonPort } from '../../model/kinds/horizons.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { idOf, isDeleting, type KubeObject, type StringMap } from './objects.ts';
 
 export const ALLOW_USERS_ANNOTATION = 'belay.dev/allow-users-from';

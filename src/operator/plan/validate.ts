@@ -2,7 +2,7 @@
 import type { Problem } from '../../base/error.ts';
 import type { Target } from '../../model/convert/conversion.ts';
 import { type BelayObject, validate } from '../../model/index.ts';
-import { type Loose, textAt, withoutNulls } from '../../model/paths.ts';
+import { type Loose, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import type { Manifest } from './objects.ts';
 import { recoveryProblems, withoutStorageProject } from './recoveryResources.ts';
 

@@ -10,7 +10,7 @@ import {
   validateChange,
 } from '../../model/index.ts';
 import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
-import { numberAt, textAt } from '../../model/paths.ts';
+import { numberAt, textAt } from '../../model/schema/paths.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
 import { type KubeObject, range } from './objects.ts';
 import { check, type Server } from './validate.ts';

@@ -1,7 +1,7 @@
 /** Volume expansion, and the changes that existing StatefulSets cannot follow. */
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { formatPath, isMap, type Loose, listAt, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { formatPath, isMap, type Loose, listAt, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import type { Database, Group } from './database.ts';
 import { contains, merge, quantity } from './merge.ts';
 import { type KubeObject, range, STATEFULSET_LABEL } from './objects.ts';

@@ -1,9 +1,9 @@
 /** The objects of a Helm release that cannot be rendered, because they contain generated values. */
 import { hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { kubectl } from '../../model/kubectl.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
-import type { Risk } from '../../model/risk.ts';
+import type { Risk } from '../../model/kinds/risk.ts';
+import { kubectl } from '../../model/remedies/kubectl.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { issueFromNewCa, splitCombined } from '../../security/ca.ts';
 import { generateMasterKeyText } from '../../security/seal.ts';
 import { claimRisk, terminatingClaims } from '../plan/claims.ts';

@@ -2,7 +2,7 @@
 import type { Log } from '../../base/log.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import { listAt, numberAt, textAt, valueAt } from '../../model/paths.ts';
+import { listAt, numberAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { messageOf, requestJson, unknownCaCode } from '../http.ts';
 import { failed, pending } from '../plan/status.ts';
 import { misconfigured, VaultFault } from './fault.ts';

@@ -2,8 +2,8 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import { isDnsName } from '../../model/network.ts';
-import { isMap, mapAt, numberAt, valueAt } from '../../model/paths.ts';
+import { isDnsName } from '../../model/schema/network.ts';
+import { isMap, mapAt, numberAt, valueAt } from '../../model/schema/paths.ts';
 import type { StringMap } from '../plan/objects.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { type Answer, VaultClient } from './client.ts';

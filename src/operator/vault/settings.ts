@@ -1,5 +1,5 @@
 /** The Vault settings, from the ConfigMap that MongoDB's operator documents. */
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { StringMap } from '../plan/objects.ts';
 import { misconfigured } from './fault.ts';

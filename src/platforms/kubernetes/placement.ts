@@ -1,7 +1,7 @@
 import { err, ok } from '../../base/result.ts';
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import { seriesOf } from '../../model/index.ts';
-import { editSpec } from '../../model/remedy.ts';
+import { editSpec } from '../../model/remedies/remedy.ts';
 import { isRouter } from '../../mongodb/plan/core/topology.ts';
 import { firstVersion } from '../../mongodb/plan/core/versions.ts';
 import type { Observed, ObservedHost, Placement } from '../../mongodb/plan/index.ts';

@@ -1,6 +1,6 @@
 import { podHostName } from '../../channel/dedicatedHosts.ts';
 import type { KubernetesSpec } from '../../model/kinds/kubernetes.ts';
-import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
+import { CAPABILITIES, type Capabilities } from '../../model/kinds/platforms.ts';
 import type { MemberSpec, Placement } from '../../mongodb/plan/index.ts';
 import { AgentPlatform } from '../agentPlatform.ts';
 import type { Attempt, HostQuery, Listing, Platform, ServiceQuery, Started } from '../platform.ts';

@@ -5,7 +5,7 @@ import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { isLoopback } from '../../model/network.ts';
+import { isLoopback } from '../../model/schema/network.ts';
 import { proxiedFetch } from '../../net/proxy.ts';
 import { failureSchema } from './schemas.ts';
 

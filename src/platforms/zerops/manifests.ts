@@ -1,7 +1,7 @@
 /** The documents that describe a member to Zerops. */
 import { stringify } from 'yaml';
 import { type Bytes, GIB } from '../../base/units.ts';
-import { findBuild, type PreparationCommand, preparationCommands } from '../../model/catalog.ts';
+import { findBuild, type PreparationCommand, preparationCommands } from '../../model/mongodb/catalog.ts';
 import type { MemberSpec } from '../../mongodb/plan/index.ts';
 import type { RuntimeRef } from '../platform.ts';
 import { dataDirectory, runtimeName, volumeName } from './names.ts';

@@ -7,8 +7,8 @@ import { type Bytes, MINUTE, type Millis } from '../../base/units.ts';
 import { OBSERVATION_LIMIT, within } from '../../base/within.ts';
 import type { Precondition } from '../../channel/agents.ts';
 import type { Fence } from '../../engine/store.ts';
-import { CAPABILITIES, type Capabilities } from '../../model/platforms.ts';
-import { manual } from '../../model/remedy.ts';
+import { CAPABILITIES, type Capabilities } from '../../model/kinds/platforms.ts';
+import { manual } from '../../model/remedies/remedy.ts';
 import { FIRST_PORT } from '../../mongodb/plan/core/limits.ts';
 import {
   type MemberSpec,

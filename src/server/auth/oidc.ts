@@ -2,7 +2,7 @@
 import type { Configuration } from 'openid-client';
 import { BelayError } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
-import { valueAt } from '../../model/paths.ts';
+import { valueAt } from '../../model/schema/paths.ts';
 import { proxiedFetch } from '../../net/proxy.ts';
 import { type Grants, mergeGrants } from '../../security/grants.ts';
 

@@ -14,7 +14,7 @@ import {
   type TaskReply,
   type TaskStatus,
 } from '../../maintenance/availability/index.ts';
-import { listAt, mapAt, textAt } from '../../model/paths.ts';
+import { listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { allows, type Identity, includesRole, type Role, requireRole } from '../../security/grants.ts';
 import type { AuditEntry, AuditLog } from '../auth/auditLog.ts';
 import { visibleNodes } from '../auth/visibleNodes.ts';

@@ -1,6 +1,6 @@
 /** Turns a REST request into an audit record, which commits with the change and is complete before the response is sent. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { isMap } from '../../model/paths.ts';
+import { isMap } from '../../model/schema/paths.ts';
 import type { PendingAudit } from '../../store/pendingAudit.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';

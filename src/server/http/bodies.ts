@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { decodeText } from '../../model/input/encoding.ts';
 import { structureProblem } from '../../model/input/limits.ts';
-import type { SourceProblem } from '../../model/yaml.ts';
+import type { SourceProblem } from '../../model/input/yaml.ts';
 import { parseYamlBody } from './yamlBody.ts';
 
 /** Replaces Fastify's parsers with those for JSON, JSON merge patch and YAML. */

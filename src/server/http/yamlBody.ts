@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
-import { parseDocuments, type SourceProblem } from '../../model/yaml.ts';
+import { parseDocuments, type SourceProblem } from '../../model/input/yaml.ts';
 
 interface YamlBody {
   readonly values: readonly unknown[];

@@ -14,9 +14,9 @@ import {
   validate,
   type Warning,
 } from '../../model/index.ts';
+import { unsupportedFeatures } from '../../model/kinds/platforms.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { type Loose, mapAt, textAt } from '../../model/paths.ts';
-import { unsupportedFeatures } from '../../model/platforms.ts';
+import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import {
   BACKUP_FINALIZER,
   CLUSTER_FINALIZER,

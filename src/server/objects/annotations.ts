@@ -7,7 +7,7 @@ import {
   ORIGIN_ANNOTATION,
   type Warning,
 } from '../../model/index.ts';
-import { REVISION_ANNOTATION } from '../../model/specRevision.ts';
+import { REVISION_ANNOTATION } from '../../model/kinds/specRevision.ts';
 import { KEPT_ANNOTATION, WARNINGS_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { DRILLS_ANNOTATION } from '../../mongodb/plan/protection/drill/summary.ts';
 

@@ -8,7 +8,7 @@ import { isKind } from '../../engine/store.ts';
 import type { Backup, BelayObject, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
-import { booleanAt, isMap, mapAt, textAt } from '../../model/paths.ts';
+import { booleanAt, isMap, mapAt, textAt } from '../../model/schema/paths.ts';
 import {
   databaseKeyOf,
   dependentOf,

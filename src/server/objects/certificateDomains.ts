@@ -4,7 +4,7 @@ import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { horizonHost } from '../../model/kinds/horizons.ts';
-import { listAt, mapAt } from '../../model/paths.ts';
+import { listAt, mapAt } from '../../model/schema/paths.ts';
 import type { ApiDeps } from '../deps.ts';
 
 const domainsOf = (document: unknown): readonly string[] =>

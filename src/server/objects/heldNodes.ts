@@ -3,7 +3,7 @@
 import { belay } from '../../base/commandLine.ts';
 import type { Problem } from '../../base/error.ts';
 import { formatMoment } from '../../base/units.ts';
-import { listAt, mapAt, numberAt, textAt } from '../../model/paths.ts';
+import { listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import type { ApiDeps } from '../deps.ts';
 
 /** One error per locked node that the document moves or removes. */

@@ -4,7 +4,7 @@ import type { Problem } from '../../base/error.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
-import { booleanAt } from '../../model/paths.ts';
+import { booleanAt } from '../../model/schema/paths.ts';
 import { formerMembers, isDeclaredLost } from '../../mongodb/effects/repair/lostHosts.ts';
 import type { ApiDeps } from '../deps.ts';
 

@@ -2,8 +2,8 @@
 import { BelayError, type Problem } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
-import { kubectl } from '../../model/kubectl.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { kubectl } from '../../model/remedies/kubectl.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { scopeOf } from '../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../mongodb/plan/index.ts';

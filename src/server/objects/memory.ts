@@ -5,7 +5,7 @@ import { sharedHosts } from '../../channel/dedicatedHosts.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, parseBytes, type Warning } from '../../model/index.ts';
 import { overrideSections } from '../../model/kinds/shards.ts';
-import { type Loose, mapAt, textAt } from '../../model/paths.ts';
+import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { ComponentKey } from '../../mongodb/plan/core/topology.ts';
 import { desiredFrom, groupsOf, knownStatus } from '../../mongodb/plan/index.ts';
 import { MEMORY_PATH, memoryWarnings } from '../../mongodb/plan/status/memory.ts';

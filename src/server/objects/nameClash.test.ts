@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
 import { validate } from '../../model/index.ts';
-import type { Loose } from '../../model/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { clashesWithStored, shardNamesTaken } from './nameClash.ts';
 
 const specOf = (spec: Record<string, unknown>): unknown =>

@@ -1,10 +1,10 @@
 /** Keeps the documents of a namespace-scoped identity from reaching beyond its namespaces. */
 import { isDeepStrictEqual } from 'node:util';
 import type { StoredObject } from '../../engine/store.ts';
-import { isHarmlessOption } from '../../model/harmlessOptions.ts';
 import { DEFAULT_NAMESPACE, findKind } from '../../model/index.ts';
-import { flattenConfig } from '../../model/managedKeys.ts';
-import { formatPath, isMap, mapAt, textAt, valueAt } from '../../model/paths.ts';
+import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
+import { formatPath, isMap, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import { allows, type Identity, type Role, requireRole } from '../../security/grants.ts';
 
 type Path = readonly (string | number)[];

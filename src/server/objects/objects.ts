@@ -6,7 +6,7 @@ import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.t
 import { isKind } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { type Admitted, admit, invalid, keyOf, withNamespace } from './admission.ts';

@@ -8,7 +8,7 @@ import type { NewObject, ObjectChange, ObjectKey, StoredObject } from '../../eng
 import { isKind } from '../../engine/store.ts';
 import type { Operation } from '../../model/index.ts';
 import { isDnsName, validate } from '../../model/index.ts';
-import { isMap } from '../../model/paths.ts';
+import { isMap } from '../../model/schema/paths.ts';
 import {
   OPERATION_FINALIZER,
   OPERATION_TARGET_LABEL,

@@ -4,7 +4,7 @@ import type { Problem } from '../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
-import { backupKinds, pbmRefusal } from '../../model/pbmSupport.ts';
+import { backupKinds, pbmRefusal } from '../../model/mongodb/pbmSupport.ts';
 import { backupKeyOf } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, knownStatus } from '../../mongodb/plan/index.ts';
 import { pbmPolicyRefusal, runningPbm } from '../../mongodb/plan/protection/backup/pbmVersions.ts';

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { GIB } from '../../base/units.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { MongoDBSpec } from '../../model/index.ts';
-import { enforcedMechanisms } from '../../model/mechanisms.ts';
-import type { Loose } from '../../model/paths.ts';
+import { enforcedMechanisms } from '../../model/mongodb/mechanisms.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { type Desired, desiredFrom } from '../../mongodb/plan/index.ts';
 import { admit } from './admission.ts';
 

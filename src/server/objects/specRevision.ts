@@ -1,4 +1,4 @@
-/** Decides at admission whether a MongoDB moves to the current spec revision (see model/specRevision.ts). */
+/** Decides at admission whether a MongoDB moves to the current spec revision (see model/kinds/specRevision.ts). */
 import { equalValues } from '../../base/equal.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { type MongoDBSpec, parseBytes, type Warning } from '../../model/index.ts';
@@ -8,7 +8,7 @@ import {
   DEFAULT_VOLUME_SIZE,
   hasCurrentRevision,
   REVISION_ANNOTATION,
-} from '../../model/specRevision.ts';
+} from '../../model/kinds/specRevision.ts';
 import { desiredFrom, groupsOf } from '../../mongodb/plan/index.ts';
 
 interface Revised {

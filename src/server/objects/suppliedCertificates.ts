@@ -7,7 +7,7 @@ import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { keptFields } from '../../model/convert/conversion.ts';
 import { DEFAULT_NAMESPACE, type SecretDocument } from '../../model/index.ts';
-import { mapAt, textAt } from '../../model/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { checkMemberIdentity, issuedProblem } from '../../mongodb/effects/changes/tls/memberIdentity.ts';
 import { type ReadSecret, readChains } from '../../mongodb/effects/changes/tls/sources.ts';
 import { isLeaving } from '../../mongodb/effects/changes/tls/supplied.ts';

@@ -27,7 +27,7 @@ import {
 } from '../../model/index.ts';
 import { kubernetesSchema } from '../../model/kinds/kubernetes.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import { podHosts } from '../../platforms/kubernetes/platform.ts';
 import { matchesSelector } from './hostSelector.ts';

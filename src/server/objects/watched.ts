@@ -3,7 +3,7 @@ import { BelayError } from '../../base/error.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import { isWatched, watchedText } from '../../model/kinds/watch.ts';
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 
 export function refuseWatched(database: StoredObject | null): void {
   if (database !== null && isWatched(database))

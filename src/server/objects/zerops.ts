@@ -1,7 +1,7 @@
 /** Checks of a database with `platform: zerops` that depend on the installation. They accept an unvalidated document. */
 import { asBelayError, type Problem } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { requireRole } from '../../security/grants.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { namespaceOfDocument } from './namespaceAccess.ts';

@@ -1,7 +1,7 @@
 /** The automation config, its sub-resources and its status. */
 import { z } from 'zod';
-import { isMap, type Loose } from '../../model/paths.ts';
-import { risksOf } from '../../model/risk.ts';
+import { risksOf } from '../../model/kinds/risk.ts';
+import { isMap, type Loose } from '../../model/schema/paths.ts';
 import { ApiError, invalidRequest, parse } from '../features/projects/errors.ts';
 import { otherObjects } from './otherObjects.ts';
 import { type Published, type PublishResult, publish, readLatest } from './publish.ts';

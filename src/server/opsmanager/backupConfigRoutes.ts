@@ -1,6 +1,6 @@
 /** Ops Manager's backup settings. They read and edit `belay.spec.backup` of the automation config. */
 import { z } from 'zod';
-import { isMap, type Loose, mapAt, withoutNulls } from '../../model/paths.ts';
+import { isMap, type Loose, mapAt, withoutNulls } from '../../model/schema/paths.ts';
 import { ApiError, parse } from '../features/projects/errors.ts';
 import type { Json } from '../http/route.ts';
 import { editConfig } from './automationRoutes.ts';

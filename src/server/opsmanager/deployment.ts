@@ -2,8 +2,8 @@
 import type { Problem } from '../../base/error.ts';
 import { DEFAULT_PORT, type MongoDBType } from '../../model/kinds/mongodb.ts';
 import { MAX_SET_NAME_LENGTH, MAX_SHARDED_NAME_LENGTH } from '../../model/kinds/mongodbRules.ts';
-import { flattenConfig } from '../../model/managedKeys.ts';
-import type { Loose } from '../../model/paths.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { derivedId } from '../core/records.ts';
 import type { Config, ConfigMember, ConfigProcess } from './config.ts';
 

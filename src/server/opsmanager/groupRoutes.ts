@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
-import { labelText } from '../../model/fields.ts';
 import { isDnsLabel } from '../../model/index.ts';
+import { labelText } from '../../model/schema/fields.ts';
 import { derivedId, shortText } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
 import {

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { nameText } from '../../model/fields.ts';
 import { cancelSchema, KUBERNETES_OPERATIONS } from '../../model/kinds/operation.ts';
+import { nameText } from '../../model/schema/fields.ts';
 import { CANCEL_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import { hasEnded, isAbout } from '../../mongodb/effects/core/operationObjects.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';

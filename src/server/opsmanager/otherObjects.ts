@@ -1,6 +1,6 @@
 /** The objects of a project's database that were created through Belay's own API, and so have no Kubernetes resource. */
 import { isKind, type StoredObject } from '../../engine/store.ts';
-import { textAt } from '../../model/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { REQUESTED_BY_ANNOTATION } from '../../mongodb/effects/core/names.ts';
 import type { ApiDeps } from '../deps.ts';
 import { managerOf } from '../objects/managed.ts';

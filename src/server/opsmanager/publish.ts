@@ -10,7 +10,7 @@ import { secret } from '../../base/secret.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasCode, randomId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ApiError, invalidConfig, parse, problemText } from '../features/projects/errors.ts';

@@ -7,7 +7,7 @@ import { type Millis, SECOND } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { booleanAt, type Loose } from '../../model/paths.ts';
+import { booleanAt, type Loose } from '../../model/schema/paths.ts';
 import { clusterKeyOf } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { derivedId, hasCode } from '../core/records.ts';

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { OpsManagerClient, replicaSetConfig } from '../../../test/support/opsManager.ts';
 import { secret } from '../../base/secret.ts';
-import { booleanAt } from '../../model/paths.ts';
+import { booleanAt } from '../../model/schema/paths.ts';
 import { keyFileSecret, systemPasswordSecret } from '../../mongodb/effects/core/names.ts';
 import { parseMasterKey } from '../../security/seal.ts';
 import { storeUrlOf } from '../auth/masterKey.ts';

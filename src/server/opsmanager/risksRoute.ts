@@ -1,7 +1,7 @@
 /** Takes the risks that the operator sees in Kubernetes, for the database's warnings and for notifications. */
 import { z } from 'zod';
 import { keyOf } from '../../engine/informer.ts';
-import { RISKS_ANNOTATION, risksSchema } from '../../model/risk.ts';
+import { RISKS_ANNOTATION, risksSchema } from '../../model/kinds/risk.ts';
 import { notFound, parse } from '../features/projects/errors.ts';
 import { changeObject } from '../objects/objects.ts';
 import { databaseOf } from './objects.ts';

@@ -1,7 +1,7 @@
 /** Converts an Ops Manager snapshot schedule to a backup policy. */
 import { z } from 'zod';
-import { wholeNumber } from '../../model/fields.ts';
-import type { Loose } from '../../model/paths.ts';
+import { wholeNumber } from '../../model/schema/fields.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 
 const OFFSET = /^(?:Z|([+-])(0\d|1[0-4]):?([0-5]\d)?)$/;
 const MINUTES_PER_DAY = 24 * 60;

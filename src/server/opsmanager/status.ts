@@ -1,8 +1,6 @@
 /** The automation status, computed from stored objects so that every control plane gives the same answer. */
 import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import type { Health } from '../../model/kinds/health.ts';
-import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import {
   activityOf,
   blocksOf,
@@ -10,7 +8,9 @@ import {
   nextStepText,
   summarize,
   urgentRemedies,
-} from '../../model/summary.ts';
+} from '../../model/display/summary.ts';
+import type { Health } from '../../model/kinds/health.ts';
+import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../deps.ts';

@@ -5,7 +5,7 @@ import type { Problem } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
-import { type Loose, textAt } from '../../model/paths.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { invalidConfig, parse } from '../features/projects/errors.ts';
 import type { ProcessAddress } from '../features/projects/projects.ts';
 import { type Config, configSchema } from './config.ts';

@@ -2,7 +2,15 @@
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { NO_ARBITERS } from '../../model/kinds/mongodbRules.ts';
-import { formatPath, isMap, type Loose, listAt, textAt, valueAt, withoutNulls } from '../../model/paths.ts';
+import {
+  formatPath,
+  isMap,
+  type Loose,
+  listAt,
+  textAt,
+  valueAt,
+  withoutNulls,
+} from '../../model/schema/paths.ts';
 import { mapsAt } from './config.ts';
 
 export const LOG_ROTATION = 'the agent rotates logs by size';

@@ -2,7 +2,7 @@
 import type { Problem } from '../../base/error.ts';
 import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, EXTERNAL_DB } from '../../model/index.ts';
-import { type Loose, mapAt } from '../../model/paths.ts';
+import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { scramCredentials } from '../../security/scram.ts';
 import { derivedId, hasCode } from '../core/records.ts';
 import { invalidConfig } from '../features/projects/errors.ts';

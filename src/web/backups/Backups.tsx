@@ -2,9 +2,9 @@ import { Button } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { formatBytes, formatDuration } from '../../base/units.ts';
+import { isProblem } from '../../model/display/summary.ts';
 import type { Backup, Restore } from '../../model/index.ts';
 import type { RestoreDrill } from '../../model/kinds/drill.ts';
-import { isProblem } from '../../model/summary.ts';
 import {
   collectionPath,
   deleteObject,

@@ -4,7 +4,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { Problem } from '../../base/error.ts';
 import type { BackupStorage } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Ago, Card, Empty, SmallButton, Table } from '../ui/parts.tsx';

@@ -2,7 +2,7 @@
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import type { Backup, BackupStorage } from '../../model/index.ts';
 import { shardedSnapshotProblem } from '../../model/kinds/snapshotRules.ts';
-import { listAt, numberAt, textAt } from '../../model/paths.ts';
+import { listAt, numberAt, textAt } from '../../model/schema/paths.ts';
 
 /** Why the database's version has no snapshots, as a sentence; null if it has. */
 export function versionProblem(document: unknown): string | null {

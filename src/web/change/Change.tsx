@@ -6,12 +6,12 @@ import { type ReactNode, useEffect, useMemo, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { stringify } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
-import { editable, sameDocument } from '../../model/editable.ts';
 import type { MongoDB } from '../../model/index.ts';
+import { parseDocuments } from '../../model/input/yaml.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { textAt } from '../../model/paths.ts';
-import { DEFAULT_SERIES } from '../../model/series.ts';
-import { parseDocuments } from '../../model/yaml.ts';
+import { DEFAULT_SERIES } from '../../model/mongodb/series.ts';
+import { editable, sameDocument } from '../../model/schema/editable.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import type { Plan } from '../../protocol/responses.ts';
 import {
   ApiError,

@@ -2,7 +2,7 @@
 
 import { isCollection, parseDocument } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
-import { isMap, type Loose, mapAt } from '../../model/paths.ts';
+import { isMap, type Loose, mapAt } from '../../model/schema/paths.ts';
 import type { Plan } from '../../protocol/responses.ts';
 
 /** The server's plan lists only changes of the spec. */

@@ -2,7 +2,7 @@ import { Button, Checkbox, Menu } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import type { OperationType } from '../../model/index.ts';
-import { seriesOf } from '../../model/series.ts';
+import { seriesOf } from '../../model/mongodb/series.ts';
 import { deleteObject } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { FormDialog } from '../ui/FormDialog.tsx';

@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
+import { blocksOf } from '../../model/display/summary.ts';
 import type { BelayEvent, Operation } from '../../model/index.ts';
-import { blocksOf } from '../../model/summary.ts';
 import { objectPath, request, useAction, useGet, useRelated } from '../api/client.ts';
 import type { JournalEntry, List } from '../api/types.ts';
 import { isActive, useRun } from '../change/run.ts';

@@ -1,8 +1,14 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
+import {
+  isProblem,
+  isSummarized,
+  needsAttention,
+  nextSteps,
+  summarize,
+} from '../../model/display/summary.ts';
 import type { Condition } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
-import { isProblem, isSummarized, needsAttention, nextSteps, summarize } from '../../model/summary.ts';
 import { Adoption } from '../adopt/Adoption.tsx';
 import { databaseUrl, labelTone, type Tone, words } from '../ui/format.ts';
 import { Ago, Card, Empty, Notice, Pill, Table } from '../ui/parts.tsx';

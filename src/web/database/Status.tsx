@@ -2,7 +2,7 @@
 import { Group } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { formatCount } from '../../base/units.ts';
-import type { NextStep, StatusLabel } from '../../model/summary.ts';
+import type { NextStep, StatusLabel } from '../../model/display/summary.ts';
 import { capitalize, labelTone, type Tone } from '../ui/format.ts';
 import { Card, Copyable, Pill } from '../ui/parts.tsx';
 

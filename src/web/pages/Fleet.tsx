@@ -4,7 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useRef } from 'react';
 import { Link, useSearchParams } from 'wouter';
 import { formatCount } from '../../base/units.ts';
-import { type FleetPage, type FleetRow, HEALTH_LEVELS } from '../../model/fleet.ts';
+import { type FleetPage, type FleetRow, HEALTH_LEVELS } from '../../model/display/fleet.ts';
 import { get, withQuery } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import { StatusBadge } from '../database/Status.tsx';

@@ -1,9 +1,9 @@
 import { Checkbox, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { useLocation } from 'wouter';
+import { changeText, withQuotedFields } from '../../model/display/rehearsalText.ts';
 import type { IndexChange } from '../../model/kinds/rehearsal.ts';
-import { changeText, withQuotedFields } from '../../model/rehearsalText.ts';
-import { SERIES, seriesOf, upgradeStep } from '../../model/series.ts';
+import { SERIES, seriesOf, upgradeStep } from '../../model/mongodb/series.ts';
 import { collectionPath, jobOf, request } from '../api/client.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';

@@ -1,14 +1,14 @@
 import { type ReactNode, useState } from 'react';
 import { formatCount } from '../../base/units.ts';
-import { isRehearsalOpen, type Rehearsal } from '../../model/kinds/rehearsal.ts';
-import { type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
 import {
   changeText,
   findingText,
   measurementText,
   outcomeOf,
   rehearsalFacts,
-} from '../../model/rehearsalText.ts';
+} from '../../model/display/rehearsalText.ts';
+import { isRehearsalOpen, type Rehearsal } from '../../model/kinds/rehearsal.ts';
+import { type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
 import { deleteObject, objectPath, request, useAction, useRelated } from '../api/client.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { Shape } from '../database/Shape.tsx';

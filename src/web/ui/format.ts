@@ -1,6 +1,6 @@
-import type { HealthLevel } from '../../model/fleet.ts';
+import type { HealthLevel } from '../../model/display/fleet.ts';
+import { SEVERITIES, type Severity, type StatusLabel } from '../../model/display/summary.ts';
 import type { MongoDBType } from '../../model/kinds/mongodb.ts';
-import { SEVERITIES, type Severity, type StatusLabel } from '../../model/summary.ts';
 import type { ObjectName } from '../api/types.ts';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'blocked' | 'info' | 'neutral';

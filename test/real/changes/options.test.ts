@@ -5,8 +5,12 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { nestConfig, validate } from '../../../src/model/index.ts';
-import type { Loose } from '../../../src/model/paths.ts';
-import { CHECKED_RELEASES, PERCONA_OPTIONS, SERVER_OPTIONS } from '../../../src/model/serverOptions.ts';
+import {
+  CHECKED_RELEASES,
+  PERCONA_OPTIONS,
+  SERVER_OPTIONS,
+} from '../../../src/model/mongodb/serverOptions.ts';
+import type { Loose } from '../../../src/model/schema/paths.ts';
 import { MONGODB_8, MONGODB_DIR } from '../../support/mongodb.ts';
 
 const dir = mkdtempSync(path.join(os.tmpdir(), 'belay-options-'));

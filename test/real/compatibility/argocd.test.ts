@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import type { Loose } from '../../../src/model/paths.ts';
+import type { Loose } from '../../../src/model/schema/paths.ts';
 import { jobOutcome } from '../../../src/operator/plan/backups.ts';
 import { merge } from '../../../src/operator/plan/merge.ts';
 import type { Kind } from '../../../src/operator/plan/objects.ts';

@@ -10,7 +10,7 @@ import {
   nextSteps,
   type StatusLabel,
   summarize,
-} from '../../../src/model/summary.ts';
+} from '../../../src/model/display/summary.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { dataDirectoryOf } from '../../support/hosts.ts';

@@ -13,7 +13,7 @@ import {
   rehearsalReport,
   type SamplingSummary,
 } from '../../../src/model/kinds/rehearsalReport.ts';
-import { seriesOf } from '../../../src/model/series.ts';
+import { seriesOf } from '../../../src/model/mongodb/series.ts';
 import { MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3 } from '../../support/mongodb.ts';
 import { type BareServer, withBareServer } from '../../support/rehearsal/bareServer.ts';
 import { AFFECTED, CANARY, fill, UNCOMPARABLE, unaffected } from '../../support/rehearsal/workload.ts';

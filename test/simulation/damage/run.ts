@@ -2,7 +2,7 @@
 import { MINUTE, type Millis, SECOND } from '../../../src/base/units.ts';
 import type { StoredObject } from '../../../src/engine/store.ts';
 import type { MongoDBStatus } from '../../../src/model/index.ts';
-import { textAt } from '../../../src/model/paths.ts';
+import { textAt } from '../../../src/model/schema/paths.ts';
 import { type DamageCase, describeCase, drawDamageCase, victimsOf } from '../../support/damage/cases.ts';
 import { CHECKERS } from '../checkers/index.ts';
 import { watchStatus } from '../checkers/status/index.ts';

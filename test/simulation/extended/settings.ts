@@ -1,7 +1,7 @@
 /** A model of `applySettings`. Which options need a restart is the product's rule. */
 import { refusedHere } from '../../../src/agent/commands/localRefusals.ts';
 import type { Supervisor } from '../../../src/agent/process/supervisor.ts';
-import { settingsChange } from '../../../src/model/runtimeSettings.ts';
+import { settingsChange } from '../../../src/model/mongodb/runtimeSettings.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../../src/mongodb/plan/index.ts';
 import {
   type ApplySettingsCommand,

@@ -1,6 +1,6 @@
 /** Runs the packaged Argo CD health checks with gopher-lua, the interpreter that Argo CD embeds. Needs `go`. */
 import { parse } from 'yaml';
-import { textAt } from '../../../src/model/paths.ts';
+import { textAt } from '../../../src/model/schema/paths.ts';
 import { run } from '../kubernetes/tools.ts';
 import { packaged } from '../prometheus.ts';
 

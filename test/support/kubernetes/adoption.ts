@@ -1,7 +1,7 @@
 /** Steps that the tests of adoptions into pods share. */
 import { expect, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import type { Loose } from '../../../src/model/paths.ts';
+import type { Loose } from '../../../src/model/schema/paths.ts';
 import { merge } from '../../../src/operator/plan/merge.ts';
 import { MajorityWriter } from '../../../src/selftest/writer.ts';
 import { filesOf } from '../markdown.ts';

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
-import { formatPath, type Loose, mapAt, valueAt } from '../../../src/model/paths.ts';
+import { formatPath, type Loose, mapAt, valueAt } from '../../../src/model/schema/paths.ts';
 import { merge } from '../../../src/operator/plan/merge.ts';
 import { MONGODB_7 } from '../mongodb.ts';
 

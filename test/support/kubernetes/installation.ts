@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
-import { listAt, textAt } from '../../../src/model/paths.ts';
+import { listAt, textAt } from '../../../src/model/schema/paths.ts';
 import { MONGODB_8 } from '../mongodb.ts';
 import { helm, kubectl, setting, until } from './kubectl.ts';
 

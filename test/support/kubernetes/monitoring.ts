@@ -1,7 +1,7 @@
 /** Real Prometheus, configured from the ServiceMonitors and the PrometheusRule in a namespace. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { type Loose, listAt, mapAt, textAt } from '../../../src/model/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../../src/model/schema/paths.ts';
 import { type Prometheus, promtool, runPrometheus } from '../prometheus.ts';
 import type { Installation } from './installation.ts';
 import { installOnce, run } from './tools.ts';

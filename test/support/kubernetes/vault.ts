@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { listAt, mapAt, textAt } from '../../../src/model/paths.ts';
+import { listAt, mapAt, textAt } from '../../../src/model/schema/paths.ts';
 import { requestJson } from '../../../src/operator/http.ts';
 import { makeCertificate } from '../certificates.ts';
 import { freePort } from '../engine/freePort.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { flattenConfig } from '../../../src/model/managedKeys.ts';
-import { SERVER_OPTIONS } from '../../../src/model/serverOptions.ts';
+import { flattenConfig } from '../../../src/model/mongodb/managedKeys.ts';
+import { SERVER_OPTIONS } from '../../../src/model/mongodb/serverOptions.ts';
 import { MONGODB_8 } from '../mongodb.ts';
 import { mongodOptions } from './options.ts';
 

@@ -1,9 +1,9 @@
 /** Generates documents from the schemas, so that a new field is covered without being listed. */
 import { z } from 'zod';
 import type { Rng } from '../../../src/base/rng.ts';
-import { isMap, type Loose } from '../../../src/model/paths.ts';
-import { SERIES } from '../../../src/model/series.ts';
-import { SERVER_OPTIONS } from '../../../src/model/serverOptions.ts';
+import { SERIES } from '../../../src/model/mongodb/series.ts';
+import { SERVER_OPTIONS } from '../../../src/model/mongodb/serverOptions.ts';
+import { isMap, type Loose } from '../../../src/model/schema/paths.ts';
 
 export const VERSIONS = [...SERIES.map(({ name }) => `${name}.5`), '8.0.32-14'];
 

@@ -1,8 +1,8 @@
 /** A healthy replica set with a snapshot and a Rehearsal. */
 
 import { GIB } from '../../../src/base/units.ts';
-import type { HostBuilds } from '../../../src/model/builds.ts';
 import type { RehearsalSpec } from '../../../src/model/kinds/rehearsal.ts';
+import type { HostBuilds } from '../../../src/model/mongodb/builds.ts';
 import type { BackupRequest } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { requestIdOf } from '../../../src/mongodb/plan/protection/rehearsal/progress.ts';
 import { previewRehearsal, rehearsalStatus } from '../../../src/mongodb/plan/protection/rehearsal/status.ts';

@@ -1,8 +1,8 @@
 /** Conversions that MongoDBCommunity and PerconaServerMongoDB share. They return templates for `render`. */
-import { resolveVersion } from '../../catalog.ts';
-import { flattenConfig, managedKey, unclearKeyProblems } from '../../managedKeys.ts';
-import { isDnsLabel } from '../../network.ts';
-import { type Loose, mapAt } from '../../paths.ts';
+import { resolveVersion } from '../../mongodb/catalog.ts';
+import { flattenConfig, managedKey, unclearKeyProblems } from '../../mongodb/managedKeys.ts';
+import { isDnsLabel } from '../../schema/network.ts';
+import { type Loose, mapAt } from '../../schema/paths.ts';
 import { Field, render } from './field.ts';
 
 /** A belay.dev/v1 object, and the section of the source that declares it. */

@@ -2,8 +2,8 @@
 
 import { MAX_MEMBERS } from '../../kinds/mongodb.ts';
 import { NO_ARBITERS } from '../../kinds/mongodbRules.ts';
-import type { Loose } from '../../paths.ts';
-import { seriesOf } from '../../series.ts';
+import { seriesOf } from '../../mongodb/series.ts';
+import type { Loose } from '../../schema/paths.ts';
 import {
   certificatePrefix,
   type Draft,

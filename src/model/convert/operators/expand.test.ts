@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { formatPath, type Loose, splitPath, valueAt } from '../../paths.ts';
+import { formatPath, type Loose, splitPath, valueAt } from '../../schema/paths.ts';
 import { validate } from '../../validate.ts';
 import { type Expansion, expandResource } from './expand.ts';
 

@@ -1,7 +1,7 @@
 /** Expands a resource of the MongoDB Community or Percona operator into belay.dev/v1 documents. */
 import { specSizeProblem } from '../../input/limits.ts';
-import { API_VERSION } from '../../meta.ts';
-import { type Loose, mapAt, textAt, withoutNulls } from '../../paths.ts';
+import { API_VERSION } from '../../schema/meta.ts';
+import { type Loose, mapAt, textAt, withoutNulls } from '../../schema/paths.ts';
 import { ORIGIN_ANNOTATION } from '../conversion.ts';
 import { convertMetadata } from '../mongodbCom.ts';
 import type { Draft } from './common.ts';

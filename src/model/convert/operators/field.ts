@@ -1,7 +1,7 @@
 /** Reads a source document and tracks the fields that were used, so that all others can be reported. */
 import type { Problem } from '../../../base/error.ts';
-import { isMap, valueAt } from '../../paths.ts';
-import { describe } from '../../problems.ts';
+import { isMap, valueAt } from '../../schema/paths.ts';
+import { describe } from '../../schema/problems.ts';
 
 export interface Findings {
   readonly problems: Problem[];

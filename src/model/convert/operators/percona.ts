@@ -1,7 +1,7 @@
 /** Converts a PerconaServerMongoDB into its BackupStorages, a MongoDB and its users. */
 import { equalValues } from '../../../base/equal.ts';
 import { MAX_SHARDS } from '../../kinds/shards.ts';
-import type { Loose } from '../../paths.ts';
+import type { Loose } from '../../schema/paths.ts';
 import { certificatePrefix, type Draft, maintenanceOf, userOf, versionOf } from './common.ts';
 import { type Field, render } from './field.ts';
 import { backupOf } from './perconaBackup.ts';

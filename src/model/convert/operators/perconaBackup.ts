@@ -1,5 +1,5 @@
 /** Converts `spec.backup` of a PerconaServerMongoDB into a backup policy and BackupStorages. */
-import type { Loose } from '../../paths.ts';
+import type { Loose } from '../../schema/paths.ts';
 import { type Draft, objectName } from './common.ts';
 import type { Field } from './field.ts';
 

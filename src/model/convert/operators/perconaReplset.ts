@@ -1,9 +1,9 @@
 /** Converts one replica set, or the routers, of a PerconaServerMongoDB. */
 import { specSizeProblem } from '../../input/limits.ts';
+import { parseDocuments } from '../../input/yaml.ts';
 import { MAX_MEMBERS, MAX_ROUTERS } from '../../kinds/mongodb.ts';
 import { NO_ARBITERS } from '../../kinds/mongodbRules.ts';
-import { type Loose, textAt, withoutNulls } from '../../paths.ts';
-import { parseDocuments } from '../../yaml.ts';
+import { type Loose, textAt, withoutNulls } from '../../schema/paths.ts';
 import { type Member, memberConfigOf, optionsOf, resourcesOf, storageOf, withValidVotes } from './common.ts';
 import type { Field } from './field.ts';
 

@@ -1,7 +1,7 @@
 /** Sends member configs, with their certificates and credentials, to agents. */
 
 import type { Precondition } from '../../../channel/agents.ts';
-import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
+import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
 import { lacks } from '../../../protocol/features.ts';
 import { certifiedNames } from '../../plan/core/certificates/publicNames.ts';
 import { assignedAuthMode, authModeField, clusterAuthModeOf } from '../../plan/core/clusterAuth.ts';

@@ -1,7 +1,7 @@
 /** The mode in which the members authenticate to each other. */
 import { remembered } from '../../../base/memo.ts';
 import type { Millis } from '../../../base/units.ts';
-import type { ClusterAuthMode } from '../../../model/clusterAuth.ts';
+import type { ClusterAuthMode } from '../../../model/mongodb/clusterAuth.ts';
 import { parseConfigHash } from './configHash.ts';
 
 export interface ClusterAuthState {

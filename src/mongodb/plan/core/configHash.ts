@@ -4,9 +4,9 @@
  */
 
 import type { Bytes } from '../../../base/units.ts';
-import type { ClusterAuthMode } from '../../../model/clusterAuth.ts';
 import type { TlsMode } from '../../../model/index.ts';
-import type { Loose } from '../../../model/paths.ts';
+import type { ClusterAuthMode } from '../../../model/mongodb/clusterAuth.ts';
+import type { Loose } from '../../../model/schema/paths.ts';
 
 export interface HashedConfig {
   /** The ids of the keyfile's keys. Absent for the original key alone. */

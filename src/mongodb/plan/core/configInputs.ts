@@ -1,8 +1,8 @@
 /** Builds a member's config, without secrets, and the fingerprints that detect changes to it. */
 
-import { cacheGb } from '../../../model/cacheSize.ts';
-import type { ClusterAuthMode } from '../../../model/clusterAuth.ts';
 import { TLS_MODES, type TlsMode } from '../../../model/index.ts';
+import { cacheGb } from '../../../model/mongodb/cacheSize.ts';
+import type { ClusterAuthMode } from '../../../model/mongodb/clusterAuth.ts';
 import type { ConfigInputs } from '../../../protocol/goalConfig.ts';
 import { agentCredentialPhase } from './activity/passwordRotation.ts';
 import { expiryGoal } from './activity/restore.ts';

@@ -1,7 +1,7 @@
 /** Planner output: steps, waits, blocks, their reason codes, and step outcomes. */
 
 import type { Millis } from '../../../base/units.ts';
-import type { Remedy } from '../../../model/remedy.ts';
+import type { Remedy } from '../../../model/remedies/remedy.ts';
 import type { BalancerStep } from '../changes/balancer/types.ts';
 import type { ExposureStep } from '../changes/exposure/types.ts';
 import type { RolloutStep } from '../changes/rollout/types.ts';

@@ -1,5 +1,5 @@
 /** Host.spec.failureDomains: spreading new members over domains, and reporting a majority that shares one. */
-import type { Remedy } from '../../../model/remedy.ts';
+import type { Remedy } from '../../../model/remedies/remedy.ts';
 import { type StatusWarning, warning } from './notices.ts';
 import { wantedMember } from './topology.ts';
 import type { Desired, Observed, ObservedHost, Replacement, State } from './types.ts';

@@ -1,6 +1,7 @@
 /** Conditions and warnings keep their commands apart from their text, for `status.remedies`. */
-import type { Condition } from '../../../model/meta.ts';
-import type { Remedy } from '../../../model/remedy.ts';
+
+import type { Remedy } from '../../../model/remedies/remedy.ts';
+import type { Condition } from '../../../model/schema/meta.ts';
 
 export interface Notice {
   readonly reason: string;

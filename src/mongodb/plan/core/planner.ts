@@ -1,9 +1,9 @@
 /** Planner input and output. */
 
 import type { Millis } from '../../../base/units.ts';
+import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { timingOf } from '../../../model/kinds/timing.ts';
-import { capabilitiesOf } from '../../../model/platforms.ts';
-import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
 import type {
   Advice,
   Block,

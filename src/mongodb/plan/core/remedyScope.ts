@@ -1,7 +1,7 @@
 /** Formats remedies and commands for `belay` or for `kubectl`, whichever addresses the database. */
 import { belay } from '../../../base/commandLine.ts';
-import { kubectl } from '../../../model/kubectl.ts';
-import { type Remedy, type RemedyScope, remedyCommand, remedyText } from '../../../model/remedy.ts';
+import { kubectl } from '../../../model/remedies/kubectl.ts';
+import { type Remedy, type RemedyScope, remedyCommand, remedyText } from '../../../model/remedies/remedy.ts';
 import type { Block } from './decisions.ts';
 import type { Desired } from './types.ts';
 

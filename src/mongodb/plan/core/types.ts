@@ -6,8 +6,8 @@ import type { MongoDBSpec, OperationSpec, OperationType, TlsMode } from '../../.
 import type { AdoptionSpec } from '../../../model/kinds/adoption.ts';
 import type { KubernetesSpec, PodProcess } from '../../../model/kinds/kubernetes.ts';
 import type { DataAccess } from '../../../model/kinds/mongodbParts.ts';
+import type { Capabilities } from '../../../model/kinds/platforms.ts';
 import type { Timing } from '../../../model/kinds/timing.ts';
-import type { Capabilities } from '../../../model/platforms.ts';
 import type { DataGoal } from '../../../protocol/dataDirectory.ts';
 import type { MemberFacts, OperationFacts, ServiceFacts } from '../../../protocol/facts.ts';
 import type { MemberRole } from '../../../protocol/goalConfig.ts';
@@ -112,7 +112,7 @@ export interface Desired extends DesiredExposure {
   readonly deleting: null | { readonly keepVolumes: boolean; readonly keepBackups?: true };
   /** Absent unless backups are enabled. */
   readonly backup?: DesiredBackup;
-  /** Present until the user changes a spec that an earlier release admitted (model/specRevision.ts). */
+  /** Present until the user changes a spec that an earlier release admitted (model/kinds/specRevision.ts). */
   readonly earlierRevision?: { readonly warnings: readonly string[] };
 }
 

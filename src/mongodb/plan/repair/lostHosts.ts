@@ -1,5 +1,5 @@
 /** Replaces the members of hosts that a user has declared lost, and lets deletion and suspension skip them. */
-import { manual } from '../../../model/remedy.ts';
+import { manual } from '../../../model/remedies/remedy.ts';
 import { isOnLostHost, peerInContact, setMembers } from '../core/damage.ts';
 import type { Decision } from '../core/decisions.ts';
 import { isOutsideSet, primaryOf } from '../core/interpret.ts';

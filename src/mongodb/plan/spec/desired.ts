@@ -1,7 +1,6 @@
 /** Converts an admitted document to `Desired`, and lists the spec fields that are not supported. */
 
 import type { Bytes } from '../../../base/units.ts';
-import { withClientCertificates } from '../../../model/clientCertificates.ts';
 import { keptFields } from '../../../model/convert/conversion.ts';
 import { asksForX509, INTERNAL_CLUSTER } from '../../../model/convert/security.ts';
 import {
@@ -16,10 +15,11 @@ import {
   WEEKDAYS,
 } from '../../../model/index.ts';
 import { memberX509Obstacle } from '../../../model/kinds/security.ts';
+import { hasCurrentRevision } from '../../../model/kinds/specRevision.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
-import { withMechanisms } from '../../../model/mechanisms.ts';
-import { isMap, type Loose } from '../../../model/paths.ts';
-import { hasCurrentRevision } from '../../../model/specRevision.ts';
+import { withClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
+import { withMechanisms } from '../../../model/mongodb/mechanisms.ts';
+import { isMap, type Loose } from '../../../model/schema/paths.ts';
 import { desiredExposure } from '../changes/exposure/desired.ts';
 import type {
   Desired,

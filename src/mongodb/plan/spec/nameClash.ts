@@ -5,7 +5,7 @@
 
 import { MAX_SHARDS } from '../../../model/index.ts';
 import { statefulSetNames } from '../../../model/kinds/kubernetes.ts';
-import { type Loose, numberAt, textAt } from '../../../model/paths.ts';
+import { type Loose, numberAt, textAt } from '../../../model/schema/paths.ts';
 
 /** The spec may be invalid. Only databases in the same namespace are compared. */
 export interface NamedSpec {

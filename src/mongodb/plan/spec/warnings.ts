@@ -2,9 +2,9 @@
 
 import { formatDuration } from '../../../base/units.ts';
 import type { MongoDBSpec, Warning } from '../../../model/index.ts';
+import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { writeStallLimit } from '../../../model/kinds/snapshotRules.ts';
-import { capabilitiesOf } from '../../../model/platforms.ts';
-import { DEFAULT_VOLUME_SIZE } from '../../../model/specRevision.ts';
+import { DEFAULT_VOLUME_SIZE } from '../../../model/kinds/specRevision.ts';
 import { stable } from '../core/configInputs.ts';
 
 const MODES = 'spec.security.authentication.modes';

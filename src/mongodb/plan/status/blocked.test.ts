@@ -6,8 +6,8 @@ import {
   statusOf,
 } from '../../../../test/support/plan/statuses.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
+import { nextSteps } from '../../../model/display/summary.ts';
 import { type MongoDBStatus, mongodbStatusSchema } from '../../../model/kinds/mongodbStatus.ts';
-import { nextSteps } from '../../../model/summary.ts';
 import { advance } from '../updateState.ts';
 
 const exit = (fields: object) => ({ process: { ...EXITED.process, failures: 3, ...fields } });

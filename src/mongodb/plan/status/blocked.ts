@@ -3,8 +3,8 @@
 import { formatCount, MINUTE } from '../../../base/units.ts';
 import type { BlockStatus, Health } from '../../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import type { Condition, Phase } from '../../../model/meta.ts';
-import { DATA_RISK, manual, remedyCommand } from '../../../model/remedy.ts';
+import { DATA_RISK, manual, remedyCommand } from '../../../model/remedies/remedy.ts';
+import type { Condition, Phase } from '../../../model/schema/meta.ts';
 import { firstRemedy } from '../core/health/remedies.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';

@@ -1,7 +1,7 @@
 /** Compares a database's declared memory with the memory of its hosts. */
 import { type Bytes, formatBytes, formatCount, GIB, MIB } from '../../../base/units.ts';
-import { nestConfig } from '../../../model/managedKeys.ts';
-import { mapAt } from '../../../model/paths.ts';
+import { nestConfig } from '../../../model/mongodb/managedKeys.ts';
+import { mapAt } from '../../../model/schema/paths.ts';
 import { type ComponentKey, componentOf, isRouter } from '../core/topology.ts';
 import type { Desired, Observed, State } from '../core/types.ts';
 

@@ -1,6 +1,6 @@
 /** The newest patch release that a database could run now. It comes from the agents' reports, never from Belay's catalog. */
-import { distributionOf } from '../../../model/catalog.ts';
-import { compareVersions, seriesOf } from '../../../model/series.ts';
+import { distributionOf } from '../../../model/mongodb/catalog.ts';
+import { compareVersions, seriesOf } from '../../../model/mongodb/series.ts';
 import { isAdopting } from '../core/activity/adoption.ts';
 import { isRouter } from '../core/topology.ts';
 import type { Desired, MemberState, Observed, State } from '../core/types.ts';

@@ -1,6 +1,6 @@
 /** The phase, the Ready condition and the message: health first, then progress. */
 import type { Health } from '../../../model/kinds/health.ts';
-import type { Phase } from '../../../model/meta.ts';
+import type { Phase } from '../../../model/schema/meta.ts';
 import { brief } from '../core/brief.ts';
 import type { Cluster } from '../core/cluster.ts';
 import type { Plan } from '../core/decisions.ts';

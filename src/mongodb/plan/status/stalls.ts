@@ -6,7 +6,7 @@
 import { formatDuration, HOUR, MINUTE, type Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { DEFAULT_TIMING, timingOf } from '../../../model/kinds/timing.ts';
-import { editSpec, manual } from '../../../model/remedy.ts';
+import { editSpec, manual } from '../../../model/remedies/remedy.ts';
 import { runningBackup } from '../core/activity/backup.ts';
 import type { Advice, Plan, Subject, WaitReason } from '../core/decisions.ts';
 import { isHealthy } from '../core/interpret.ts';

@@ -2,7 +2,7 @@
 
 import type { Millis } from '../../../base/units.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import type { Condition, Phase } from '../../../model/meta.ts';
+import type { Condition, Phase } from '../../../model/schema/meta.ts';
 import { exposedCondition, exposureStatus, publicEndpoints } from '../changes/exposure/status.ts';
 import { certificateCondition } from '../changes/tls/certificateStatus.ts';
 import { dataAccessStatus } from '../changes/users/dataAccess.ts';

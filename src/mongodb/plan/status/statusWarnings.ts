@@ -1,6 +1,6 @@
 /** The warnings of a database's status. */
 
-import { capabilitiesOf } from '../../../model/platforms.ts';
+import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';
 import { dataAccessWarnings } from '../changes/users/dataAccess.ts';
 import { isOnLostHost } from '../core/damage.ts';

@@ -1,8 +1,8 @@
 /** Status warnings about spec fields that are not in effect on running members. */
 
-import { requiresClientCertificates } from '../../../model/clientCertificates.ts';
-import { enforcedMechanisms } from '../../../model/mechanisms.ts';
-import { capabilitiesOf } from '../../../model/platforms.ts';
+import { capabilitiesOf } from '../../../model/kinds/platforms.ts';
+import { requiresClientCertificates } from '../../../model/mongodb/clientCertificates.ts';
+import { enforcedMechanisms } from '../../../model/mongodb/mechanisms.ts';
 import { pendingOplogSize, resizeObstacle } from '../changes/rollout/oplog.ts';
 import { goalHash } from '../core/configInputs.ts';
 import { type MemberView, runsAssignedConfig } from '../core/interpret.ts';

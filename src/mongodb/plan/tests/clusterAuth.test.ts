@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import { CLUSTER_AUTH_MODES } from '../../../model/clusterAuth.ts';
+import { CLUSTER_AUTH_MODES } from '../../../model/mongodb/clusterAuth.ts';
 import type { Feature } from '../../../protocol/features.ts';
 import { updateClusterAuth } from '../changes/clusterAuth/mode.ts';
 import { clusterAuthWarnings } from '../changes/clusterAuth/report.ts';

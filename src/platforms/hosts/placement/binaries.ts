@@ -1,6 +1,6 @@
 /** Which hosts can provide the binaries of a new member. */
 import { distributionOf, seriesOf } from '../../../model/index.ts';
-import { editSpec, manual } from '../../../model/remedy.ts';
+import { editSpec, manual } from '../../../model/remedies/remedy.ts';
 import type { PlacementError } from '../../../mongodb/plan/lifecycle/provisioning/types.ts';
 import { blocked, wait } from './errors.ts';
 import type { Machine, PlacementInput } from './machine.ts';

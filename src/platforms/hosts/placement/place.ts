@@ -1,7 +1,7 @@
 import { LAST_PORT } from '../../../base/address.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { editSpec, manual, type Remedy } from '../../../model/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../model/remedies/remedy.ts';
 import {
   byDomainLoad,
   isAllowedTarget,

@@ -1,7 +1,7 @@
 /** spec.placement.spread and spreadLabel. */
 import { err, ok, type Result } from '../../../base/result.ts';
 import { formatCount } from '../../../base/units.ts';
-import { editSpec } from '../../../model/remedy.ts';
+import { editSpec } from '../../../model/remedies/remedy.ts';
 import { domainOf } from '../../../mongodb/plan/core/failureDomains.ts';
 import { componentOf, isRouter, wantedMember } from '../../../mongodb/plan/core/topology.ts';
 import type { MemberState } from '../../../mongodb/plan/core/types.ts';

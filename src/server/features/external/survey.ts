@@ -6,7 +6,7 @@ import { readConnected } from '../../../driver/clients.ts';
 import { plainConfig, readHello, readStatus } from '../../../driver/replies.ts';
 import { readOplog } from '../../../driver/statistics.ts';
 import { MAX_MEMBERS } from '../../../model/kinds/mongodb.ts';
-import { flattenConfig } from '../../../model/managedKeys.ts';
+import { flattenConfig } from '../../../model/mongodb/managedKeys.ts';
 import { usesX509 } from '../../../mongodb/plan/external/discovery/document.ts';
 import { referenceOf } from '../../../mongodb/plan/external/discovery/report.ts';
 import type {

@@ -18,7 +18,7 @@ import type { MongoDBStatus } from '../../../model/index.ts';
 import type { ReplicaSetSpec } from '../../../model/kinds/mongodb.ts';
 import { timingFrom } from '../../../model/kinds/timing.ts';
 import { isWatched, WATCH_KEYS } from '../../../model/kinds/watch.ts';
-import { textAt } from '../../../model/paths.ts';
+import { textAt } from '../../../model/schema/paths.ts';
 import { CLUSTER_FINALIZER, namedSecret } from '../../../mongodb/effects/core/names.ts';
 import {
   freshWatchedHealth,

@@ -7,7 +7,7 @@ import {
   fleetRow,
   HEALTH_LEVELS,
   type HealthLevel,
-} from '../../../model/fleet.ts';
+} from '../../../model/display/fleet.ts';
 import type { MongoDB } from '../../../model/index.ts';
 import { knownStatus } from '../../../mongodb/plan/index.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { BelayError } from '../../../base/error.ts';
-import { HEALTH_LEVELS } from '../../../model/fleet.ts';
+import { HEALTH_LEVELS } from '../../../model/display/fleet.ts';
 import { MONGODB_TYPES } from '../../../model/index.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';

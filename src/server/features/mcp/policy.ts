@@ -1,6 +1,6 @@
 /** The tools that clients may call. MongoDB itself enforces the users' roles. */
 import { scopeProblem } from '../../../model/kinds/dataAccess.ts';
-import { type Loose, mapAt, textAt } from '../../../model/paths.ts';
+import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 
 const READ_TOOLS: readonly string[] = [
   'aggregate',

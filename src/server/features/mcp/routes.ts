@@ -1,7 +1,7 @@
 /** MCP's Streamable HTTP transport. Every message is authorized on its own. */
 import { PassThrough } from 'node:stream';
 import { BelayError, check } from '../../../base/error.ts';
-import { textAt } from '../../../model/paths.ts';
+import { textAt } from '../../../model/schema/paths.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
 import { type Call, jsonBody, type Route } from '../../http/route.ts';

@@ -13,7 +13,7 @@ import { isChangeOf, keyOf, type ObjectChanged } from '../../../engine/informer.
 import type { Reconciler } from '../../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
 import { isKind } from '../../../engine/store.ts';
-import { RISKS_ANNOTATION } from '../../../model/risk.ts';
+import { RISKS_ANNOTATION } from '../../../model/kinds/risk.ts';
 import type { CertificateAuthority, Secrets } from '../../../security/types.ts';
 import { readinessOf } from '../../core/readiness.ts';
 import { batches } from '../metrics/exposition.ts';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Millis } from '../../../base/units.ts';
 import { isDnsLabel } from '../../../model/index.ts';
-import { parseDuration } from '../../../model/quantity.ts';
+import { parseDuration } from '../../../model/schema/quantity.ts';
 import {
   DEFAULT_INTERVAL,
   DEFAULT_THRESHOLDS,

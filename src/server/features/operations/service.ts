@@ -3,7 +3,7 @@ import { BelayError } from '../../../base/error.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { Operation } from '../../../model/index.ts';
 import { DEFAULT_NAMESPACE } from '../../../model/index.ts';
-import { remedyText } from '../../../model/remedy.ts';
+import { remedyText } from '../../../model/remedies/remedy.ts';
 import { CANCEL_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/effects/core/operationObjects.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';

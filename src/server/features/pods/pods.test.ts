@@ -6,7 +6,7 @@ import { PodSite } from '../../../../test/support/pods.ts';
 import { MINUTE } from '../../../base/units.ts';
 import { podHostName } from '../../../channel/dedicatedHosts.ts';
 import { validate } from '../../../model/index.ts';
-import { mapAt, textAt } from '../../../model/paths.ts';
+import { mapAt, textAt } from '../../../model/schema/paths.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { Storages } from '../../../mongodb/effects/protection/backup/storages.ts';
 import { Pods } from './pods.ts';

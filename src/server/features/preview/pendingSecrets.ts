@@ -1,7 +1,7 @@
 /** Lets a dry run see the Secrets that will be applied together with its document. */
 import { BelayError } from '../../../base/error.ts';
 import { type SecretDocument, validate } from '../../../model/index.ts';
-import { isMap } from '../../../model/paths.ts';
+import { isMap } from '../../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../../mongodb/effects/core/names.ts';
 import type { Secrets } from '../../../security/types.ts';
 import type { ApiDeps } from '../../deps.ts';

@@ -3,7 +3,7 @@
 import type { StoredObject } from '../../../engine/store.ts';
 import { isKind } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
-import { isMap } from '../../../model/paths.ts';
+import { isMap } from '../../../model/schema/paths.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { clientWarnings, finishWarnings } from '../../../mongodb/plan/external/adoption/status.ts';
 import {

@@ -3,8 +3,8 @@
 import { belay } from '../../../base/commandLine.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { changeText } from '../../../model/rehearsalText.ts';
-import { seriesOf, upgradeStep } from '../../../model/series.ts';
+import { changeText } from '../../../model/display/rehearsalText.ts';
+import { seriesOf, upgradeStep } from '../../../model/mongodb/series.ts';
 import { isRehearsalOf } from '../../../mongodb/effects/protection/backup/objects.ts';
 import { previewRehearsal } from '../../../mongodb/plan/protection/rehearsal/status.ts';
 import type { Plan } from '../../../protocol/responses.ts';

@@ -3,7 +3,7 @@ import { STATUS_CODES } from 'node:http';
 import type { z } from 'zod';
 import type { Problem } from '../../../base/error.ts';
 import { problemsFromIssues } from '../../../model/index.ts';
-import { type Loose, withoutNulls } from '../../../model/paths.ts';
+import { type Loose, withoutNulls } from '../../../model/schema/paths.ts';
 import type { ProblemDocument } from '../../http/problem.ts';
 
 export class ApiError extends Error {

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import type { Millis } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
-import type { Loose } from '../../../model/paths.ts';
+import type { Loose } from '../../../model/schema/paths.ts';
 import { derivedId, hasCode, isId, randomId, recordKey } from '../../core/records.ts';
 import { ApiError, notFound } from './errors.ts';
 

@@ -3,7 +3,7 @@
  * mark `belay.restored`. The operator's own config lacks it, so the operator publishes that, which ends the pause.
  */
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { type Loose, mapAt } from '../../../model/paths.ts';
+import { type Loose, mapAt } from '../../../model/schema/paths.ts';
 import type { Goal, Project, ProjectSpec } from './projects.ts';
 
 /** Clients may have cached a version from after the copy was made. Versions grow more slowly than the clock. */

@@ -1,7 +1,7 @@
 /** The REST routes that manage programmatic API keys. */
 import { z } from 'zod';
 import { BelayError } from '../../../base/error.ts';
-import { labelText } from '../../../model/fields.ts';
+import { labelText } from '../../../model/schema/fields.ts';
 import { shortText } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';

@@ -1,8 +1,8 @@
 /** `belay suspend` stops the database of a project until `belay resume` or the next change of its automation config. */
 import { BelayError } from '../../../base/error.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { kubectl } from '../../../model/kubectl.ts';
-import { booleanAt, listAt } from '../../../model/paths.ts';
+import { kubectl } from '../../../model/remedies/kubectl.ts';
+import { booleanAt, listAt } from '../../../model/schema/paths.ts';
 import { KEPT_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../../mongodb/plan/index.ts';

@@ -4,7 +4,7 @@ import { BelayError } from '../../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { isKind } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../../model/index.ts';
-import { textAt } from '../../../model/paths.ts';
+import { textAt } from '../../../model/schema/paths.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';

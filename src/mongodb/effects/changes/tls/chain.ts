@@ -7,7 +7,7 @@ import { connect, createServer } from 'node:tls';
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
-import { attributeProblem, subjectAttributes } from '../../../../model/clusterAuth.ts';
+import { attributeProblem, subjectAttributes } from '../../../../model/mongodb/clusterAuth.ts';
 import type { CertificateProblem } from '../../../plan/core/certificates/types.ts';
 
 const MAX_CERTIFICATES = 30;

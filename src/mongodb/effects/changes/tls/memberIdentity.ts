@@ -2,7 +2,11 @@
 import { X509Certificate } from 'node:crypto';
 import { err } from '../../../../base/result.ts';
 import type { Millis } from '../../../../base/units.ts';
-import { attributeProblem, issuedAttributes, subjectAttributes } from '../../../../model/clusterAuth.ts';
+import {
+  attributeProblem,
+  issuedAttributes,
+  subjectAttributes,
+} from '../../../../model/mongodb/clusterAuth.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import { hasExpired } from '../../../plan/core/certificates/need.ts';
 import { usesTls } from '../../../plan/core/certificates/supplied.ts';

@@ -8,7 +8,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import { BelayError } from '../../../../base/error.ts';
 import type { Secret } from '../../../../base/secret.ts';
 import { HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { subjectAttributes } from '../../../../model/clusterAuth.ts';
+import { subjectAttributes } from '../../../../model/mongodb/clusterAuth.ts';
 import { trustOf } from '../../../../protocol/trust.ts';
 import type { Secrets } from '../../../../security/types.ts';
 import { requiredNames } from '../../../plan/changes/tls/names.ts';

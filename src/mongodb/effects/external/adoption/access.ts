@@ -3,7 +3,7 @@ import { err, ok, type Result } from '../../../../base/result.ts';
 import { Secret } from '../../../../base/secret.ts';
 import type { Millis } from '../../../../base/units.ts';
 import { podHostName } from '../../../../channel/dedicatedHosts.ts';
-import { parseKeyfile } from '../../../../model/keyfile.ts';
+import { parseKeyfile } from '../../../../model/mongodb/keyfile.ts';
 import type { ExternalAccess } from '../../../../protocol/external.ts';
 import type { ObservedAdoption } from '../../../plan/external/adoption/types.ts';
 import type { Desired, MemberState, State } from '../../../plan/index.ts';

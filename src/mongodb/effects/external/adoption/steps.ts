@@ -2,7 +2,7 @@
 import { BelayError } from '../../../../base/error.ts';
 import { SECOND } from '../../../../base/units.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/index.ts';
-import { mapAt } from '../../../../model/paths.ts';
+import { mapAt } from '../../../../model/schema/paths.ts';
 import type { ExternalCommand } from '../../../../protocol/external.ts';
 import { isDataAccessUser } from '../../../plan/changes/users/dataAccess.ts';
 import { ADOPTED_PREFIX, sharesKey } from '../../../plan/core/activity/adoption.ts';

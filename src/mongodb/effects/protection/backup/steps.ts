@@ -1,7 +1,7 @@
 import { asBelayError, BelayError } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
 import type { ObjectChange, StoredObject } from '../../../../engine/store.ts';
-import { profileName } from '../../../../model/pbmSupport.ts';
+import { profileName } from '../../../../model/mongodb/pbmSupport.ts';
 import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol/pbm.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../plan/index.ts';

@@ -9,8 +9,8 @@ import type { Agents } from '../../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../../channel/dedicatedHosts.ts';
 import type { Store, StoredObject } from '../../../../engine/store.ts';
 import type { BackupStorage } from '../../../../model/index.ts';
+import { CAPABILITIES } from '../../../../model/kinds/platforms.ts';
 import { noPasswordText } from '../../../../model/kinds/snapshotRules.ts';
-import { CAPABILITIES } from '../../../../model/platforms.ts';
 import type { HostFacts } from '../../../../protocol/facts.ts';
 import { supports } from '../../../../protocol/features.ts';
 import {

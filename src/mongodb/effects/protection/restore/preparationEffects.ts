@@ -1,7 +1,7 @@
 /** Effects that start and remove the agents' jobs for a snapshot restore. */
 
 import { BelayError, check } from '../../../../base/error.ts';
-import { JOURNAL_COMPRESSOR } from '../../../../model/serverOptions.ts';
+import { JOURNAL_COMPRESSOR } from '../../../../model/mongodb/serverOptions.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../protocol/recovery.ts';
 import type { MemberState } from '../../../plan/index.ts';
 import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/restore/preparation.ts';

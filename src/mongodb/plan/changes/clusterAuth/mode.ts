@@ -4,7 +4,7 @@
  */
 import { equalValues } from '../../../../base/equal.ts';
 import type { Millis } from '../../../../base/units.ts';
-import { CLUSTER_AUTH_MODES, type ClusterAuthMode } from '../../../../model/clusterAuth.ts';
+import { CLUSTER_AUTH_MODES, type ClusterAuthMode } from '../../../../model/mongodb/clusterAuth.ts';
 import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { assignedAuthMode, type ClusterAuthState, clusterAuthModeOf } from '../../core/clusterAuth.ts';

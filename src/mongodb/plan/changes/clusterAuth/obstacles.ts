@@ -1,9 +1,9 @@
 /** What must hold before the first member accepts a certificate from its peers. */
 
-import { issuedAttributes, mayPassAsMember } from '../../../../model/clusterAuth.ts';
 import { EXTERNAL_DB } from '../../../../model/index.ts';
-import { valueAt } from '../../../../model/paths.ts';
-import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
+import { issuedAttributes, mayPassAsMember } from '../../../../model/mongodb/clusterAuth.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
+import { valueAt } from '../../../../model/schema/paths.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { certificateRejection } from '../../core/certificates/missing.ts';
 import { certificateNeed } from '../../core/certificates/need.ts';

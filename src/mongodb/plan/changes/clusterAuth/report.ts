@@ -1,7 +1,7 @@
 /** Says why the members do not authenticate to each other as the spec asks. */
 
-import { hasUnit } from '../../../../model/clusterAuth.ts';
-import { editSpec } from '../../../../model/remedy.ts';
+import { hasUnit } from '../../../../model/mongodb/clusterAuth.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { sharesKey } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { clusterAuthModeOf } from '../../core/clusterAuth.ts';

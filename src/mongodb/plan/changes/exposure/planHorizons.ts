@@ -1,4 +1,4 @@
-import { editSpec } from '../../../../model/remedy.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { isAdopting } from '../../core/activity/adoption.ts';
 import { stable } from '../../core/configInputs.ts';
 import type { Step } from '../../core/decisions.ts';

@@ -1,7 +1,7 @@
 /** Makes each member's public route match the admitted allowlist. Deleting a runtime ends its route without a step. */
 
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { ExposureFacts } from '../../../../protocol/exposure.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { type Cluster, findView } from '../../core/cluster.ts';

@@ -2,7 +2,7 @@
 
 import { PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
-import type { Remedy } from '../../../../model/remedy.ts';
+import type { Remedy } from '../../../../model/remedies/remedy.ts';
 import { lacksPublicName } from '../../core/certificates/publicNames.ts';
 import { configOf, primaryOf } from '../../core/interpret.ts';
 import type { ConditionDraft } from '../../core/notices.ts';

@@ -1,4 +1,4 @@
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { MemberRole } from '../../../../protocol/goalConfig.ts';
 import { checkAvailability, fullyHealthy, isVoter, restrictionOf } from '../../core/availability/check.ts';
 import { unhealthyPeers } from '../../core/availability/peers.ts';

@@ -1,7 +1,7 @@
 /** A member that a rollout had to kill halts the rollout, because its peers would probably be killed too. */
 import { formatDuration } from '../../../../base/units.ts';
-import { capabilitiesOf } from '../../../../model/platforms.ts';
-import { editSpec } from '../../../../model/remedy.ts';
+import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Block, Decision } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
 import { about, blocked, type PlannerInput } from '../../core/planner.ts';

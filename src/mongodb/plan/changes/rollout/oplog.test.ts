@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { desired, running, seen } from '../../../../../test/support/plan/fixtures.ts';
-import { withMechanisms } from '../../../../model/mechanisms.ts';
+import { withMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import type { Step } from '../../core/decisions.ts';
 import { views } from '../../core/interpret.ts';
 import { warningText } from '../../core/notices.ts';

@@ -1,7 +1,7 @@
 /** mongod reads replication.oplogSizeMB only when it creates the oplog. Later changes need replSetResizeOplog on each member. */
 
-import { valueAt } from '../../../../model/paths.ts';
-import { MIN_OPLOG_RESIZE_MB } from '../../../../model/serverOptions.ts';
+import { MIN_OPLOG_RESIZE_MB } from '../../../../model/mongodb/serverOptions.ts';
+import { valueAt } from '../../../../model/schema/paths.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import type { Step } from '../../core/decisions.ts';

@@ -1,6 +1,6 @@
 /** No running member is stopped for a change until the connected hosts have its binary and that binary accepts its configuration. */
 
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { ConfigInputs } from '../../../../protocol/goalConfig.ts';
 import { parseConfigHash } from '../../core/configHash.ts';
 import { configInputs, goalHash, goalOf, stable } from '../../core/configInputs.ts';

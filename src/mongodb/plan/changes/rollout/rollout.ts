@@ -1,6 +1,6 @@
 import { formatDuration, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { seriesOf, upgradeStep } from '../../../../model/index.ts';
-import { editSpec } from '../../../../model/remedy.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { electableSecondary, unhealthyPeers } from '../../core/availability/peers.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import {

@@ -1,8 +1,8 @@
 /** Decides whether a member's pending config can be applied without a restart. */
 
-import { flattenConfig, managedKey } from '../../../../model/managedKeys.ts';
-import type { Loose } from '../../../../model/paths.ts';
-import { type SettingsChange, settingsChange } from '../../../../model/runtimeSettings.ts';
+import { flattenConfig, managedKey } from '../../../../model/mongodb/managedKeys.ts';
+import { type SettingsChange, settingsChange } from '../../../../model/mongodb/runtimeSettings.ts';
+import type { Loose } from '../../../../model/schema/paths.ts';
 import { supports } from '../../../../protocol/features.ts';
 import { RESTART_REQUIRED, SETTING_REFUSED } from '../../../../protocol/settings.ts';
 import type { Cluster } from '../../core/cluster.ts';

@@ -2,7 +2,7 @@
 
 import { DAY, formatCount, type Millis } from '../../../../base/units.ts';
 import { timingOf } from '../../../../model/kinds/timing.ts';
-import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { brief } from '../../core/brief.ts';
 import { certificateNeed } from '../../core/certificates/need.ts';
 import { usesTls } from '../../core/certificates/supplied.ts';

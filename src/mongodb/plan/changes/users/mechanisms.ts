@@ -1,5 +1,5 @@
 /** Which authentication mechanisms the servers offer to MongoDBUsers. */
-import { enforcedMechanisms } from '../../../../model/mechanisms.ts';
+import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import { needsConfig } from '../../core/pendingChange.ts';
 import type { Desired, State } from '../../core/types.ts';
 

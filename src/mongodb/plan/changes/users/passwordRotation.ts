@@ -1,4 +1,4 @@
-import { manual } from '../../../../model/remedy.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import { agentCredentialPhase, rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { nextVersion } from '../../core/configDelivery.ts';
 import type { Decision, Step } from '../../core/decisions.ts';

@@ -1,5 +1,5 @@
 import { formatCount } from '../../../../base/units.ts';
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { rotationUnderWay } from '../../core/activity/passwordRotation.ts';
 import { withholdsUsers } from '../../core/activity/restore.ts';
 import { stable } from '../../core/configInputs.ts';

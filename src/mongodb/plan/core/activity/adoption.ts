@@ -1,6 +1,6 @@
 /** What the other features know about an adoption. */
 
-import { remedyCommand } from '../../../../model/remedy.ts';
+import { remedyCommand } from '../../../../model/remedies/remedy.ts';
 import { scopeOf } from '../remedyScope.ts';
 import type { Desired, State } from '../types.ts';
 

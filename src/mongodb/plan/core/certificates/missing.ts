@@ -1,6 +1,6 @@
 /** Holds back a member whose supplied certificate is missing or invalid. */
 
-import { manual } from '../../../../model/remedy.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../decisions.ts';
 import { about, blocked, type PlannerInput, soon, wait } from '../planner.ts';
 import type { MemberState } from '../types.ts';

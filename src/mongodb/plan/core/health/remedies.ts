@@ -1,5 +1,5 @@
 import { type Health, isMemberProblem } from '../../../../model/kinds/health.ts';
-import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 
 /** The first thing to do about the most urgent fault, while no block gives better advice. `managed` members have logs. */
 export function firstRemedy(

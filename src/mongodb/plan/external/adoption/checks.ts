@@ -3,8 +3,8 @@
 import { splitHostPort } from '../../../../base/address.ts';
 import { formatBytes, formatList, MIB } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
-import { isLoopback } from '../../../../model/network.ts';
-import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
+import { isLoopback } from '../../../../model/schema/network.ts';
 import type { ExternalMemberFacts } from '../../../../protocol/external.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { lacks } from '../../../../protocol/features.ts';

@@ -1,6 +1,6 @@
 /** The checks before a finish, which removes the seed and then restarts every member. Only before that can it be aborted. */
 import { SECOND } from '../../../../base/units.ts';
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { availabilityObstacle, restartBlock, unhealthyText } from '../../changes/rollout/availability.ts';
 import { haltedByKill } from '../../changes/rollout/kills.ts';
 import { preflightHold } from '../../changes/rollout/preflight.ts';

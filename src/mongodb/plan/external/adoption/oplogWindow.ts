@@ -1,9 +1,9 @@
 /** An initial sync copies no oplog. The old members keep serving until the new ones have enough of their own. */
 import { formatLimit, formatList, formatMoment, HOUR, type Millis, SECOND } from '../../../../base/units.ts';
-import { valueAt } from '../../../../model/paths.ts';
-import { parseDuration } from '../../../../model/quantity.ts';
-import { editSpec } from '../../../../model/remedy.ts';
-import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/serverOptions.ts';
+import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
+import { valueAt } from '../../../../model/schema/paths.ts';
+import { parseDuration } from '../../../../model/schema/quantity.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { about, blocked, type PlannerInput, wait } from '../../core/planner.ts';
 import type { Desired } from '../../core/types.ts';

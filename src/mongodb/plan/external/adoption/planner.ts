@@ -1,5 +1,5 @@
 /** The planners of an adoption. Until the votes have moved, they hide the planners that assume a managed primary. */
-import { editSpec } from '../../../../model/remedy.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
 import { planOplog } from '../../changes/rollout/oplog.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { blocked, type Planner, verdict, wait } from '../../core/planner.ts';

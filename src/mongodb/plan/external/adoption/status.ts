@@ -1,7 +1,7 @@
 /** The adoption's part of the status. */
 
 import type { MongoDBStatus } from '../../../../model/kinds/mongodbStatus.ts';
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { DirectClient } from '../../../../protocol/clients.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';

@@ -1,6 +1,6 @@
 /** The next step of a takeover, of its end and of its abort. `done`: the stage is complete. */
 import { type Millis, SECOND } from '../../../../base/units.ts';
-import { manual } from '../../../../model/remedy.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
 import { majority } from '../../core/availability/check.ts';

@@ -1,10 +1,10 @@
 /** Compares an adopted database with the record of its old primary: its spec until the votes have moved, then its members. */
 import { formatBytes, formatList } from '../../../../base/units.ts';
-import { cacheGb } from '../../../../model/cacheSize.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
-import { flattenConfig } from '../../../../model/managedKeys.ts';
-import { editSpec, manual } from '../../../../model/remedy.ts';
-import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/serverOptions.ts';
+import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
+import { flattenConfig } from '../../../../model/mongodb/managedKeys.ts';
+import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';

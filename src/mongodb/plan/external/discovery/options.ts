@@ -1,12 +1,12 @@
 /** Which of the options in effect a takeover carries over. The text values of the others may be secret, and are never shown. */
 import { equalValues } from '../../../../base/equal.ts';
 import { formatBytes } from '../../../../base/units.ts';
-import { cacheGb } from '../../../../model/cacheSize.ts';
-import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
-import { managedKey } from '../../../../model/managedKeys.ts';
-import { CACHE_SIZE } from '../../../../model/runtimeSettings.ts';
-import { OPLOG_SIZE } from '../../../../model/serverOptions.ts';
+import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
+import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
+import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
+import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
+import { OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import type { Finding } from '../../../../protocol/discovery.ts';
 import {
   ALLOWLIST,

@@ -2,7 +2,7 @@
 import { hostPort, splitHostPort } from '../../../../base/address.ts';
 import type { MemberStatus, MongoDBStatus, ReplicaSetStatus } from '../../../../model/kinds/mongodbStatus.ts';
 import type { Timing } from '../../../../model/kinds/timing.ts';
-import type { Condition, Phase } from '../../../../model/meta.ts';
+import type { Condition, Phase } from '../../../../model/schema/meta.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { checkAvailability } from '../../core/availability/check.ts';
 import { causeOf } from '../../core/health/faults.ts';

@@ -1,5 +1,5 @@
 import { formatCount, formatList } from '../../../../base/units.ts';
-import { manual } from '../../../../model/remedy.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
   initiated,

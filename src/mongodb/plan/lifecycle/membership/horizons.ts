@@ -5,7 +5,7 @@
 
 import { hostPort } from '../../../../base/address.ts';
 import { horizonHost, PUBLIC_HORIZON } from '../../../../model/kinds/horizons.ts';
-import { isIpLiteral } from '../../../../model/network.ts';
+import { isIpLiteral } from '../../../../model/schema/network.ts';
 import type { Horizons } from '../../../../protocol/exposure.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { isCertifiedFor } from '../../core/certificates/publicNames.ts';

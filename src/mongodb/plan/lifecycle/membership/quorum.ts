@@ -1,5 +1,5 @@
 import { formatDuration, formatList, HOUR, type Millis } from '../../../../base/units.ts';
-import { manual } from '../../../../model/remedy.ts';
+import { manual } from '../../../../model/remedies/remedy.ts';
 import type { ConfigMember, ReplSetConfig } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import { type MemberView, majority, primaryOf, stateOf } from '../../core/interpret.ts';

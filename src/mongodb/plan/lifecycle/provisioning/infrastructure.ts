@@ -1,6 +1,6 @@
 import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { upgradeStep } from '../../../../model/index.ts';
-import { editSpec, manual, type Remedy } from '../../../../model/remedy.ts';
+import { editSpec, manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { MemberFacts, ProcessFacts } from '../../../../protocol/facts.ts';
 import { missingCertificate } from '../../core/certificates/missing.ts';
 import { hasExpired } from '../../core/certificates/need.ts';

@@ -1,4 +1,4 @@
-import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { OwnerMarker, ServiceFacts } from '../../../../protocol/facts.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {

@@ -1,5 +1,5 @@
 import type { Bytes, Millis } from '../../../../base/units.ts';
-import type { Remedy } from '../../../../model/remedy.ts';
+import type { Remedy } from '../../../../model/remedies/remedy.ts';
 
 export type ProvisioningStep =
   | { readonly kind: 'ensureCredentials'; readonly members: readonly string[] }

@@ -1,5 +1,5 @@
 import { formatBytes } from '../../../../base/units.ts';
-import { editSpec } from '../../../../model/remedy.ts';
+import { editSpec } from '../../../../model/remedies/remedy.ts';
 import type { Decision, Step } from '../../core/decisions.ts';
 import {
   about,

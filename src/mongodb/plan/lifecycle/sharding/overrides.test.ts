@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GIB } from '../../../../base/units.ts';
 import { type CurrentObject, type MongoDB, type Validation, validate } from '../../../../model/index.ts';
-import type { Loose } from '../../../../model/paths.ts';
+import type { Loose } from '../../../../model/schema/paths.ts';
 import { goalHash, goalOf } from '../../core/configInputs.ts';
 import { initialState } from '../../core/state.ts';
 import { groupsOf } from '../../core/topology.ts';

@@ -1,6 +1,6 @@
 /** Deletes a database's backups before its members. */
 
-import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
   act,

@@ -1,7 +1,7 @@
 /** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
 import { equalValues } from '../../../../base/equal.ts';
 import { MINUTE } from '../../../../base/units.ts';
-import { profileName, storageOfProfile } from '../../../../model/pbmSupport.ts';
+import { profileName, storageOfProfile } from '../../../../model/mongodb/pbmSupport.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { backupsOf, hasBase, mainBackups, storageOf } from './catalog.ts';

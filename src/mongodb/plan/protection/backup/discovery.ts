@@ -4,7 +4,7 @@ import { hash } from '../../../../base/rng.ts';
 import { formatMoment } from '../../../../base/units.ts';
 import type { Backup } from '../../../../model/kinds/backup.ts';
 import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
-import { isDnsName } from '../../../../model/network.ts';
+import { isDnsName } from '../../../../model/schema/network.ts';
 import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
 import { rangeAfter, rangesFor } from './ranges.ts';

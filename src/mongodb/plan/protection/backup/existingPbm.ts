@@ -2,7 +2,7 @@
  * PBM keeps one configuration and one job queue in a replica set, and an adopted set may already use them. Belay starts
  * its pbm-agents only after a claim, which needs the owner's choice and sets that configuration aside for an abort.
  */
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { PBM_AGENTS_FOREIGN, PBM_CONFIG_EXISTS } from '../../../../protocol/effectiveSettings.ts';
 import { lacks, supports } from '../../../../protocol/features.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';

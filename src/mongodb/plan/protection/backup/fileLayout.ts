@@ -1,12 +1,12 @@
 import type { Backup } from '../../../../model/kinds/backup.ts';
-import { nestConfig } from '../../../../model/managedKeys.ts';
-import { type Loose, listAt, mapAt, valueAt } from '../../../../model/paths.ts';
+import { nestConfig } from '../../../../model/mongodb/managedKeys.ts';
 import {
   ENCRYPTION,
   JOURNAL_COMPRESSOR,
   KEY_OPTIONS,
   LAYOUT_OPTIONS,
-} from '../../../../model/serverOptions.ts';
+} from '../../../../model/mongodb/serverOptions.ts';
+import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
 
 /** Without Vault: a new member adds a version to its secret, which can displace the source's key. */
 const SHARED_ENCRYPTION = [

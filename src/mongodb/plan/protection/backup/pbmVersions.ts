@@ -1,5 +1,10 @@
 /** Compares the PBM releases that the members run with what the database's backups need. */
-import { backupKinds, listsUnordered, pbmRefusal, pbmWarnings } from '../../../../model/pbmSupport.ts';
+import {
+  backupKinds,
+  listsUnordered,
+  pbmRefusal,
+  pbmWarnings,
+} from '../../../../model/mongodb/pbmSupport.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import type { MemberView } from '../../core/interpret.ts';
 import type { Desired } from '../../core/types.ts';

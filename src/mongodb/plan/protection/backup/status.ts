@@ -2,7 +2,7 @@
 
 import { formatMoment, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
-import { editSpec, manual } from '../../../../model/remedy.ts';
+import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
 import { brief } from '../../core/brief.ts';
 import type { Plan } from '../../core/decisions.ts';

@@ -18,7 +18,7 @@ import {
   seriesOf,
 } from '../../../../model/index.ts';
 import { type DrillStatus, type RestoreDrill, scratchNameInPods } from '../../../../model/kinds/drill.ts';
-import { capabilitiesOf } from '../../../../model/platforms.ts';
+import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import { timeText } from '../backup/catalog.ts';
 import { showsBadContents } from '../backup/failedRestores.ts';

@@ -3,9 +3,9 @@
 import { belay } from '../../../../base/commandLine.ts';
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { type Bytes, formatBytes, MIB } from '../../../../base/units.ts';
-import { chooseBuild, type HostBuilds } from '../../../../model/builds.ts';
-import { resolveVersion } from '../../../../model/catalog.ts';
-import { compareSeries, seriesOf, upgradePath, upgradeStep } from '../../../../model/series.ts';
+import { chooseBuild, type HostBuilds } from '../../../../model/mongodb/builds.ts';
+import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
+import { compareSeries, seriesOf, upgradePath, upgradeStep } from '../../../../model/mongodb/series.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
 import { isAdopting } from '../../core/activity/adoption.ts';

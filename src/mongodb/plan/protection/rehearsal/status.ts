@@ -1,9 +1,9 @@
 /** The status and the preview of a rehearsal. */
 
 import { formatBytes } from '../../../../base/units.ts';
+import { changeText } from '../../../../model/display/rehearsalText.ts';
 import type { RehearsalStatus } from '../../../../model/kinds/rehearsal.ts';
-import { textAt } from '../../../../model/paths.ts';
-import { changeText } from '../../../../model/rehearsalText.ts';
+import { textAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryStage } from '../../../../protocol/recovery.ts';
 import type { Plan } from '../../../../protocol/responses.ts';
 import { recoveryOf } from '../../core/agentJob.ts';

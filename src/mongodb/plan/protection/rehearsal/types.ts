@@ -1,8 +1,8 @@
 /** A Rehearsal runs sampled commands on a copy of the database. It changes no member, so it takes no lock. */
 
 import type { Millis } from '../../../../base/units.ts';
-import type { HostBuilds } from '../../../../model/builds.ts';
 import type { RehearsalResult, RehearsalSpec } from '../../../../model/kinds/rehearsal.ts';
+import type { HostBuilds } from '../../../../model/mongodb/builds.ts';
 import type { JobRecord } from '../../core/jobRecord.ts';
 import type { RestoreSource } from '../restore/types.ts';
 

@@ -3,7 +3,7 @@
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
-import { compareSeries, upgradeStep } from '../../../../model/series.ts';
+import { compareSeries, upgradeStep } from '../../../../model/mongodb/series.ts';
 import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';

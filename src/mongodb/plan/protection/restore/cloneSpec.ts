@@ -1,9 +1,9 @@
 import { equalValues } from '../../../../base/equal.ts';
-import { isHarmlessOption } from '../../../../model/harmlessOptions.ts';
 import type { Backup } from '../../../../model/kinds/backup.ts';
-import { type Loose, listAt, mapAt, valueAt } from '../../../../model/paths.ts';
-import { seriesOf } from '../../../../model/series.ts';
-import { ENCRYPTION } from '../../../../model/serverOptions.ts';
+import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
+import { seriesOf } from '../../../../model/mongodb/series.ts';
+import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
+import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
 import { withEncryption, withFileLayout, withOptions } from '../backup/fileLayout.ts';
 import { cloneShape } from '../backup/selection.ts';
 

@@ -3,8 +3,8 @@
 import { equalValues } from '../../../../base/equal.ts';
 import { type ReplicaSetSettings, VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
-import { flattenConfig } from '../../../../model/managedKeys.ts';
-import { enforcedMechanisms } from '../../../../model/mechanisms.ts';
+import { flattenConfig } from '../../../../model/mongodb/managedKeys.ts';
+import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
 import {
   type ClusterSettings,
   type ConfigSettings,

@@ -1,7 +1,8 @@
 /** The status of a Restore, and how restores show in the status of their database. */
+
+import { withoutUndo } from '../../../../model/display/undo.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
-import type { Phase } from '../../../../model/meta.ts';
-import { withoutUndo } from '../../../../model/undo.ts';
+import type { Phase } from '../../../../model/schema/meta.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import type { Plan } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';

@@ -1,4 +1,4 @@
-import { capabilitiesOf } from '../../../../model/platforms.ts';
+import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { findView } from '../../core/cluster.ts';
 import { goalHash } from '../../core/configInputs.ts';

@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { desired, host, seen } from '../../../../../test/support/plan/fixtures.ts';
 import { HOUR, MINUTE } from '../../../../base/units.ts';
 import { mongodbStatusSchema } from '../../../../model/kinds/mongodbStatus.ts';
-import { remedyCommand } from '../../../../model/remedy.ts';
+import { remedyCommand } from '../../../../model/remedies/remedy.ts';
 import type { ProcessFacts } from '../../../../protocol/facts.ts';
 import { scopeOf } from '../../core/remedyScope.ts';
 import { timeText } from '../../protection/backup/catalog.ts';

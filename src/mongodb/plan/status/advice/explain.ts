@@ -1,6 +1,6 @@
 /** Turns the advice of blocks and stalled waits into remedies and text. */
 
-import { type Remedy, remedyText } from '../../../../model/remedy.ts';
+import { type Remedy, remedyText } from '../../../../model/remedies/remedy.ts';
 import type { Advice, Block, ExplainedBlock } from '../../core/decisions.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { scopeOf } from '../../core/remedyScope.ts';

@@ -1,6 +1,6 @@
 /** Reports a cause that several members share once. */
 import { formatList } from '../../../../base/units.ts';
-import type { Remedy } from '../../../../model/remedy.ts';
+import type { Remedy } from '../../../../model/remedies/remedy.ts';
 import type { Subject } from '../../core/decisions.ts';
 
 export interface Problem extends Subject {

@@ -1,8 +1,8 @@
 /** Chooses the recovery from damage that loses the least data. */
 
 import { formatMoment, type Millis, SECOND } from '../../../../base/units.ts';
-import { capabilitiesOf } from '../../../../model/platforms.ts';
-import { manual, type Remedy } from '../../../../model/remedy.ts';
+import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
+import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import { exclusiveRestore } from '../../core/activity/restore.ts';
 import { hasExpired } from '../../core/certificates/need.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { desired, placed } from '../../../../../test/support/plan/fixtures.ts';
 import { GIB } from '../../../../base/units.ts';
 import { type MongoDBSpec, validate } from '../../../../model/index.ts';
-import { unsupportedFeatures } from '../../../../model/platforms.ts';
+import { unsupportedFeatures } from '../../../../model/kinds/platforms.ts';
 import { cacheGb, configInputs } from '../../core/configInputs.ts';
 import { desiredFrom } from '../../spec/desired.ts';
 

@@ -1,0 +1,85 @@
+/** The wording of a rehearsal, which the API, the CLI and the console share. */
+import { formatBytes, formatCount, formatDuration, SECOND } from '../../base/units.ts';
+import type { MeasuredIndex, RehearsalSpec, RehearsalStatus } from '../kinds/rehearsal.ts';
+import { FINDING_TEXT, type Finding, type Measurement } from '../kinds/rehearsalReport.ts';
+
+type Status = Partial<RehearsalStatus> | null | undefined;
+
+export function changeText(
+  { version, indexes }: Pick<RehearsalSpec, 'version' | 'indexes'>,
+  status?: Status,
+): string {
+  if (indexes !== undefined) {
+    const changes = indexes.map(({ action, name, key, options }) =>
+      [action.toLowerCase(), 'index', name, key, options].filter(Boolean).join(' '),
+    );
+    return `${changes.join(' and ')} on ${indexes[0]?.collection}`;
+  }
+  const { fromVersion, toVersion = version, toFCV } = status ?? {};
+  const from = fromVersion === undefined ? '' : ` from ${fromVersion}`;
+  return `upgrade${from} to ${toVersion}${toFCV === undefined ? '' : `, then FCV ${toFCV}`}`;
+}
+
+/** The state, or the verdict once there is one. */
+export function outcomeOf(status: Status): string {
+  if (status?.state !== 'Succeeded') return status?.state ?? 'Waiting';
+  return status.report?.verdict === 'Regressions' ? 'Regressions' : 'No regressions';
+}
+
+/** Equal counts would otherwise look like no difference, because a report has no values. */
+export const findingText = ({ kind, before, after }: Finding): string =>
+  FINDING_TEXT[kind] +
+  (kind === 'ResultChanged' && before.documents === after.documents
+    ? ' with the same number of documents'
+    : '');
+
+export function measurementText({ error, documents, docsExamined, keysExamined, plan }: Measurement): string {
+  if (error !== undefined) return `error ${error.code} (${error.codeName})`;
+  const examined = [
+    docsExamined !== undefined && formatCount(docsExamined, 'document'),
+    keysExamined !== undefined && formatCount(keysExamined, 'key'),
+  ].filter(Boolean);
+  return [
+    documents !== undefined && formatCount(documents, 'result'),
+    examined.length > 0 && `examined ${examined.join(' and ')}`,
+    plan,
+  ]
+    .filter(Boolean)
+    .join(', ');
+}
+
+const indexText = ({ name, sizeBytes, buildMillis }: MeasuredIndex): string =>
+  `${name}, ${formatBytes(sizeBytes)}${buildMillis === undefined ? '' : `, built in ${formatDuration(buildMillis)} on the copy`}`;
+
+/** What was rehearsed, on which data, and how much the verdict covers. */
+export function rehearsalFacts({
+  spec,
+  status,
+}: {
+  readonly spec: RehearsalSpec;
+  readonly status?: Status;
+}): readonly (readonly [label: string, value: string])[] {
+  const { member, backup, dataAsOf, indexes, report } = status ?? {};
+  const { sampling, coverage } = report ?? {};
+  const empty = coverage?.matchedNothing ? `, of which ${coverage.matchedNothing} matched no document` : '';
+  const facts = {
+    Change: changeText(spec, status),
+    Copy:
+      backup &&
+      `on ${member}, from snapshot ${backup}${dataAsOf ? `, with the writes until ${dataAsOf}` : ''}`,
+    Sampled:
+      sampling &&
+      `${formatCount(sampling.samples, 'command')} in ${formatDuration(sampling.seconds * SECOND)}, on ${spec.sampling.secondaries ? 'all members' : 'the primary'}`,
+    Compared:
+      coverage &&
+      `${coverage.comparedShapes} of ${formatCount(coverage.shapes, 'query shape')}; ${formatCount(coverage.comparedSamples, 'sample')}${empty}`,
+    Index: indexes?.map(indexText).join('; '),
+  };
+  return Object.entries(facts).flatMap(([label, value]) => (value ? [[label, value] as const] : []));
+}
+
+/** Turns an index key in the notation of mongosh, `{status: 1}`, into JSON. */
+export const withQuotedFields = (key: string): string =>
+  key.replace(/"(?:[^"\\]|\\.)*"|([\w.$*]+)(?=\s*:)/g, (whole, field) =>
+    field === undefined ? whole : `"${field}"`,
+  );

@@ -1,0 +1,34 @@
+/** A deletion in Kubernetes that loses data when a pod ends. The operator finds it, and the control plane notifies. */
+import { z } from 'zod';
+import type { DeepReadonly } from '../schema/fields.ts';
+
+/** On a MongoDB in the control plane: the risks that its operator last reported, as JSON. */
+export const RISKS_ANNOTATION = 'belay.dev/risks';
+export const MAX_RISKS = 20;
+
+const text = z.string().max(2_000);
+const riskSchema = z.object({
+  reason: text,
+  /** KIND/NAMESPACE/NAME of the deleted object. */
+  object: text,
+  message: text,
+  remedies: z
+    .array(z.object({ action: text, description: text, command: text, losesData: z.boolean() }))
+    .max(4),
+});
+export const risksSchema = z.array(riskSchema).max(MAX_RISKS);
+export type Risk = DeepReadonly<z.output<typeof riskSchema>>;
+
+export function risksOf(annotations: Readonly<Record<string, string>>): readonly Risk[] {
+  const stored = annotations[RISKS_ANNOTATION];
+  if (stored === undefined) return [];
+  try {
+    return risksSchema.parse(JSON.parse(stored));
+  } catch {
+    return [];
+  }
+}
+
+const PREFIX = 'data is at risk: ';
+export const riskWarning = ({ message }: Risk): string => PREFIX + message;
+export const isRiskWarning = (warning: string): boolean => warning.startsWith(PREFIX);

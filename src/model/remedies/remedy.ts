@@ -1,0 +1,235 @@
+/** What a person or a program can do about a database that is blocked, degraded or at risk. */
+import { belay } from '../../base/commandLine.ts';
+import { kubectl, kubectlCreate } from './kubectl.ts';
+
+type Action =
+  /** Work outside Belay that only the description specifies. */
+  | { readonly action: 'Manual' }
+  | { readonly action: 'EditSpec'; readonly field?: string }
+  | { readonly action: 'StartAgent'; readonly host: string; readonly member?: string }
+  | { readonly action: 'FreeDisk'; readonly host: string }
+  | { readonly action: 'AddHost' }
+  | { readonly action: 'InstallVersion'; readonly version: string }
+  | { readonly action: 'ReadLogs'; readonly member: string }
+  | { readonly action: 'RestartMembers'; readonly member?: string }
+  | { readonly action: 'ReplaceMember'; readonly member: string }
+  | { readonly action: 'ResyncMember'; readonly member: string }
+  | { readonly action: 'DeclareHostLost'; readonly host: string; readonly member?: string }
+  | { readonly action: 'ForceReconfig' }
+  /** Belay forces no configuration on a replica set that it shares with external members. */
+  | { readonly action: 'ForceReconfigManually' }
+  | { readonly action: 'RestoreBackup'; readonly backup: string; readonly time?: string }
+  | { readonly action: 'UndoRestore'; readonly restore: string }
+  | { readonly action: 'CancelOperation'; readonly operation: string }
+  | { readonly action: 'CancelBackup'; readonly backup: string }
+  | { readonly action: 'RaiseFCV' }
+  | { readonly action: 'CreateBackup'; readonly backupType: 'logical' | 'snapshot' }
+  | { readonly action: 'DeleteRestore'; readonly restore: string }
+  | { readonly action: 'ResumeExpiry' }
+  | { readonly action: 'RotateCA' }
+  | { readonly action: 'OverrideWindows' }
+  | { readonly action: 'MoveMember'; readonly member: string }
+  | { readonly action: 'DeleteHost'; readonly host: string }
+  | { readonly action: 'FinishAdoption' }
+  | { readonly action: 'AbortAdoption' }
+  | { readonly action: 'ResumeAdoption' }
+  | { readonly action: 'DeleteDatabase'; readonly keepBackups?: boolean };
+
+/** The description is an imperative clause that starts with its condition, if any, and contains no command. */
+export type Remedy = Action & { readonly description: string };
+
+/** Ranks the actions by how many acknowledged writes they can discard; 0 for none. */
+export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
+  Manual: 0,
+  EditSpec: 0,
+  StartAgent: 0,
+  FreeDisk: 0,
+  AddHost: 0,
+  InstallVersion: 0,
+  ReadLogs: 0,
+  RestartMembers: 0,
+  ReplaceMember: 0,
+  ResyncMember: 0,
+  DeclareHostLost: 1,
+  ForceReconfig: 2,
+  ForceReconfigManually: 2,
+  RestoreBackup: 3,
+  UndoRestore: 3,
+  CancelOperation: 0,
+  CancelBackup: 0,
+  RaiseFCV: 0,
+  CreateBackup: 0,
+  DeleteRestore: 3,
+  ResumeExpiry: 3,
+  RotateCA: 0,
+  OverrideWindows: 0,
+  MoveMember: 0,
+  DeleteHost: 1,
+  FinishAdoption: 0,
+  AbortAdoption: 0,
+  ResumeAdoption: 0,
+  DeleteDatabase: 4,
+};
+
+export const manual = (description: string): Remedy => ({ action: 'Manual', description });
+
+export const editSpec = (description: string, field?: string): Remedy => ({
+  action: 'EditSpec',
+  description,
+  ...(field === undefined ? {} : { field }),
+});
+
+/** The database that a remedy applies to. */
+export interface RemedyScope {
+  readonly namespace: string;
+  readonly name: string;
+  /** The namespace of its Kubernetes resource and pods, while the operator manages it. */
+  readonly kubernetesNamespace?: string;
+}
+
+/** Null if the remedy is not a command. */
+export const remedyCommand = (remedy: Remedy, scope: RemedyScope): string | null =>
+  scope.kubernetesNamespace === undefined
+    ? belayCommand(remedy, scope)
+    : kubectlCommand(remedy, scope.name, scope.kubernetesNamespace);
+
+/** The remedies as one clause, for messages. */
+export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): string =>
+  remedies
+    .map((remedy) => {
+      const command = remedyCommand(remedy, scope);
+      return command === null ? remedy.description : `${remedy.description}: ${command}`;
+    })
+    .join('; or ');
+
+const option = (flag: string, value: string | undefined): readonly string[] =>
+  value === undefined ? [] : [flag, value];
+
+/** Logical is the default. */
+const typeOption = (type: string): string | undefined => (type === 'logical' ? undefined : type);
+
+const OVERRIDE_REASON = 'apply the pending change';
+
+function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string | null {
+  switch (remedy.action) {
+    case 'Manual':
+    case 'ForceReconfigManually':
+    case 'EditSpec':
+    case 'StartAgent':
+    case 'FreeDisk':
+      return null;
+    case 'AddHost':
+      return belay(null, 'host', 'token');
+    case 'InstallVersion':
+      return belay(null, 'install', remedy.version);
+    case 'ReadLogs':
+      return belay(namespace, 'logs', name, remedy.member);
+    case 'RestartMembers':
+      return belay(namespace, 'restart', name, ...option('--member', remedy.member));
+    case 'ReplaceMember':
+      return belay(namespace, 'replace', name, remedy.member);
+    case 'ResyncMember':
+      return belay(namespace, 'resync', name, remedy.member);
+    case 'DeclareHostLost':
+      return belay(null, 'host', 'lost', remedy.host);
+    case 'ForceReconfig':
+      return belay(namespace, 'force-reconfig', name, '--acknowledge', 'LoseUnreplicatedWrites');
+    case 'RestoreBackup':
+      return belay(
+        namespace,
+        'restore',
+        'create',
+        name,
+        '--backup',
+        remedy.backup,
+        ...option('--time', remedy.time),
+      );
+    case 'UndoRestore':
+      return belay(namespace, 'restore', 'undo', remedy.restore);
+    case 'CancelOperation':
+      return belay(namespace, 'cancel', remedy.operation);
+    case 'CancelBackup':
+      return belay(namespace, 'backup', 'cancel', remedy.backup);
+    case 'RaiseFCV':
+      return belay(namespace, 'raise-fcv', name);
+    case 'CreateBackup':
+      return belay(namespace, 'backup', 'create', name, ...option('--type', typeOption(remedy.backupType)));
+    case 'DeleteRestore':
+      return belay(namespace, 'delete', 'restores', remedy.restore);
+    case 'ResumeExpiry':
+      return belay(namespace, 'resume-expiry', name);
+    case 'RotateCA':
+      return belay(namespace, 'rotate', 'ca', name);
+    case 'OverrideWindows':
+      return belay(namespace, 'override-windows', name, '--reason', OVERRIDE_REASON);
+    case 'MoveMember':
+      return belay(namespace, 'move', name, remedy.member);
+    case 'DeleteHost':
+      return belay(null, 'delete', 'host', remedy.host);
+    case 'FinishAdoption':
+      return belay(namespace, 'adopt', 'finish', name);
+    case 'AbortAdoption':
+      return belay(namespace, 'adopt', 'abort', name);
+    case 'ResumeAdoption':
+      return belay(namespace, 'adopt', 'resume', name);
+    case 'DeleteDatabase':
+      return belay(namespace, 'delete', 'mongodb', name, ...(remedy.keepBackups ? ['--keep-backups'] : []));
+  }
+}
+
+/** Members have the names of their pods. */
+function kubectlCommand(remedy: Remedy, name: string, namespace: string): string | null {
+  const operation = (type: string, fields: object = {}): string =>
+    kubectlCreate(namespace, name, 'Operation', { type, ...fields });
+  switch (remedy.action) {
+    case 'Manual':
+    case 'ForceReconfigManually':
+    case 'AddHost':
+    case 'MoveMember':
+    case 'RotateCA':
+    case 'DeleteHost':
+    case 'DeleteRestore':
+      return null;
+    case 'CreateBackup':
+      return kubectlCreate(namespace, name, 'Backup', { type: typeOption(remedy.backupType) });
+    case 'FinishAdoption':
+    case 'AbortAdoption':
+    case 'ResumeAdoption':
+    case 'ResumeExpiry':
+      return operation(remedy.action);
+    case 'OverrideWindows':
+      return operation('OverrideWindows', { reason: OVERRIDE_REASON });
+    case 'EditSpec':
+    case 'FreeDisk':
+    case 'InstallVersion':
+      return kubectl(namespace, 'edit', 'mongodb', name);
+    case 'StartAgent':
+      return remedy.member === undefined ? null : kubectl(namespace, 'describe', 'pod', remedy.member);
+    case 'ReadLogs':
+      return `${kubectl(namespace, 'exec', remedy.member, '-c', 'mongodb-enterprise-database')} -- sh -c 'tail -n 50 /data/services/*/*.log'`;
+    case 'RestartMembers':
+      return operation('Restart', { members: remedy.member && [remedy.member] });
+    case 'ReplaceMember':
+      return operation('Replace', { member: remedy.member });
+    case 'ResyncMember':
+      return operation('Resync', { member: remedy.member });
+    case 'DeclareHostLost':
+      return remedy.member === undefined
+        ? null
+        : `${kubectl(namespace, 'delete', 'pvc', `data-${remedy.member}`, '--wait=false', '--ignore-not-found')} && ${kubectl(namespace, 'delete', 'pod', remedy.member, '--force', '--ignore-not-found')}`;
+    case 'ForceReconfig':
+      return operation('ForceReconfig', { acknowledge: 'LoseUnreplicatedWrites' });
+    case 'RestoreBackup':
+      return kubectlCreate(namespace, name, 'Restore', { backup: remedy.backup, pointInTime: remedy.time });
+    case 'UndoRestore':
+      return kubectlCreate(namespace, name, 'Restore', { undo: remedy.restore });
+    case 'CancelOperation':
+      return operation('Cancel', { operation: remedy.operation });
+    case 'CancelBackup':
+      return operation('Cancel', { backup: remedy.backup });
+    case 'RaiseFCV':
+      return operation('RaiseFCV');
+    case 'DeleteDatabase':
+      return `${kubectl(namespace, 'annotate', 'mongodb', name, 'belay.dev/delete-volumes=true', '--overwrite')} && ${kubectl(namespace, 'delete', 'mongodb', name)}`;
+  }
+}
