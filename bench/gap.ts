@@ -2,7 +2,7 @@
  * How long a client that writes with majority concern is stopped while a whole set is restarted, one member after the
  * other, against a bare stepDown of the same set in the same run.
  */
-import { objectPath } from '../src/cli/connection/client.ts';
+import { objectPath } from '../src/cli/core/connection/client.ts';
 import { MajorityWriter, type WriterReport } from '../src/selftest/writer.ts';
 import { replicaSet, user } from '../test/support/documents.ts';
 import { Stack } from '../test/support/stack.ts';

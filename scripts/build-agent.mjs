@@ -3,7 +3,7 @@ import { build } from 'rolldown';
 
 await build({
   input: {
-    main: 'src/cli/daemons/containerAgent.ts',
+    main: 'src/cli/features/daemons/containerAgent.ts',
     communityWorker: 'src/install/communityWorker.ts',
     unlockGuard: 'src/agent/snapshot/unlockGuard.ts',
   },

@@ -1,8 +1,8 @@
 /** `belay install VERSION [--mongodb SERIES]` without the rest of Belay, for the Dockerfile. */
 import { parseArgs } from 'node:util';
 import { asBelayError } from '../src/base/error.ts';
-import { install } from '../src/cli/commands/install.ts';
-import { realIo } from '../src/cli/io.ts';
+import { realIo } from '../src/cli/core/io.ts';
+import { install } from '../src/cli/features/install/commands.ts';
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,

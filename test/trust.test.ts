@@ -11,7 +11,7 @@ import { runAgent } from '../src/agent/index.ts';
 import { Secret } from '../src/base/secret.ts';
 import { HOUR } from '../src/base/units.ts';
 import { type AgentIdentity, isRejected, joinHost } from '../src/channel/index.ts';
-import { ApiClient } from '../src/cli/connection/client.ts';
+import { ApiClient } from '../src/cli/core/connection/client.ts';
 import type { CertificateAuthority } from '../src/security/types.ts';
 import { systemClock as clock } from '../src/server/core/clock.ts';
 import { type RunningServer, startServer } from '../src/server/start.ts';

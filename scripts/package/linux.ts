@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { extract } from 'tar';
 import pkg from '../../package.json' with { type: 'json' };
-import { PACKAGE_HOME, PACKAGED_UNITS } from '../../src/cli/setup/system.ts';
+import { PACKAGE_HOME, PACKAGED_UNITS } from '../../src/cli/features/setup/system.ts';
 import { cacheDirectory } from '../../src/install/settings.ts';
 
 const CHECKOUT = path.resolve(import.meta.dirname, '../..');

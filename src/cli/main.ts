@@ -1,12 +1,12 @@
 /** The CLI's entry point. It turns errors into messages and exit codes. */
 import type { BelayError } from '../base/error.ts';
-import { helpWords } from './definitions/help.ts';
-import { asFailure } from './display/failures.ts';
-import { inBlock, inLine } from './display/output.ts';
-import { EXIT, Exit, exitCodeFor } from './exit.ts';
-import { type Io, realIo } from './io.ts';
+import { asFailure } from './core/display/failures.ts';
+import { EXIT, Exit, exitCodeFor } from './core/exit.ts';
+import { helpWords } from './core/help.ts';
+import { type Io, realIo } from './core/io.ts';
+import { inBlock, inLine } from './core/output.ts';
+import { ownVersion } from './core/version.ts';
 import { buildProgram } from './program.ts';
-import { ownVersion } from './version.ts';
 
 export { buildProgram };
 

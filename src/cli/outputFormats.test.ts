@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type CliRig, makeCli, ORDERS_YAML, USER_YAML } from '../../test/support/cli/rig.ts';
 import { SECOND } from '../base/units.ts';
-import { shellArguments } from './commands/connect.ts';
+import { shellArguments } from './features/connections/connect.ts';
 
 let cli: CliRig;
 beforeAll(async () => {

@@ -3,10 +3,10 @@ import { afterAll, expect, test } from 'vitest';
 import { scratch } from '../../test/support/agent/scratch.ts';
 import { belay } from '../../test/support/cli/rig.ts';
 import { formatLimit } from '../base/units.ts';
-import { goalTest } from './commands/wait.ts';
-import { parseTimeout } from './definitions/options.ts';
-import { age, table } from './display/output.ts';
-import { EXIT, exitCodeFor } from './exit.ts';
+import { EXIT, exitCodeFor } from './core/exit.ts';
+import { parseTimeout } from './core/options.ts';
+import { age, table } from './core/output.ts';
+import { goalTest } from './features/resources/wait.ts';
 import { buildProgram } from './program.ts';
 
 const DATA = scratch();

@@ -2,22 +2,8 @@
 
 import { Command, Help, Option } from 'commander';
 import { BelayError } from '../base/error.ts';
-import { accessCommands, signInFlags } from './access/definitions.ts';
-import { addAdoptionCommands } from './adoption/definitions.ts';
-import { backupCommands, restoreCommands } from './backup/definitions.ts';
-import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
-import { definePodAgent } from './daemons/podAgent.ts';
-import { adoptCommand } from './definitions/adopt.ts';
-import { apiKeyCommands } from './definitions/apiKeys.ts';
-import { certificateCommand } from './definitions/certificate.ts';
-import { drainCommand } from './definitions/drain.ts';
-import { lostHostCommand } from './definitions/lostHost.ts';
-import { maintenanceCommands } from './definitions/maintenance.ts';
-import { mcpCommand } from './definitions/mcp.ts';
-import { withNetworkFlags } from './definitions/networkFlags.ts';
-import { notificationCommands } from './definitions/notifications.ts';
-import { operationCommands } from './definitions/operations.ts';
-import { operatorCommand } from './definitions/operator.ts';
+import { type GlobalOptions, makeContext, OUTPUTS } from './core/context.ts';
+import { type Io, realIo } from './core/io.ts';
 import {
   type AddSubcommand,
   collect,
@@ -29,14 +15,28 @@ import {
   parseTimeout,
   text,
   timeOption,
-} from './definitions/options.ts';
-import { passwordCommand } from './definitions/password.ts';
-import { inspectCommands } from './definitions/queries.ts';
-import { setupCommands } from './definitions/setup.ts';
-import { withZeropsFlags } from './definitions/zeropsFlags.ts';
-import { type Io, realIo } from './io.ts';
-import { rehearseCommand } from './rehearsal/definitions.ts';
-import { selftestCommand } from './selftest/definitions.ts';
+} from './core/options.ts';
+import { accessCommands, signInFlags } from './features/access/definitions.ts';
+import { backupCommands, restoreCommands } from './features/backups/definitions.ts';
+import { certificateCommand } from './features/certificates/definitions.ts';
+import { passwordCommand } from './features/connections/definitions.ts';
+import { operatorCommand } from './features/daemons/definitions.ts';
+import { withNetworkFlags } from './features/daemons/networkFlags.ts';
+import { definePodAgent } from './features/daemons/podAgent.ts';
+import { withZeropsFlags } from './features/daemons/zeropsFlags.ts';
+import { adoptCommand } from './features/external/adoptDefinition.ts';
+import { addAdoptionCommands } from './features/external/definitions.ts';
+import { drainCommand } from './features/hosts/definitions.ts';
+import { lostHostCommand } from './features/hosts/lostDefinition.ts';
+import { maintenanceCommands } from './features/maintenance/definitions.ts';
+import { mcpCommand } from './features/mcp/definitions.ts';
+import { notificationCommands } from './features/notifications/definitions.ts';
+import { operationCommands } from './features/operations/definitions.ts';
+import { apiKeyCommands } from './features/projects/definitions.ts';
+import { inspectCommands } from './features/queries/definitions.ts';
+import { rehearseCommand } from './features/rehearsals/definitions.ts';
+import { selftestCommand } from './features/selftest/definitions.ts';
+import { setupCommands } from './features/setup/definitions.ts';
 
 const fileOption = (): Option =>
   new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
@@ -104,7 +104,7 @@ export function buildProgram(version: string, io: Io = realIo()): Command {
       if (options['output'] === 'name') checkNameOutput(command);
       let context = makeContext(options as GlobalOptions, io);
       if (JSONPATH.test(context.output))
-        context = (await import('./display/jsonpath.ts')).withJsonpath(
+        context = (await import('./core/display/jsonpath.ts')).withJsonpath(
           context,
           context.output.replace(JSONPATH, ''),
         );
@@ -211,7 +211,7 @@ To get started: belay demo   or   belay up`;
 function readCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
     subcommand(program, 'get <kind> [names...]', 'list objects, or get them by name', async (c, o, words) =>
-      (await import('./commands/get.ts')).get(c, words, {
+      (await import('./features/resources/get.ts')).get(c, words, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
         selector: text(o, 'selector'),
@@ -230,10 +230,10 @@ function readCommands(program: Command, subcommand: AddSubcommand): void {
     program,
     'describe <kind> [name]',
     'show the details of an object and suggested next steps',
-    async (c, _, words) => (await import('./commands/describe.ts')).describe(c, words),
+    async (c, _, words) => (await import('./features/resources/describe.ts')).describe(c, words),
   );
   subcommand(program, 'events [kind] [name]', 'list events, oldest first', async (c, o, words) =>
-    (await import('./commands/events.ts')).events(c, words, {
+    (await import('./features/resources/events.ts')).events(c, words, {
       limit: o['limit'] as number,
       watch: flag(o, 'watch'),
       allNamespaces: flag(o, 'allNamespaces'),
@@ -249,7 +249,12 @@ function readCommands(program: Command, subcommand: AddSubcommand): void {
       'wait <kind> [names...]',
       'wait for a condition, phase or deletion',
       async (c, o, words) =>
-        (await import('./commands/wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
+        (await import('./features/resources/wait.ts')).waitFor(
+          c,
+          words,
+          text(o, 'for'),
+          o['timeout'] as number,
+        ),
     )
       .option(
         '--for <condition>',
@@ -266,7 +271,7 @@ function readCommands(program: Command, subcommand: AddSubcommand): void {
       'connect <name> [shellArguments...]',
       'open mongosh, or print the connection string',
       async (c, o, [name = '', ...shellArguments]) =>
-        (await import('./commands/connect.ts')).connect(c, name, {
+        (await import('./features/connections/connect.ts')).connect(c, name, {
           shellArguments,
           print: flag(o, 'print'),
           public: flag(o, 'public'),
@@ -283,14 +288,14 @@ function readCommands(program: Command, subcommand: AddSubcommand): void {
     "belay connect orders --user orders-app -- --eval 'db.hello().primary'",
   );
   subcommand(program, 'doctor', 'check the installation for problems', async (c, o) =>
-    (await import('./commands/doctor.ts')).doctor(c, { binDir: text(o, 'binDir') }),
+    (await import('./features/doctor/commands.ts')).doctor(c, { binDir: text(o, 'binDir') }),
   ).option('--bin-dir <dir>', 'directory of MongoDB binaries');
 }
 
 function changeCommands(program: Command, subcommand: AddSubcommand): void {
   examples(
     subcommand(program, 'apply', 'create or update objects from files', async (c, o) => {
-      const { apply, WAIT_DEFAULT } = await import('./commands/apply.ts');
+      const { apply, WAIT_DEFAULT } = await import('./features/resources/apply.ts');
       const timeout = o['timeout'] as number | undefined;
       const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
       await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), yes: flag(o, 'yes'), waitMillis });
@@ -308,12 +313,12 @@ function changeCommands(program: Command, subcommand: AddSubcommand): void {
   );
   examples(
     subcommand(program, 'edit <kind> [name]', 'change an object in your editor', async (c, o, words) =>
-      (await import('./commands/edit.ts')).edit(c, words, { yes: flag(o, 'yes') }),
+      (await import('./features/resources/edit.ts')).edit(c, words, { yes: flag(o, 'yes') }),
     ).option('-y, --yes', 'skip the confirmation prompt for a disruptive change'),
     'belay edit mongodb orders',
   );
   subcommand(program, 'plan', 'preview the steps that apply would run', async (c, o) =>
-    (await import('./commands/plan.ts')).plan(c, files(o)),
+    (await import('./features/preview/commands.ts')).plan(c, files(o)),
   )
     .addOption(fileOption())
     .addHelpText('after', '\nExit codes: 0 no changes; 10 changes planned; 4 refused.');
@@ -323,7 +328,7 @@ function changeCommands(program: Command, subcommand: AddSubcommand): void {
       'delete [kind] [names...]',
       "delete objects, including a database's data",
       async (c, o, words) =>
-        (await import('./commands/delete.ts')).remove(c, words, {
+        (await import('./features/resources/delete.ts')).remove(c, words, {
           keepVolumes: flag(o, 'keepVolumes'),
           keepBackups: flag(o, 'keepBackups'),
           yes: flag(o, 'yes'),
@@ -346,7 +351,7 @@ function changeCommands(program: Command, subcommand: AddSubcommand): void {
 function credentialCommands(program: Command, subcommand: AddSubcommand, io: Io): void {
   const host = program.command('host').description('add, drain and give up hosts');
   subcommand(host, 'token [name]', 'create a single-use join token for an agent', async (c, o, [name]) =>
-    (await import('./commands/tokens.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
+    (await import('./features/access/tokens.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
   )
     .option('--setup', 'print a command that installs the agent as a systemd service')
     .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'));
@@ -356,7 +361,7 @@ function credentialCommands(program: Command, subcommand: AddSubcommand, io: Io)
   mcpCommand(program, subcommand);
   const token = program.command('token').description('manage API tokens');
   subcommand(token, 'create <name>', 'create an API token', async (c, o, [name = '']) =>
-    (await import('./commands/tokens.ts')).createToken(
+    (await import('./features/access/tokens.ts')).createToken(
       c,
       name,
       String(o['role']),
@@ -372,10 +377,10 @@ function credentialCommands(program: Command, subcommand: AddSubcommand, io: Io)
     .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
     .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout);
   subcommand(token, 'list', 'list API tokens, without their values', async (c, o) =>
-    (await import('./commands/tokens.ts')).listTokens(c, flag(o, 'sessions')),
+    (await import('./features/access/tokens.ts')).listTokens(c, flag(o, 'sessions')),
   ).option('--sessions', 'list browser sessions instead');
   subcommand(token, 'revoke <id>', 'revoke an API token or a browser session', async (c, _, [id = '']) =>
-    (await import('./commands/tokens.ts')).revokeToken(c, id),
+    (await import('./features/access/tokens.ts')).revokeToken(c, id),
   );
   accessCommands(program, subcommand);
   stateCommands(program, io);
@@ -387,7 +392,7 @@ function credentialCommands(program: Command, subcommand: AddSubcommand, io: Io)
     .addOption(storeOption())
     .option('--master-key-file <file>', 'key file to replace (default: DATA/master.key)')
     .action(async (o: { data: string; store?: string; masterKeyFile?: string }) =>
-      (await import('./commands/key.ts')).rotateKey(withStore(o, io), (line) => io.out(`${line}\n`)),
+      (await import('./features/state/key.ts')).rotateKey(withStore(o, io), (line) => io.out(`${line}\n`)),
     );
 }
 
@@ -397,25 +402,27 @@ function localCommands(program: Command, subcommand: AddSubcommand, io: Io): voi
       program,
       'explain [field]',
       'show the documentation of a kind or field',
-      async (c, _, [what]) => (await import('./commands/local.ts')).explainKind(c, what),
+      async (c, _, [what]) => (await import('./features/local/commands.ts')).explainKind(c, what),
     ),
     'belay explain',
     'belay explain mongodb.spec.members',
   );
   subcommand(program, 'catalog', 'list the preferred Percona Server for MongoDB builds', async (c) =>
-    (await import('./commands/local.ts')).catalog(c),
+    (await import('./features/local/commands.ts')).catalog(c),
   );
   subcommand(program, 'convert', 'convert MongoDB operator resources to belay.dev/v1', async (c, o) =>
-    (await import('./commands/local.ts')).convert(c, files(o)),
+    (await import('./features/local/commands.ts')).convert(c, files(o)),
   ).addOption(fileOption());
   subcommand(program, 'version', 'print the client and control plane versions', async (c) =>
-    (await import('./commands/version.ts')).version(c),
+    (await import('./features/local/version.ts')).version(c),
   );
   examples(
     program
       .command('completion <shell>')
       .description('print a completion script for bash, zsh or fish')
-      .action(async (shell: string) => io.out((await import('./completion.ts')).completionScript(shell))),
+      .action(async (shell: string) =>
+        io.out((await import('./features/local/completion.ts')).completionScript(shell)),
+      ),
     'bash: source <(belay completion bash)',
     'zsh:  source <(belay completion zsh)',
     'fish: belay completion fish | source',
@@ -426,7 +433,7 @@ function localCommands(program: Command, subcommand: AddSubcommand, io: Io): voi
     .helpOption(false)
     .argument('[words...]')
     .action(async (words: string[]) => {
-      const found = await (await import('./completion.ts')).candidates(program, words, io);
+      const found = await (await import('./features/local/completion.ts')).candidates(program, words, io);
       if (found.length > 0) io.out(`${found.join('\n')}\n`);
     });
 }
@@ -483,7 +490,9 @@ function stateCommands(program: Command, io: Io): void {
       .argument('<file>', `the backup file, or - for standard ${name === 'backup' ? 'output' : 'input'}`)
       .requiredOption('--data <dir>', 'data directory of the control plane')
       .addOption(storeOption())
-      .action(async (file, o) => (await import('./commands/state.ts'))[name](file, withStore(o, io), io));
+      .action(async (file, o) =>
+        (await import('./features/state/commands.ts'))[name](file, withStore(o, io), io),
+      );
   command(
     'backup',
     'copy the store to a new file, without the master key; the control plane can keep running',
@@ -500,7 +509,7 @@ function stateCommands(program: Command, io: Io): void {
     .requiredOption('--data <dir>', 'data directory of the control plane')
     .addOption(storeOption())
     .option('--force', 'adopt the store even if no rollback has been detected')
-    .action(async (o) => (await import('./commands/state.ts')).adopt(withStore(o, io), io));
+    .action(async (o) => (await import('./features/state/commands.ts')).adopt(withStore(o, io), io));
 }
 
 const withInstallFlags = (command: Command): Command =>
@@ -522,7 +531,7 @@ function daemonCommands(program: Command, io: Io): void {
     .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm, restic or mcp')
     .option('--archive <file>', 'install from this release archive')
     .option('--mongodb <series>', 'with pbm: choose the release for this MongoDB series (default: 8.0)')
-    .action(async (version, o) => (await import('./commands/install.ts')).install(version, o, io));
+    .action(async (version, o) => (await import('./features/install/commands.ts')).install(version, o, io));
   listen(
     withInstallFlags(withNetworkFlags(program.command('up'))).description(
       'run a control plane and an agent on this machine',
@@ -533,14 +542,14 @@ function daemonCommands(program: Command, io: Io): void {
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--address <name>', 'hostname that members on this machine advertise', 'localhost')
     .option('--no-color', 'disable coloured output')
-    .action(async (o) => (await import('./daemons/up.ts')).up(withStore(o, io), io));
+    .action(async (o) => (await import('./features/daemons/up.ts')).up(withStore(o, io), io));
   withInstallFlags(program.command('demo'))
     .description('run a temporary control plane and replica set')
     .option('-f, --filename <file>', 'document to apply')
     .option('--once', 'exit after a test write and read')
     .option('--simulate', 'run the simulator instead of MongoDB')
     .option('--no-color', 'disable coloured output')
-    .action(async (o) => (await import('./commands/demo.ts')).demo(o, io));
+    .action(async (o) => (await import('./features/demo/commands.ts')).demo(o, io));
   withZeropsFlags(listen(withInstallFlags(program.command('server')).description('run the control plane')))
     .requiredOption('--data <dir>', 'data directory for the store, CA and master key')
     .option('--master-key-file <file>', 'master key file (default: DATA/master.key, created on first start)')
@@ -564,7 +573,7 @@ function daemonCommands(program: Command, io: Io): void {
       '--public-url <url...>',
       'URLs that agents use to reach this control plane (default: the listen address)',
     )
-    .action(async (o) => (await import('./daemons/processes.ts')).server(withStore(o, io)));
+    .action(async (o) => (await import('./features/daemons/processes.ts')).server(withStore(o, io)));
   withInstallFlags(withNetworkFlags(program.command('agent')))
     .description('run the agent on a host')
     .requiredOption('--data <dir>', "data directory for members, volumes and the agent's certificate")
@@ -575,7 +584,7 @@ function daemonCommands(program: Command, io: Io): void {
     .option('--address <name>', 'hostname that members on this host advertise (default: the hostname)')
     .option('--bin-dir <dir>', 'directory that contains VERSION/bin/mongod or mongod')
     .option('--label <key=value>', 'label to set on this host', collect, [])
-    .action(async (o) => (await import('./daemons/processes.ts')).agent(o));
+    .action(async (o) => (await import('./features/daemons/processes.ts')).agent(o));
   definePodAgent(withInstallFlags(program.command('pod-agent')));
 }
 

@@ -1,5 +1,5 @@
 /** Backups of a stack's databases, driven through the API. */
-import { objectPath } from '../../src/cli/connection/client.ts';
+import { objectPath } from '../../src/cli/core/connection/client.ts';
 import type { Condition, MongoDBStatus } from '../../src/model/index.ts';
 import type { BackupStatus } from '../../src/mongodb/plan/protection/backup/types.ts';
 import type { Database, Fields } from './database.ts';

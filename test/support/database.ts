@@ -2,8 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { type Document, MongoClient } from 'mongodb';
-import { objectPath } from '../../src/cli/connection/client.ts';
-import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/display/rows.ts';
+import { objectPath } from '../../src/cli/core/connection/client.ts';
+import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/features/resources/rows.ts';
 import { nextStepText } from '../../src/model/display/summary.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { user } from './documents.ts';

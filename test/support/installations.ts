@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { objectPath } from '../../src/cli/connection/client.ts';
+import { objectPath } from '../../src/cli/core/connection/client.ts';
 import type { Backup } from '../../src/model/index.ts';
 import { applyS3Storage, Backups } from './backups.ts';
 import type { Database } from './database.ts';

@@ -38,11 +38,12 @@ export async function interfacesOf(executable: string): Promise<Interfaces> {
   const opsManagerRoutes: readonly { method: string; path: string }[] = existsSync(opsManager)
     ? load(opsManager).PUBLIC_ROUTES
     : [];
+  const exitCodes = path.join(root, globSync('src/cli/**/exit.ts', { cwd: root })[0] ?? '');
   const kinds = listAt(inlineRefs(load('./src/model/index.ts').documentJsonSchema()), 'oneOf');
   return {
     commands: new Set([
       ...commandLines(load('./src/cli/program.ts').buildProgram('0'), ''),
-      ...Object.entries(load('./src/cli/exit.ts').EXIT).map(([name, code]) => `exit ${code} ${name}`),
+      ...Object.entries(load(exitCodes).EXIT).map(([name, code]) => `exit ${code} ${name}`),
     ]),
     routes: new Set([
       ...routeLines(inlineRefs(openApi)),

@@ -1,7 +1,7 @@
 /** The keys that members accept. */
 import { globSync, readFileSync } from 'node:fs';
 import { MongoClient } from 'mongodb';
-import type { MemberRow } from '../../src/cli/display/rows.ts';
+import type { MemberRow } from '../../src/cli/features/resources/rows.ts';
 import { parseKeyfile } from '../../src/model/mongodb/keyfile.ts';
 import type { Database } from './database.ts';
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
 import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
-import { mcpInstaller } from '../../src/cli/commands/mcpInstaller.ts';
+import { mcpInstaller } from '../../src/cli/features/install/mcpInstaller.ts';
 import { MCP_ENTRY, MCP_VERSION } from '../../src/server/features/mcp/installation.ts';
 import type { Fields } from './database.ts';
 import { commandOf, PATIENCE, type Stack } from './stack.ts';

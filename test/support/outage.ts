@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient, MongoClientOptions } from 'mongodb';
 import type { ExpectStatic } from 'vitest';
 import { MINUTE, SECOND } from '../../src/base/units.ts';
-import { objectPath } from '../../src/cli/connection/client.ts';
+import { objectPath } from '../../src/cli/core/connection/client.ts';
 import type { MongoDBStatus } from '../../src/model/index.ts';
 import type { Alert } from '../../src/protocol/notifications.ts';
 import { GROUP_WAIT, RESOLVE_AFTER } from '../../src/server/features/notifications/limits.ts';

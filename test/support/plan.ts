@@ -1,7 +1,7 @@
 /** Plans a change, makes it, and compares the journal with the plan. */
 
 import { expect } from 'vitest';
-import { objectPath } from '../../src/cli/connection/client.ts';
+import { objectPath } from '../../src/cli/core/connection/client.ts';
 import type { PlanAnswer } from '../../src/protocol/responses.ts';
 import type { Database, Fields, JournalEntry } from './database.ts';
 

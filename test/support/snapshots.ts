@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { runRestic } from '../../src/backup/restic/cli.ts';
 import { secret } from '../../src/base/secret.ts';
 import { MIB } from '../../src/base/units.ts';
-import type { MemberRow } from '../../src/cli/display/rows.ts';
+import type { MemberRow } from '../../src/cli/features/resources/rows.ts';
 import type { PbmStorage } from '../../src/protocol/pbm.ts';
 import type { Database, Fields } from './database.ts';
 import { resticBuild } from './restic.ts';

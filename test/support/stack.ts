@@ -11,8 +11,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../src/base/secret.ts';
-import { ApiClient, type ApiObject, objectPath } from '../../src/cli/connection/client.ts';
-import { type StatusRow, statusOf } from '../../src/cli/display/rows.ts';
+import { ApiClient, type ApiObject, objectPath } from '../../src/cli/core/connection/client.ts';
+import { type StatusRow, statusOf } from '../../src/cli/features/resources/rows.ts';
 import { freePort } from './engine/freePort.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 

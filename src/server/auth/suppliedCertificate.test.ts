@@ -5,7 +5,7 @@ import { connect } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { scratch } from '../../../test/support/agent/scratch.ts';
 import { makeTestCa } from '../../../test/support/channel/pki.ts';
-import { tlsOf } from '../../cli/access/serverOptions.ts';
+import { tlsOf } from '../../cli/features/daemons/serverOptions.ts';
 import { systemClock } from '../core/clock.ts';
 import { startServer } from '../start.ts';
 

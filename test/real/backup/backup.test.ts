@@ -3,7 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { applyS3Storage, Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { MIB } from '../../../src/base/units.ts';
-import type { MemberRow } from '../../../src/cli/display/rows.ts';
+import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
 import { isRuntimeParameter, RUNTIME_PARAMETERS } from '../../../src/model/mongodb/runtimeSettings.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';

@@ -2,7 +2,7 @@
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { HOUR } from '../../../src/base/units.ts';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { launchBrowser, openPage } from '../../support/browser.ts';
 import { Database } from '../../support/database.ts';
 import { PATIENCE, Stack } from '../../support/stack.ts';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { stringify } from 'yaml';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { MANAGER_ANNOTATION } from '../../../src/mongodb/effects/core/names.ts';
 import { Backups } from '../../support/backups.ts';
 import { inspect, launchBrowser, openPage } from '../../support/browser.ts';

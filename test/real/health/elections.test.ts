@@ -1,7 +1,7 @@
 /** How the agent treats a real replica set while it starts and stops, read from the servers' own logs. */
 import { globSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { MemberRow } from '../../../src/cli/display/rows.ts';
+import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
 import { Database } from '../../support/database.ts';
 import { replicaSet } from '../../support/documents.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';

@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { TaskRow } from '../../../src/protocol/responses.ts';
 import { ActionState_ActionStatus, AvailabilityMode } from '../../../src/server/grpc/gen/maintenance_pb.js';
 import { Database } from '../../support/database.ts';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import pkg from '../../../package.json' with { type: 'json' };
 import { ARCHITECTURES, type Architecture } from '../../../scripts/package/linux.ts';
-import { ownCommit } from '../../../src/cli/version.ts';
+import { ownCommit } from '../../../src/cli/core/version.ts';
 import { Database } from '../../support/database.ts';
 import { installOnce, run } from '../../support/kubernetes/tools.ts';
 import { LONG, ROOT, Stack } from '../../support/stack.ts';

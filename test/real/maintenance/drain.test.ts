@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { listAll, objectPath } from '../../../src/cli/connection/client.ts';
-import { EXIT } from '../../../src/cli/exit.ts';
+import { listAll, objectPath } from '../../../src/cli/core/connection/client.ts';
+import { EXIT } from '../../../src/cli/core/exit.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, processesOn, startHost, storedOn } from '../../support/hosts.ts';
 import { MONGODB_DIR } from '../../support/mongodb.ts';

@@ -1,6 +1,6 @@
 /** The gRPC maintenance endpoint, configured by its flags, in front of a real replica set. */
 import { expect, onTestFinished, test } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { AvailabilityMode } from '../../../src/server/grpc/gen/maintenance_pb.js';
 import { replicaSet } from '../../support/documents.ts';
 import { MaintenanceClient } from '../../support/grpc/client.ts';

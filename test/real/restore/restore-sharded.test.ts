@@ -1,7 +1,7 @@
 // @module-tag sharding
 /** Restores and clones of a cluster with two shards. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import {

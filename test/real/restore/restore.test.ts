@@ -1,6 +1,6 @@
 /** Restores and clones of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { SYSTEM_USERNAMES } from '../../../src/model/index.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';

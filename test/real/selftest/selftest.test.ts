@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { test } from 'vitest';
-import { listAll } from '../../../src/cli/connection/client.ts';
+import { listAll } from '../../../src/cli/core/connection/client.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { globSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { Backups, documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';

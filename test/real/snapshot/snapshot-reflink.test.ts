@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Collection, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GIB, MIB } from '../../../src/base/units.ts';
-import type { MemberRow } from '../../../src/cli/display/rows.ts';
+import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';

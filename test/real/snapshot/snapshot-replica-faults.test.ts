@@ -1,6 +1,6 @@
 /** Faults of the other members and of S3 during snapshots of a replica set. The tests build on each other. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { pbmEnvironment } from '../../support/pbm.ts';

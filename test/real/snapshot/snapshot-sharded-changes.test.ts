@@ -3,7 +3,7 @@
 /** The schedules and ranges of a sharded cluster's snapshots, while the cluster changes. The tests build on each other. */
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { Backup } from '../../../src/model/index.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { Backups } from '../../support/backups.ts';

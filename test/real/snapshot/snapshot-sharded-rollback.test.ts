@@ -4,7 +4,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { MemberRow } from '../../../src/cli/display/rows.ts';
+import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
 import { Backups } from '../../support/backups.ts';
 import { bankSpec } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';

@@ -9,7 +9,7 @@ import { readSnapshotMetadata } from '../../../src/backup/restic/metadata.ts';
 import { parseOplogFiles } from '../../../src/backup/storage/layout.ts';
 import { openStorage } from '../../../src/backup/storage/run.ts';
 import { MIB } from '../../../src/base/units.ts';
-import { objectPath } from '../../../src/cli/connection/client.ts';
+import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { applyS3Storage, Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';

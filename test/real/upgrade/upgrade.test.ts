@@ -6,7 +6,7 @@ import { setTimeout } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Secret } from '../../../src/base/secret.ts';
-import { ApiClient } from '../../../src/cli/connection/client.ts';
+import { ApiClient } from '../../../src/cli/core/connection/client.ts';
 import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Io, sleep } from '../../../src/cli/io.ts';
+import { type Io, sleep } from '../../../src/cli/core/io.ts';
 import { run } from '../../../src/cli/main.ts';
 import { type ApiRig, makeApi } from '../server/rig.ts';
 

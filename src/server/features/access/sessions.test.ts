@@ -6,7 +6,7 @@ import { freePort } from '../../../../test/support/engine/freePort.ts';
 import { startOidcProvider } from '../../../../test/support/oidc.ts';
 import { host, makeApi } from '../../../../test/support/server/rig.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
-import { type SignInFlags, signInOf } from '../../../cli/access/serverOptions.ts';
+import { type SignInFlags, signInOf } from '../../../cli/features/daemons/serverOptions.ts';
 import { makeLog } from '../../../security/log.ts';
 import type { SignInOptions } from '../../deps.ts';
 import { contentSecurityPolicy } from '../../http/securityHeaders.ts';

@@ -1,0 +1,341 @@
+import { EventSourceParserStream } from 'eventsource-parser/stream';
+import { backoff } from '../../../base/backoff.ts';
+import { BelayError, type Problem } from '../../../base/error.ts';
+import type { SpecOf, StatusOf } from '../../../base/objectTypes.ts';
+import type { Secret } from '../../../base/secret.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
+import type { BelayObject } from '../../../model/index.ts';
+import { sleep } from '../io.ts';
+
+interface Envelope<Kind, Spec, Status> {
+  readonly apiVersion: string;
+  readonly kind: Kind;
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace: string;
+    readonly uid: string;
+    readonly generation: number;
+    readonly resourceVersion: string;
+    readonly creationTimestamp: string;
+    readonly deletionTimestamp?: string;
+    readonly labels?: Readonly<Record<string, string>>;
+    readonly annotations?: Readonly<Record<string, string>>;
+    readonly finalizers?: readonly string[];
+  };
+  readonly spec: Spec;
+  readonly status?: Status;
+}
+type Fields = Readonly<Record<string, unknown>>;
+
+/** An object as the API returns it, typed if its kind is known. An older server may omit any field of the status. */
+export type ApiObject<Kind extends string = string> = Kind extends BelayObject['kind']
+  ? Envelope<Kind, SpecOf<Kind>, StatusOf<Kind>>
+  : Envelope<string, Fields, Fields>;
+
+export const hasKind = <Kind extends BelayObject['kind']>(
+  object: ApiObject,
+  kind: Kind,
+): object is ApiObject<Kind> => object.kind === kind;
+
+/** The kinds that commands read by their plural. */
+interface Plurals {
+  mongodb: 'MongoDB';
+  backups: 'Backup';
+  restores: 'Restore';
+  operations: 'Operation';
+  hosts: 'Host';
+  events: 'Event';
+}
+export type ObjectOf<Plural extends string> = ApiObject<
+  Plural extends keyof Plurals ? Plurals[Plural] : string
+>;
+
+export interface ApiList<Item = ApiObject> {
+  readonly items: readonly Item[];
+  readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
+}
+/** `LISTED` follows the `ADDED` events of the initial list. */
+export type WatchEvent =
+  | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: ApiObject }
+  | { readonly type: 'LISTED' };
+
+type Query = Readonly<Record<string, string | undefined>>;
+
+/** The timeout of requests other than watches. */
+const REQUEST_TIMEOUT: Millis = 60 * SECOND;
+/** An established watch fails after this many consecutive failed connections. */
+const MAX_RECONNECTS = 8;
+/** The first and the longest delay before reconnecting. */
+const RECONNECT_AFTER: Millis = 100;
+const RECONNECT_LIMIT: Millis = 2 * SECOND;
+
+export interface ClientOptions {
+  readonly fetcher?: typeof fetch;
+  /** A CA to trust in addition to the system's. */
+  readonly caFile?: string;
+}
+
+/** The REST client. It throws BelayErrors with the server's code, detail, problems and fix. */
+export class ApiClient {
+  readonly url: string;
+  readonly #token: () => Secret<string> | null;
+  readonly #fetch: typeof fetch;
+  readonly #caFile: string | undefined;
+  #trusted = false;
+
+  constructor(
+    url: string,
+    token: Secret<string> | null | (() => Secret<string> | null),
+    options: ClientOptions = {},
+  ) {
+    this.url = serverUrl(url);
+    this.#token = typeof token === 'function' ? token : () => token;
+    this.#fetch = options.fetcher ?? fetch;
+    this.#caFile = options.caFile;
+  }
+
+  /** Returns the JSON response, or undefined if it has no body. */
+  async request<T>(
+    method: string,
+    path: string,
+    options: { body?: unknown; query?: Query; signal?: AbortSignal } = {},
+  ): Promise<T> {
+    const signal = options.signal ?? AbortSignal.timeout(REQUEST_TIMEOUT);
+    const response = await this.#send(method, path, { ...options, signal });
+    const text = await response.text().catch((cause: unknown) => {
+      throw unreachable(this.url, cause);
+    });
+    if (text === '') return undefined as T;
+    try {
+      return JSON.parse(text) as T;
+    } catch (cause) {
+      throw new BelayError('NotBelay', `${this.url} is not a Belay control plane`, {
+        retry: 'never',
+        fix: 'check the address: --server URL or BELAY_SERVER',
+        cause,
+      });
+    }
+  }
+
+  get<T = ApiObject>(path: string, query: Query = {}): Promise<T> {
+    return this.request<T>('GET', path, { query });
+  }
+
+  /**
+   * Yields the existing objects, then every change, until the signal aborts. It resumes after a lost connection.
+   * After `Gone` it lists again, and yields `DELETED` for the objects that have disappeared.
+   */
+  async *watch(path: string, query: Query, signal: AbortSignal): AsyncGenerator<WatchEvent> {
+    const known = new Map<string, ApiObject>();
+    let since: string | undefined;
+    let established = false;
+    let failures = 0;
+    while (!signal.aborted) {
+      const listed = new Set<string>();
+      try {
+        const response = await this.#send('GET', path, {
+          query: { ...query, watch: 'true', resourceVersion: since },
+          signal,
+        });
+        established = true;
+        failures = 0;
+        const events = response.body
+          ?.pipeThrough(new TextDecoderStream())
+          .pipeThrough(new EventSourceParserStream());
+        for await (const { event: type, id, data: json } of events ?? []) {
+          if (type === undefined) continue;
+          const data: unknown = JSON.parse(json);
+          if (type === 'ERROR') throw errorOf(data, 200);
+          since = id ?? since;
+          if (type === 'BOOKMARK') {
+            for (const [key, object] of known)
+              if (!listed.has(key) && known.delete(key)) yield { type: 'DELETED', object };
+            yield { type: 'LISTED' };
+            continue;
+          }
+          const event = { type, object: data as ApiObject } as Exclude<WatchEvent, { type: 'LISTED' }>;
+          const key = `${event.object.metadata.namespace}/${event.object.metadata.name}`;
+          listed.add(key);
+          if (event.type === 'DELETED') known.delete(key);
+          else known.set(key, event.object);
+          yield event;
+        }
+      } catch (error) {
+        if (signal.aborted) return;
+        if (error instanceof BelayError && error.code === 'Gone') since = undefined;
+        else if (!established || (error instanceof BelayError && error.retry === 'never')) throw error;
+        if (++failures > MAX_RECONNECTS) throw error;
+      }
+      await sleep(backoff(failures + 1, RECONNECT_AFTER, RECONNECT_LIMIT), signal);
+    }
+  }
+
+  async #send(
+    method: string,
+    path: string,
+    options: { body?: unknown; query?: Query; signal?: AbortSignal },
+  ): Promise<Response> {
+    if (!this.#trusted && this.#caFile !== undefined) await trust(this.#caFile);
+    this.#trusted = true;
+    const url = new URL(this.url + path);
+    for (const [name, value] of Object.entries(options.query ?? {}))
+      if (value !== undefined) url.searchParams.set(name, value);
+    const token = this.#token();
+    const headers: Record<string, string> = { accept: 'application/json' };
+    if (token !== null) headers['authorization'] = `Bearer ${token.reveal()}`;
+    if (options.body !== undefined)
+      headers['content-type'] = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
+    let response: Response;
+    try {
+      response = await this.#fetch(url, {
+        method,
+        headers,
+        redirect: 'error',
+        ...(options.body === undefined ? {} : { body: JSON.stringify(options.body) }),
+        ...(options.signal ? { signal: options.signal } : {}),
+      });
+    } catch (cause) {
+      throw unreachable(this.url, cause);
+    }
+    if (!response.ok) throw await problemOf(response, this.url);
+    return response;
+  }
+}
+
+/** Adds the scheme and removes trailing slashes. Throws `Usage` for an invalid URL. */
+export function serverUrl(text: string): string {
+  const withScheme = /^[a-z]+:\/\//i.test(text) ? text : `http://${text}`;
+  try {
+    const { protocol, host, pathname, username } = new URL(withScheme);
+    if (/^https?:$/.test(protocol) && username === '')
+      return `${protocol}//${host}${pathname.replace(/\/+$/, '')}`;
+  } catch {
+    // Reported below.
+  }
+  throw new BelayError('Usage', `${text} is not a valid control plane URL`, {
+    retry: 'never',
+    fix: 'use a URL such as http://127.0.0.1:7717 or https://control:7717',
+  });
+}
+
+/** Adds a CA to this process's default CAs. */
+async function trust(file: string): Promise<void> {
+  const [{ readFileSync }, tls] = await Promise.all([import('node:fs'), import('node:tls')]);
+  // fetch takes no TLS options, so the check is set for the process, like the CA.
+  const { checkControlPlaneIdentity, controlPlaneCas } = await import('../../../channel/serverIdentity.ts');
+  tls.default.checkServerIdentity = checkControlPlaneIdentity;
+  try {
+    tls.setDefaultCACertificates([
+      ...tls.getCACertificates('default'),
+      ...controlPlaneCas(readFileSync(file, 'utf8')),
+    ]);
+  } catch (cause) {
+    const why = (cause as Error).message;
+    throw new BelayError('Usage', `cannot read CA certificate ${file}: ${why}`, {
+      retry: 'never',
+      fix: "use control-plane-ca.pem from the control plane's data directory, or a copy of it",
+      cause,
+    });
+  }
+}
+
+/** Node's error codes for an untrusted certificate. */
+const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ALTNAME/;
+
+function unreachable(url: string, failure: unknown): BelayError {
+  const cause = (failure as { cause?: { code?: string; message?: string; errors?: { message: string }[] } })
+    .cause;
+  if (failure instanceof Error && failure.name === 'TimeoutError') {
+    return new BelayError(
+      'ServerUnreachable',
+      `no response from ${url} within ${REQUEST_TIMEOUT / SECOND} s`,
+      {
+        fix: "check the control plane's log; it may be overloaded or hung",
+        cause: failure,
+      },
+    );
+  }
+  if (UNTRUSTED.test(cause?.code ?? '')) {
+    // The text after the semicolon is advice about Node's flags.
+    const [why = ''] = (cause?.message ?? '').split(';');
+    return new BelayError('ServerUntrusted', `the certificate of ${url} is not trusted: ${why}`, {
+      retry: 'never',
+      fix:
+        cause?.code === 'ERR_TLS_CERT_ALTNAME_INVALID'
+          ? `use a name in the certificate, or start the control planes with --tls-san ${new URL(url).hostname}`
+          : "copy control-plane-ca.pem from the control plane's data directory, and pass it with --ca-file or BELAY_CA_FILE",
+      cause: failure,
+    });
+  }
+  // A name with several addresses fails with one error each.
+  const why = cause?.errors?.[0]?.message ?? cause?.message ?? (failure as Error)?.message ?? String(failure);
+  return new BelayError('ServerUnreachable', `no response from ${url}: ${why}`, {
+    fix: 'start the control plane with belay up, or set its address with --server URL or BELAY_SERVER',
+    cause: failure,
+  });
+}
+
+async function problemOf(response: Response, url: string): Promise<BelayError> {
+  const text = await response.text().catch(() => '');
+  try {
+    return errorOf(JSON.parse(text), response.status);
+  } catch {
+    return new BelayError(
+      'NotBelay',
+      `${url} returned ${response.status} ${response.statusText}, which is not a Belay API response`,
+      {
+        retry: response.status >= 500 ? 'later' : 'never',
+        fix: 'check the address: --server URL or BELAY_SERVER',
+      },
+    );
+  }
+}
+
+/** Converts a problem document. Throws for any other value. */
+function errorOf(data: unknown, status: number): BelayError {
+  const body = data as { code?: string; detail?: string; fix?: string; status?: number; errors?: Problem[] };
+  if (typeof body.code !== 'string') throw new TypeError('not a problem document');
+  return new BelayError(body.code, body.detail ?? body.code, {
+    retry: (body.status ?? status) >= 500 ? 'later' : 'never',
+    ...(body.fix === undefined ? {} : { fix: body.fix }),
+    problems: body.errors ?? [],
+  });
+}
+
+/** A null namespace selects all namespaces, or a kind that is not namespaced. */
+export const objectPath = (plural: string, namespace: string | null, name?: string): string => {
+  const base =
+    namespace === null
+      ? `/api/v1/${plural}`
+      : `/api/v1/namespaces/${encodeURIComponent(namespace)}/${plural}`;
+  return name === undefined ? base : `${base}/${encodeURIComponent(name)}`;
+};
+
+/** Reads all pages of a list. */
+export async function listAll<Plural extends string>(
+  client: ApiClient,
+  plural: Plural,
+  namespace: string | null,
+  labelSelector?: string,
+): Promise<readonly ObjectOf<Plural>[]> {
+  const path = objectPath(plural, namespace);
+  const items: ObjectOf<Plural>[] = [];
+  let next: string | undefined;
+  do {
+    const page: ApiList<ObjectOf<Plural>> = await client.get(path, {
+      limit: '500',
+      continue: next,
+      labelSelector,
+    });
+    items.push(...page.items);
+    next = page.metadata.continue;
+  } while (next !== undefined);
+  return items;
+}
+
+export const getObject = <Plural extends string>(
+  client: ApiClient,
+  plural: Plural,
+  namespace: string,
+  name: string,
+): Promise<ObjectOf<Plural>> => client.get(objectPath(plural, namespace, name));

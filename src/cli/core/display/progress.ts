@@ -1,0 +1,248 @@
+/** Watches an object until it reaches a goal, and prints its progress to stderr. */
+
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { formatLimit, type Millis } from '../../../base/units.ts';
+import {
+  activityOf,
+  blocksOf,
+  labelOf,
+  memberNote,
+  needsAttention,
+  nextSteps,
+  nextStepText,
+  summarize,
+} from '../../../model/display/summary.ts';
+import { textAt } from '../../../model/schema/paths.ts';
+import { lag, type MemberRow, type SetRow, statusOf } from '../../features/resources/rows.ts';
+import { type ApiObject, objectPath } from '../connection/client.ts';
+import type { ApiKind, Context } from '../context.ts';
+import { EXIT, Exit } from '../exit.ts';
+import { inLine, type Terminal } from '../output.ts';
+
+/** -1 is not provisioned and 0 provisioned. Members in all other stages are deployed. */
+const REACHED: Readonly<Record<string, number>> = { planned: -1, suspended: -1, imported: 0, removing: -1 };
+
+/** One line for a member: `orders-1  ✔ provisioned  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
+export function memberLine(member: MemberRow, width: number): string {
+  const reached = REACHED[member.stage ?? 'planned'] ?? 1;
+  const mark = (done: boolean, text: string): string => `${done ? '✔' : '·'} ${text}`;
+  const running = member.state !== undefined && member.state !== 'DOWN';
+  const steps = [mark(reached >= 0, 'provisioned'), mark(reached >= 1, 'deployed'), mark(running, 'running')];
+  const state = (member.state ?? '').padEnd(9);
+  const done = member.external ? '' : `${steps.join('  ')}   `;
+  return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member)}`.trimEnd();
+}
+
+function tailOf(member: MemberRow): string {
+  if (member.progressPercent !== undefined) return `initial sync ${Math.round(member.progressPercent)} %`;
+  if (member.state === 'PRIMARY') return 'lag –';
+  if (member.state === 'SECONDARY' && member.lagMillis !== undefined) return `lag ${lag(member.lagMillis)}`;
+  return withoutName(member.message ?? '', member.name);
+}
+
+/** The line begins with the name already. */
+const withoutName = (text: string, name: string): string =>
+  text.startsWith(`${name} `) ? text.slice(name.length + 1) : text;
+
+/** The members and replica sets of a database, followed by its activity or its problems. */
+export function progressLines(object: ApiObject): readonly string[] {
+  if (object.kind === 'Operation') return operationLines(object);
+  if (object.kind !== 'MongoDB') return [phaseLine(object)];
+  const status = statusOf(object);
+  const { members = [], replicaSets: sets = [] } = status;
+  const summary = summarize(object);
+  const width = Math.max(3, ...members.map((m) => m.name.length));
+  const lines = members.map((m) =>
+    memberLine({ ...m, message: memberNote(object, summary, m) ?? '' }, width),
+  );
+  if (!members.some(({ external }) => external))
+    for (const set of sets) lines.push(setLine(set, sets.length === 1 ? 'set' : set.name, width));
+  const urgent = needsAttention(summary.label);
+  if (lines.length === 0 && !urgent) return [phaseLine(object)];
+  const now = urgent ? activityOf(object) : (status.now ?? (status.phase === 'Ready' ? '' : status.message));
+  if (now) lines.push(`  ${'now'.padEnd(width)}   ${now}`);
+  return [...lines, ...problemLines(object, width)];
+}
+
+/** The cause and the remedies, if the database needs attention. */
+function problemLines(database: ApiObject, width: number, shown = ''): readonly string[] {
+  const { label, message, details } = summarize(database);
+  if (!needsAttention(label)) return [];
+  const causes = [message, ...details].filter((text) => !shown.includes(text));
+  return [
+    ...causes.map((text, index) => `  ${(index === 0 ? label : '').padEnd(width)}   ${text}`),
+    ...nextSteps(database).map((step) => `  ${'fix'.padEnd(width)}   ${nextStepText(step, ':   ')}`),
+  ];
+}
+
+function setLine(set: SetRow, name: string, width: number): string {
+  // The term comes from the primary, so it is missing during an election.
+  const term = set.term === undefined ? '' : ` (term ${set.term})`;
+  const initiated =
+    term !== '' || set.stage === 'users' || set.stage === 'ready' ? `✔ initiated${term}` : '· initiated';
+  const users = set.stage === 'ready' ? '✔ users 5/5' : '· users';
+  const shard = set.role !== 'shard' ? '' : set.registered === true ? '  ✔ shard added' : '  · shard added';
+  return `  ${name.padEnd(width)}   ${initiated}  ${users}${shard}`;
+}
+
+/** The completed members, the current member, the state and the next retry. */
+function operationLines(object: ApiObject): readonly string[] {
+  const { state = 'Waiting', message = '', completedMembers = [], ...status } = statusOf(object);
+  const { currentMember, progressPercent, attempts, nextTryAt, cancelRequested } = status;
+  const width = Math.max(5, ...[...completedMembers, currentMember ?? ''].map((m) => m.length));
+  const percent = progressPercent === undefined ? '' : `  ${Math.round(progressPercent)} %`;
+  const stopping = cancelRequested === true && state === 'Running' ? '  (cancellation requested)' : '';
+  const lines = completedMembers.map((m) => `  ${m.padEnd(width)}   ✔ done`);
+  if (state === 'Running' && currentMember !== undefined)
+    lines.push(`  ${currentMember.padEnd(width)}   · ${withoutName(message, currentMember)}`);
+  // The command prints the result itself.
+  const text =
+    state === 'Waiting' || (state === 'Running' && currentMember === undefined) ? `   ${message}` : '';
+  lines.push(`  ${'state'.padEnd(width)}   ${state}${percent}${stopping}${text}`.trimEnd());
+  if (nextTryAt !== undefined && state === 'Running')
+    lines.push(
+      `  ${'retry'.padEnd(width)}   at ${nextTryAt.slice(11, 19)} UTC (failed attempts: ${attempts ?? 1})`,
+    );
+  return lines;
+}
+
+function phaseLine(object: ApiObject): string {
+  const { phase = 'Pending', state = phase, message } = statusOf(object);
+  return `  ${object.metadata.name}   ${phase === 'Deleting' ? phase : state}${message ? `   ${message}` : ''}`;
+}
+
+/** The lag changes constantly, which would repeat the line in a log. */
+const withoutLag = (line: string): string => line.replace(/ {2}lag \S+( \S+)?$/, '');
+
+/** The indentation of a continuation line, and the minimum width of its text. */
+const [INDENT, MIN_WIDTH] = [6, 20] as const;
+
+/** Wraps between words where possible. */
+function wrapped(line: string, width: number): readonly string[] {
+  if (line.length <= width || width < INDENT + MIN_WIDTH) return [line.slice(0, width)];
+  const space = line.lastIndexOf(' ', width);
+  const end = space > INDENT ? space : width;
+  const rest = line.slice(end).trimStart();
+  return [line.slice(0, end).trimEnd(), ...wrapped(`${' '.repeat(INDENT)}${rest}`, width)];
+}
+
+/** On a terminal, redraws the block of lines. Elsewhere, prints only the lines that changed. */
+export function makePainter(terminal: Terminal): (lines: readonly string[]) => void {
+  let drawn = 0;
+  let before: readonly string[] = [];
+  return (given) => {
+    const lines = given.map(inLine);
+    if (!terminal.errIsTty) {
+      const known = before.map(withoutLag);
+      for (const line of lines) if (!known.includes(withoutLag(line))) terminal.err(line);
+      before = lines;
+      return;
+    }
+    // Lines that scroll off the screen cannot be redrawn. The last ones have the activity and the remedies.
+    const shown = lines
+      .flatMap((line) => wrapped(line, terminal.columns - 1))
+      .slice(-Math.max(1, terminal.rows - 2));
+    if (shown.length === 0) return;
+    const up = drawn > 0 ? `\u001b[${drawn}A\u001b[J` : '';
+    terminal.errRaw(`${up}${shown.join('\n')}`);
+    drawn = shown.length;
+  };
+}
+
+export interface FollowOptions {
+  readonly kind: ApiKind;
+  readonly namespace: string;
+  readonly name: string;
+  readonly timeoutMillis: Millis;
+  /** Whether the goal is reached. Null means that the object does not exist. */
+  readonly reached: (object: ApiObject | null) => boolean;
+  /** The goal, for error messages. */
+  readonly goal: string;
+}
+
+/**
+ * Throws `WaitTimedOut` with the last status, and `NotFound` if the object does not exist and its absence is not the
+ * goal. Ctrl-C exits with 130.
+ */
+export async function follow(context: Context, options: FollowOptions): Promise<ApiObject | null> {
+  const { kind, namespace, name } = options;
+  const paint = makePainter(context.terminal);
+  const timeout = AbortSignal.timeout(options.timeoutMillis);
+  const interrupted = context.io.interrupted();
+  const path = objectPath(kind.plural, kind.namespaced ? namespace : null);
+  const query = { fieldSelector: `metadata.name=${name}` };
+  let last: ApiObject | null = null;
+  /** The object itself, or the database that it refers to. */
+  let database: ApiObject | null = null;
+  const done = (): boolean => {
+    if (last !== null && !context.quiet) {
+      const own = progressLines(last);
+      paint(
+        database === null || database === last ? own : [...own, ...problemLines(database, 5, own.join())],
+      );
+    }
+    return options.reached(last);
+  };
+  for await (const event of context.client.watch(path, query, AbortSignal.any([timeout, interrupted]))) {
+    if (event.type === 'LISTED') {
+      if (last !== null) continue;
+      if (done()) return null;
+      throw new BelayError(
+        'NotFound',
+        `${kind.plural} ${kind.namespaced ? `${namespace}/` : ''}${name} does not exist`,
+        {
+          retry: 'never',
+          fix: `list them with: ${belay(kind.namespaced ? namespace : null, 'get', kind.plural)}`,
+        },
+      );
+    }
+    last = event.type === 'DELETED' ? null : event.object;
+    database = last?.kind === 'MongoDB' ? last : await obstructingDatabase(context, last);
+    if (done()) return last;
+    if (last === null) throw deletedError(options);
+  }
+  if (interrupted.aborted) throw new Exit(EXIT.interrupted);
+  throw timedOut(options, last, database);
+}
+
+/** The database of an unfinished operation, job or user, if it is down or blocked. Only it has the remedies. */
+async function obstructingDatabase({ client }: Context, object: ApiObject | null): Promise<ApiObject | null> {
+  const name = textAt(object?.spec, 'mongodbResourceRef', 'name');
+  if (object === null || name === undefined) return null;
+  const { state, phase } = statusOf(object);
+  if (!['Waiting', 'Running', 'Pending', 'Reconciling'].includes(state ?? phase ?? 'Pending')) return null;
+  const namespace = textAt(object.spec, 'mongodbResourceRef', 'namespace') || object.metadata.namespace;
+  // The wait does not depend on it, and the caller may have no role in its namespace.
+  const database = await client.get<ApiObject>(objectPath('mongodb', namespace, name)).catch(() => null);
+  return database !== null && (labelOf(database) === 'Down' || blocksOf(database.status).length > 0)
+    ? database
+    : null;
+}
+
+const deletedError = ({ kind, name, goal }: FollowOptions): BelayError =>
+  new BelayError('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`, {
+    retry: 'never',
+  });
+
+function timedOut(
+  { kind, namespace, name, goal, timeoutMillis }: FollowOptions,
+  last: ApiObject | null,
+  database: ApiObject | null,
+): BelayError {
+  const [step] = database !== null && needsAttention(labelOf(database)) ? nextSteps(database) : [];
+  const remedy = step === undefined ? '' : `${inLine(nextStepText(step))}; `;
+  const { phase, message, now, state: jobState } = last === null ? {} : statusOf(last);
+  const state =
+    last === null
+      ? 'no status was received'
+      : `${jobState === undefined ? `phase ${phase ?? 'Pending'}` : jobState}: ${inLine(message ?? now ?? 'no status yet')}`;
+  return new BelayError(
+    'WaitTimedOut',
+    `timed out after ${formatLimit(timeoutMillis)} waiting for ${goal}; ${state}`,
+    {
+      retry: 'later',
+      fix: `${remedy}for details, run: ${belay(kind.namespaced ? namespace : null, 'describe', kind.plural, name)}`,
+    },
+  );
+}

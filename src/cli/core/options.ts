@@ -1,0 +1,47 @@
+/** Helpers for declaring subcommands. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { Context } from './context.ts';
+
+/** A subcommand's options, merged with its parents'. */
+export type Options = Readonly<Record<string, unknown>>;
+/** A subcommand's handler. `words` are the positional arguments. */
+export type Action = (context: Context, options: Options, words: readonly string[]) => Promise<void> | void;
+/** Adds a subcommand with the common options. */
+export type AddSubcommand = (parent: Command, spec: string, description: string, action: Action) => Command;
+
+/** `90`, `90s`, `2m`, `1h`, `500ms` as milliseconds. */
+export function parseTimeout(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text);
+  if (match === null) throw new InvalidArgumentError('Expected a duration such as 90s, 2m or 1h.');
+  const unit = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }[match[2] ?? 's'] ?? 1000;
+  const millis = Number(match[1]) * unit;
+  // The limit of Node's timers.
+  if (millis > 2 ** 31 - 1) throw new InvalidArgumentError('The maximum is 24 days.');
+  return millis;
+}
+
+export function parseCount(text: string): number {
+  if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= 1000) return Number(text);
+  throw new InvalidArgumentError('Expected an integer from 1 to 1000.');
+}
+
+/** A maintenance priority. A lower number goes first. */
+export function parsePriority(value: string): number {
+  if (/^-?\d{1,3}$/.test(value) && Math.abs(Number(value)) <= 100) return Number(value);
+  throw new InvalidArgumentError('Expected an integer from -100 (highest priority) to 100.');
+}
+
+/** A duration option. Its help shows the default as text. */
+export const timeOption = (flags: string, description: string, byDefault: string): Option =>
+  new Option(flags, description).argParser(parseTimeout).default(parseTimeout(byDefault), byDefault);
+
+/** The parser of a repeatable option. */
+export const collect = (value: string, previous: string[]): string[] => [...previous, value];
+
+/** Adds examples to a subcommand's help. */
+export const examples = (command: Command, ...lines: readonly string[]): Command =>
+  command.addHelpText('after', `\nExamples:\n${lines.map((line) => `  ${line}`).join('\n')}`);
+
+export const text = (options: Options, name: string): string | undefined =>
+  options[name] as string | undefined;
+export const flag = (options: Options, name: string): boolean => options[name] === true;

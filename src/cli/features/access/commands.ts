@@ -1,0 +1,63 @@
+/** `belay console` and `belay audit`. */
+import type { AuditRecord } from '../../../engine/audit.ts';
+import { parseDuration } from '../../../model/index.ts';
+import { type Context, structured, targetOf } from '../../core/context.ts';
+import { type Options, text } from '../../core/options.ts';
+import { asText, table } from '../../core/output.ts';
+
+export async function consoleLink(context: Context): Promise<void> {
+  const { client, terminal } = context;
+  const link = await client.request<{ path: string; url: string | null; expiresAt: string }>(
+    'POST',
+    '/api/v1/sign-in-links',
+  );
+  const url = link.url ?? client.url + link.path;
+  const format = structured(context);
+  if (format !== null) return terminal.out(await asText({ url, expiresAt: link.expiresAt }, format));
+  if (!context.quiet) terminal.err(`single-use link, valid until ${link.expiresAt}`);
+  terminal.out(url);
+}
+
+interface AuditPage {
+  readonly items: readonly (Omit<AuditRecord, 'at'> & { readonly id: string; readonly time: string })[];
+  readonly continue: string | null;
+}
+
+const COLUMNS = ['time', 'type', 'actor', 'action', 'namespace', 'target'] as const;
+const WIDE_COLUMNS = ['id', 'api', 'credential', 'address'] as const;
+
+/** Without -n or an object, covers every namespace that the caller administers. */
+export async function audit(context: Context, options: Options, words: readonly string[]): Promise<void> {
+  const { client, terminal } = context;
+  const object = words.length === 0 ? undefined : await targetOf(words);
+  const page = await client.get<AuditPage>('/api/v1/audit', {
+    namespace: (object?.kind.namespaced ?? 'namespace' in options) ? context.namespace : undefined,
+    target: object && `${object.kind.kind}/${object.name}`,
+    actor: text(options, 'actor'),
+    type: text(options, 'type'),
+    since: timeOf(text(options, 'since'), context.now()),
+    until: timeOf(text(options, 'until'), context.now()),
+    limit: String(options['limit']),
+    continue: text(options, 'continue'),
+  });
+  const format = structured(context);
+  const columns = [...COLUMNS, ...(context.output === 'wide' ? WIDE_COLUMNS : []), 'detail'] as const;
+  const rows = page.items.map((record) => columns.map((column) => record[column] || '–'));
+  if (format !== null) terminal.out(await asText(page.items, format));
+  else if (rows.length === 0) terminal.err('no audit records match');
+  else
+    terminal.out(
+      table(
+        columns.map((column) => column.toUpperCase()),
+        rows,
+      ),
+    );
+  if (page.continue !== null && !context.quiet)
+    terminal.err(`for older records, add --continue ${page.continue}`);
+}
+
+/** Converts an age to a time. The server checks anything else. */
+function timeOf(given: string | undefined, now: number): string | undefined {
+  const age = parseDuration(given ?? '');
+  return given && age.ok ? new Date(Math.max(0, now - age.value)).toISOString() : given;
+}

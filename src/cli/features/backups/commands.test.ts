@@ -1,0 +1,227 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import {
+  type CliRig,
+  makeCli,
+  ORDERS_YAML,
+  type Ran,
+  type RunOptions,
+} from '../../../../test/support/cli/rig.ts';
+import { drillInput } from '../../../../test/support/plan/drills.ts';
+import { SECOND } from '../../../base/units.ts';
+import { podHostName } from '../../../channel/dedicatedHosts.ts';
+import type { StoredObject } from '../../../engine/store.ts';
+import { BACKUP_FINALIZER } from '../../../mongodb/effects/core/names.ts';
+import { KEEP_BACKUPS_ANNOTATION } from '../../../mongodb/plan/protection/backup/desired.ts';
+
+let cli: CliRig;
+const run = (line: string, options?: RunOptions): Promise<Ran> => cli.belay(line.split(' '), options);
+const stored = <Kind extends string>(kind: Kind, name: string): Promise<StoredObject<Kind> | null> =>
+  cli.api.store.get({ kind, namespace: 'default', name });
+const answers = (...replies: boolean[]): RunOptions => ({ ask: async () => replies.shift() === true });
+const documentOf = (kind: string, name: string, spec = {}): string =>
+  JSON.stringify({
+    apiVersion: 'belay.dev/v1',
+    kind,
+    metadata: { name },
+    spec: { mongodbResourceRef: { name: 'orders' }, ...spec },
+  });
+
+beforeEach(async () => {
+  cli = await makeCli();
+  await run('apply -f -', { stdin: ORDERS_YAML });
+  await cli.api.clock.advance(30 * SECOND);
+  // Without the engine, objects stay as the commands leave them.
+  await cli.api.control.engine.close();
+  const uid = (await stored('MongoDB', 'orders'))?.metadata.uid;
+  const status = drillInput().backups[0]?.status;
+  const backup = {
+    kind: 'Backup',
+    namespace: 'default',
+    finalizers: [BACKUP_FINALIZER],
+    spec: { mongodbResourceRef: { name: 'orders' }, type: 'logical' },
+  };
+  await cli.api.store.create({
+    ...backup,
+    name: 'good',
+    status: { ...status, source: { ...status?.source, uid } },
+  });
+  await cli.api.store.create({ ...backup, name: 'bad', status: { state: 'Failed', message: 'disk full' } });
+});
+afterEach(() => cli.close());
+
+test.each(['restore create orders --backup good --name undo --no-wait', 'apply -f -'])(
+  '%s asks before it restores',
+  async (line) => {
+    const stdin = documentOf('Restore', 'undo', { backup: 'good' });
+    expect(await run(line, { stdin })).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/replaces the contents of all databases.*--yes/s),
+    });
+    expect((await run(line, { stdin, ...answers(false) })).code).toBe(1);
+    expect(await stored('Restore', 'undo')).toBeNull();
+    expect(await run(line, { stdin, ...answers(true) })).toMatchObject({
+      code: 0,
+      out: 'restores/undo created\n',
+    });
+    expect(await run('apply -f -', { stdin })).toMatchObject({ code: 0, out: 'restores/undo unchanged\n' });
+  },
+);
+
+test('--time picks the backup, and --plan shows what is destroyed', async () => {
+  const line =
+    'restore create orders --time 1970-01-01T00:30:00Z --collection shop.a --name undo --previous-data discard';
+  expect(await run(`${line} --plan`)).toMatchObject({
+    code: 10,
+    out: expect.stringContaining('destroys the contents of shop.a'),
+  });
+  expect(await run(`${line} --yes --timeout 100ms`)).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('continues in the background'),
+  });
+  expect((await stored('Restore', 'undo'))?.spec).toMatchObject({ backup: 'good', namespaces: ['shop.a'] });
+});
+
+async function addBackup(name: string, restoreTo: string, spec = {}): Promise<void> {
+  const good = await stored('Backup', 'good');
+  const status = { ...good?.status, restoreTo, restorableUntil: undefined };
+  await cli.api.store.create({
+    kind: 'Backup',
+    namespace: 'default',
+    name,
+    spec: { ...good?.spec, ...spec },
+    status,
+  });
+}
+
+test.each([
+  ['1970-01-01T00:30:00Z', { backup: 'good', pointInTime: '1970-01-01T01:00:00.000Z' }],
+  ['1970-01-01T02:00:00Z', { backup: 'newer' }],
+])('with a newer backup from %s that has no oplog, --time latest restores %o', async (time, expected) => {
+  await addBackup('newer', time);
+  await run('restore create orders --time latest --name last --yes --no-wait');
+  expect((await stored('Restore', 'last'))?.spec).toMatchObject(expected);
+  expect(await run('restore clone orders copy --time latest --no-wait')).toMatchObject({ code: 0, err: '' });
+  expect((await stored('MongoDB', 'copy'))?.spec.dataSource).toEqual(expected);
+  expect((await run('restore clone orders early --backup good --no-wait')).err).toContain(
+    `clone with --backup ${expected.backup} --time latest`,
+  );
+});
+
+test.each([
+  ['default/lost-0123abcd', 'created from backup'],
+  ['default/lost-4567abcd', 'several databases named lost'],
+])('a clone with imports from a second storage in %s: %s', async (second, expected) => {
+  const { spec, status } = (await stored('Backup', 'good'))!;
+  for (const [name, prefix] of Object.entries({ first: 'default/lost-0123abcd', second })) {
+    const source = { ...status?.source, name: 'lost', uid: `imported/${name}/${prefix}` };
+    await cli.api.store.create({
+      kind: 'Backup',
+      namespace: 'default',
+      name,
+      spec,
+      status: { ...status, prefix, source },
+    });
+  }
+  const { out, err } = await run('restore clone lost lost --time latest --no-wait');
+  expect(out + err).toContain(expected);
+});
+
+test('apply asks on a terminal before a change deletes backups, and warns a script', async () => {
+  const keeping = (keep: number) => ({
+    stdin: `${ORDERS_YAML}  backup: {storage: main, schedules: [{name: daily, cron: '0 2 * * *', keep: ${keep}}]}\n`,
+  });
+  await addBackup('monday', '1970-01-05T02:00:00Z', { schedule: 'daily' });
+  await addBackup('tuesday', '1970-01-06T02:00:00Z', { schedule: 'daily' });
+  for (const backup of (await cli.api.store.list({ kind: 'Backup' })).items)
+    cli.api.control.engine.informer.upsert(backup);
+  expect((await run('apply -f -', { ...keeping(14), ...answers(false) })).code).toBe(0);
+  const loss = expect.stringContaining('permanently deletes 1 backup (monday)');
+  expect((await run('apply -f -', { ...keeping(1), ...answers(false) })).code).toBe(1);
+  expect(await run('plan -q -f -', keeping(1))).toMatchObject({ out: loss });
+  expect(await run('apply -f -', keeping(1))).toMatchObject({
+    code: 0,
+    out: 'mongodb/orders configured\n',
+    err: loss,
+  });
+});
+
+test.each([true, false])(
+  'deleting a database lists its backups and offers to keep them: %s',
+  async (keep) => {
+    const { err } = await run('delete mongodb orders --no-wait', answers(true, !keep));
+    expect(err).toMatch(/also deletes 1 backup .*\ngood +orders +Succeeded/s);
+    const metadata = (await stored('MongoDB', 'orders'))?.metadata;
+    expect(metadata?.deletionTimestamp).toEqual(expect.any(String));
+    expect(metadata?.annotations[KEEP_BACKUPS_ANNOTATION] === 'true').toBe(keep);
+  },
+);
+
+test('commands report results and mistakes with their exit codes', async () => {
+  for (const [line, code, text] of [
+    ['restore create orders --backup good --collection shop.a --plan', 10, 'from a safety backup'],
+    ['restore create orders --backup good --previous-data discard --keep-for 1h --yes', 4, 'has no effect'],
+    ['restore create orders --backup good --start-within 1s --yes', 4, 'between 10s and 7d'],
+    ['restore clone orders copy -f examples/backup.yaml', 2, 'exactly one MongoDB default/copy'],
+    ['wait backup good', 0, 'backups/good Succeeded'],
+    ['wait backup bad --for Ready', 1, 'Failed: disk full'],
+    ['wait backup bad --for Done', 2, 'states:'],
+    ['apply -f - --wait', 1, 'Failed: disk full'],
+    ['backup describe backups/good', 0, '1970-01-01T00:00:01Z to 1970-01-01T01:00:00Z'],
+    ['backup list other', 0, 'no backups of other'],
+    ['backup create ordrs', 1, 'does not exist'],
+    ['backup create orders', 4, 'spec.backup'],
+    ['backup cancel good', 4, 'Succeeded'],
+    ['backup delete good', 2, '--yes'],
+    ['backup drill orders --backup bad', 4, 'no successful backup named bad'],
+    ['backup drill orders --filter {}', 2, '--collection'],
+    ['backup drill orders --collection a.b --min-count x', 4, 'minCount'],
+    ['restore create orders', 2, '--backup or --time'],
+    ['restore create orders --time yesterday', 2, '--time'],
+    ['restore create orders --time 2001-01-01T00:00:00Z', 4, 'restorable: 1970'],
+    ['restore clone orders copy --no-wait', 0, 'mongodb/copy created from backup good'],
+    ['restore clone orders copy --no-wait', 4, 'already exists'],
+  ] as const) {
+    const ran = await run(line, { stdin: documentOf('Backup', 'bad') });
+    expect.soft([ran.code, ran.out + ran.err], line).toEqual([code, expect.stringContaining(text)]);
+  }
+});
+
+test('without spec.backup or a writable storage, a selective restore keeps nothing unless Keep is requested', async () => {
+  const name = drillInput().backups[0]?.status.storage ?? '';
+  await cli.api.store.create({
+    kind: 'BackupStorage',
+    namespace: 'default',
+    name,
+    spec: { type: 'Filesystem', path: '/backups' },
+    status: {
+      conditions: [{ type: 'Ready', status: 'False', reason: 'StorageAccessDenied', message: 'EROFS' }],
+    },
+  });
+  const line = 'restore create orders --backup good --collection shop.a --plan';
+  expect((await run(line)).out).toMatch(/it cannot be undone: .* refuses writes/);
+  expect(await run(`${line} --previous-data keep`)).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('--previous-data discard'),
+  });
+});
+
+test('a clone of a database in pods is refused unless a host has joined', async () => {
+  const { status, spec } = (await stored('Backup', 'good')) as StoredObject & { status: { source: object } };
+  const source = { ...status.source, hosts: [podHostName('project', 'orders-0')] };
+  await cli.api.store.create({
+    kind: 'Backup',
+    namespace: 'default',
+    name: 'pods',
+    spec,
+    status: { ...status, source },
+  });
+  expect(await run('restore clone orders copy --backup pods --no-wait')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('spec.dataSource: {backup: pods}'),
+  });
+  await cli.api.store.create({ kind: 'Host', namespace: 'default', name: 'db1', spec: {} });
+  expect(await run('restore clone orders copy --backup pods --time latest --no-wait')).toMatchObject({
+    code: 0,
+    err: '',
+  });
+});

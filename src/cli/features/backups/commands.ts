@@ -1,0 +1,393 @@
+/** `belay backup` and `belay restore`. */
+
+import { randomBytes } from 'node:crypto';
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { API_VERSION } from '../../../model/schema/meta.ts';
+import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { type Candidate, latestTimeOf } from '../../../mongodb/plan/protection/backup/selection.ts';
+import { selectorFor } from '../../../mongodb/plan/protection/collectionRestore/selection.ts';
+import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
+import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
+import {
+  type ApiList,
+  type ApiObject,
+  getObject,
+  listAll,
+  type ObjectOf,
+  objectPath,
+} from '../../core/connection/client.ts';
+import { type Context, kindOf } from '../../core/context.ts';
+import { report, syntaxReports } from '../../core/display/reports.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { readSources } from '../../core/input/documents.ts';
+import { finishJob, show } from '../../core/jobs.ts';
+import { type Action, flag, type Options, text } from '../../core/options.ts';
+import { inLine } from '../../core/output.ts';
+import { showPlans } from '../preview/commands.ts';
+import { untilReady } from '../resources/apply.ts';
+import { confirmRestore, planOf } from '../resources/backupDeletion.ts';
+import { print } from '../resources/get.ts';
+import { candidateOf, listCandidates } from './candidates.ts';
+import { cloneWarnings } from './cloneWarnings.ts';
+import { LATEST } from './time.ts';
+import { unsavedOplogFix } from './unsavedOplog.ts';
+
+/** Above the server's limit for listing a storage. */
+const SCAN_TIMEOUT: Millis = 5 * MINUTE;
+
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+const timeoutOf = (options: Options): Millis => options['timeout'] as Millis;
+
+export function jobDocument(
+  context: Context,
+  kind: string,
+  database: string,
+  options: Options,
+  spec: Loose,
+): Loose {
+  const stamp = formatMoment(context.now()).replace(/[-:Z]/g, '').replace('T', '-');
+  const name = text(options, 'name') ?? `${database.slice(0, 42)}-${stamp}-${randomBytes(2).toString('hex')}`;
+  return {
+    apiVersion: API_VERSION,
+    kind,
+    metadata: { name },
+    spec: { mongodbResourceRef: { name: database }, ...spec },
+  };
+}
+
+export async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
+  const { plural } = await kindOf(String(body['kind']));
+  return client.request('POST', objectPath(plural, namespace), { body });
+}
+
+async function runJob(context: Context, document: Loose, options: Options): Promise<void> {
+  const job = await create(context, document);
+  return flag(options, 'wait') ? finishJob(context, job, timeoutOf(options)) : show(context, job, 'created');
+}
+
+type Job = ApiObject<'Backup' | 'Restore'>;
+
+const read = <Plural extends string>(
+  { client, namespace }: Context,
+  plural: Plural,
+  name: string,
+): Promise<ObjectOf<Plural>> => getObject(client, plural, namespace, name);
+
+/** Backups can outlive their database. */
+const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoDB'> | null> =>
+  read(context, 'mongodb', name).catch((error: unknown) => {
+    if (error instanceof BelayError && error.code === 'NotFound') return null;
+    throw error;
+  });
+
+/** The value of --time, with `latest` resolved for this backup. */
+async function pointInTimeOf(
+  { client, namespace }: Context,
+  backup: string,
+  options: Options,
+): Promise<string | undefined> {
+  if (options['time'] !== LATEST) return text(options, 'time');
+  const object = await getObject(client, 'backups', text(options, 'backupNamespace') ?? namespace, backup);
+  if (object.status?.state === 'Missing')
+    throw new BelayError('Refused', `backup ${backup} is Missing, so the end of its oplog is unknown`, {
+      retry: 'later',
+      fix: 'bring its files back and wait for the next storage check, or omit --time',
+    });
+  return latestTimeOf(candidateOf(object));
+}
+
+async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
+  const latest = options['time'] === LATEST;
+  const time = latest ? undefined : text(options, 'time');
+  const candidates = await listCandidates(context);
+  const source = await findDatabase(context, database);
+  // The server looks for the files of a Missing backup again.
+  const missing = candidates.find(
+    ({ name, status }) =>
+      name === options['backup'] && status.state === 'Missing' && status.source?.name === database,
+  );
+  if (missing !== undefined) return missing;
+  const chosen = selectorFor({ namespaces: options['collection'], restoreAs: options['as'] })(candidates, {
+    database,
+    uid: source?.metadata.uid,
+    backup: text(options, 'backup'),
+    time: time === undefined ? undefined : Date.parse(time),
+    latest,
+  });
+  if (chosen.ok) return chosen.value;
+  const wait =
+    options['backup'] === undefined
+      ? unsavedOplogFix(source, Date.parse(time ?? ''), context.now())
+      : undefined;
+  throw new BelayError('Refused', chosen.error, {
+    retry: 'never',
+    fix: wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
+  });
+}
+
+async function createBackup(
+  context: Context,
+  options: Options,
+  [database = '']: readonly string[],
+): Promise<void> {
+  const { type, compression, expireAfter } = options;
+  const storage = text(options, 'storage');
+  // The server accepts missing references and waits for them, which would hide a typo.
+  await read(context, 'mongodb', database);
+  if (storage !== undefined) await read(context, 'backupstorages', storage);
+  await runJob(
+    context,
+    jobDocument(context, 'Backup', database, options, { storage, type, compression, expireAfter }),
+    options,
+  );
+}
+
+async function cancelBackup(
+  context: Context,
+  options: Options,
+  [name = '']: readonly string[],
+): Promise<void> {
+  const backup = await context.client.request<ApiObject>(
+    'POST',
+    `${objectPath('backups', context.namespace, name)}/cancel`,
+  );
+  return flag(options, 'wait')
+    ? finishJob(context, backup, timeoutOf(options), 'Cancelled')
+    : show(context, backup, 'is being cancelled');
+}
+
+async function drill(context: Context, options: Options, [database = '']: readonly string[]): Promise<void> {
+  const { backup, collection, filter, minCount, host: hosts, memory, timeLimit } = options;
+  if (collection === undefined && (filter ?? minCount) !== undefined)
+    throw usage('--filter and --min-count need --collection', 'add --collection DB.COLLECTION');
+  await chooseBackup(context, database, options);
+  const { cron: _, ...defaults } = (await findDatabase(context, database))?.spec.backup?.drill ?? {};
+  const query = collection === undefined ? undefined : { collection, filter, minCount };
+  const given = Object.entries({ backup, query, hosts, memory, timeLimit }).filter(
+    ([, value]) => value !== undefined,
+  );
+  await runJob(
+    context,
+    jobDocument(context, 'RestoreDrill', database, options, { ...defaults, ...Object.fromEntries(given) }),
+    options,
+  );
+}
+
+async function createRestore(
+  context: Context,
+  options: Options,
+  [database = '']: readonly string[],
+): Promise<void> {
+  const { time, collection: namespaces, backupNamespace, as: restoreAs } = options;
+  if (restoreAs !== undefined && namespaces === undefined)
+    throw usage('--as needs --collection', 'add --collection DB.COLLECTION');
+  if ((options['backup'] ?? time) === undefined)
+    throw usage(
+      '--backup or --time is required',
+      `list the backups with: ${belay(context.namespace, 'backup', 'list', database)}`,
+    );
+  if (backupNamespace !== undefined && options['backup'] === undefined)
+    throw usage('--backup-namespace needs --backup', 'add --backup NAME');
+  const backup = text(options, 'backup') ?? (await chooseBackup(context, database, options)).name;
+  await runRestore(context, database, options, {
+    backup,
+    backupNamespace,
+    pointInTime: await pointInTimeOf(context, backup, options),
+    namespaces,
+    restoreAs,
+  });
+}
+
+async function undoRestore(
+  context: Context,
+  options: Options,
+  [undo = '']: readonly string[],
+): Promise<void> {
+  const { spec } = await read(context, 'restores', undo);
+  await runRestore(context, spec.mongodbResourceRef.name, options, { undo });
+}
+
+async function runRestore(context: Context, database: string, options: Options, spec: Loose): Promise<void> {
+  const { keepFor, startWithin, skipChecks, pauseExpiry } = options;
+  const previousData = text(options, 'previousData')?.replace(/^./, (first) => first.toUpperCase());
+  const document = jobDocument(context, 'Restore', database, options, {
+    ...spec,
+    previousData,
+    keepFor,
+    skipChecks,
+    pauseExpiry,
+    startWithin,
+  });
+  if (flag(options, 'plan')) return showPlans(context, [await planOf(context, document)]);
+  if (!flag(options, 'yes')) await confirmRestore(context, document);
+  await runJob(context, document, options);
+}
+
+async function declaredDatabase(context: Context, file: string, name: string): Promise<Loose> {
+  const { documents, problems } = await readSources([file], context.io.stdin);
+  if (problems.length > 0) {
+    await report(context, syntaxReports(problems));
+    throw new Exit(EXIT.refused);
+  }
+  const matches = documents.filter(
+    ({ value }) =>
+      textAt(value, 'kind') === 'MongoDB' &&
+      textAt(value, 'metadata', 'name') === name &&
+      (textAt(value, 'metadata', 'namespace') ?? context.namespace) === context.namespace,
+  );
+  if (matches.length === 1) return mapAt(matches[0]?.value);
+  throw usage(
+    `${file} must declare exactly one MongoDB ${context.namespace}/${name}`,
+    'check the new name and --namespace',
+  );
+}
+
+async function clone(
+  context: Context,
+  options: Options,
+  [source = '', name = '']: readonly string[],
+): Promise<void> {
+  const backup = await chooseBackup(context, source, options);
+  const pointInTime = await pointInTimeOf(context, backup.name, options);
+  const file = text(options, 'filename');
+  const document =
+    file === undefined
+      ? {
+          apiVersion: API_VERSION,
+          kind: 'MongoDB',
+          metadata: { name },
+          spec: specForBackup(
+            { type: backup.type, status: backup.status },
+            options['members'] as number | undefined,
+            (await findDatabase(context, source))?.spec,
+            {},
+          ),
+        }
+      : await declaredDatabase(context, file, name);
+  const dataSource = { backup: backup.name, pointInTime, pauseExpiry: options['pauseExpiry'] };
+  const spec = { ...mapAt(document, 'spec'), dataSource };
+  const database = await create(context, { ...document, spec });
+  if (!context.quiet)
+    for (const warning of cloneWarnings(await listCandidates(context), backup, spec, options))
+      context.terminal.err(inLine(`warning: ${warning}`));
+  if (!flag(options, 'wait')) return show(context, database, `created from backup ${backup.name}`);
+  await untilReady(context, [database], timeoutOf(options));
+  const restores = await listAll(context.client, 'restores', context.namespace);
+  const result = restores.find(({ metadata }) => metadata.name === cloneRestoreName(database.metadata));
+  if (!context.quiet && result !== undefined) context.terminal.err(result.status?.message ?? '');
+  await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
+}
+
+async function scan(
+  { client, namespace }: Context,
+  method: string,
+  storage: string,
+  action: string,
+  query: Readonly<Record<string, string>> = {},
+): Promise<readonly ApiObject<'Backup'>[]> {
+  const path = `${objectPath('backupstorages', namespace, storage)}/${action}`;
+  return (
+    await client.request<ApiList<ApiObject<'Backup'>>>(method, path, {
+      query,
+      signal: AbortSignal.timeout(SCAN_TIMEOUT),
+    })
+  ).items;
+}
+
+const sourceOf = ({ kind, status }: Job): string | undefined =>
+  kind === 'Backup' ? status?.prefix : undefined;
+
+/** The directories of databases that share a name, as those of two installations on one storage can. */
+function ambiguousSources(backups: readonly Job[]): readonly string[] {
+  const byName = Map.groupBy(
+    backups,
+    ({ metadata, spec }) => `${metadata.namespace}/${spec.mongodbResourceRef.name}`,
+  );
+  return [...byName.values()]
+    .map((group) => [...new Set(group.flatMap((backup) => sourceOf(backup) ?? []))])
+    .flatMap((sources) => (sources.length > 1 ? sources : []));
+}
+
+/** Oldest first. */
+async function printJobs(
+  context: Context,
+  plural: string,
+  jobs: readonly Job[],
+  allNamespaces: boolean,
+  none?: string,
+): Promise<void> {
+  const timeOf = (job: Job): number => Date.parse(job.status?.startedAt ?? job.metadata.creationTimestamp);
+  const objects = jobs.toSorted((a, b) => timeOf(a) - timeOf(b));
+  const sources = plural === 'backups' ? ambiguousSources(jobs) : [];
+  if (sources.length > 0 && !context.quiet)
+    context.terminal.err(
+      inLine(
+        `these backups are of different databases with the same name; -o wide shows each one's source, and --source selects one of: ${sources.join(', ')}`,
+      ),
+    );
+  await print(
+    context,
+    [{ kind: await kindOf(plural), objects }],
+    { watch: false, selector: undefined, allNamespaces, none },
+    false,
+  );
+}
+
+async function list(
+  context: Context,
+  plural: 'backups' | 'restores',
+  options: Options,
+  database: string | undefined,
+): Promise<void> {
+  const storage = text(options, 'storage');
+  const allNamespaces = flag(options, 'allNamespaces');
+  const all: readonly Job[] = await (storage === undefined
+    ? listAll(context.client, plural, allNamespaces ? null : context.namespace)
+    : scan(context, 'GET', storage, 'contents'));
+  const source = text(options, 'source');
+  const jobs = all
+    .filter((job) => source === undefined || sourceOf(job) === source)
+    .filter(({ spec }) => database === undefined || spec.mongodbResourceRef.name === database);
+  const none = `no ${plural}${database ? ` of ${database}` : ''} found${storage ? ` on ${storage}` : ''}`;
+  await printJobs(context, plural, jobs, allNamespaces, none);
+  const unknown = jobs.filter(({ metadata }) => metadata.uid === undefined).length;
+  if (unknown > 0 && !context.quiet)
+    context.terminal.err(
+      `${formatCount(unknown, 'backup')} not imported yet; run: ${belay(context.namespace, 'backup', 'import', storage ?? '')}`,
+    );
+}
+
+const listBackups = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
+  list(context, 'backups', options, database);
+const listRestores = (context: Context, options: Options, [database]: readonly string[]): Promise<void> =>
+  list(context, 'restores', options, database);
+
+async function importBackups(
+  context: Context,
+  options: Options,
+  [storage = '']: readonly string[],
+): Promise<void> {
+  const source = text(options, 'source');
+  await printJobs(
+    context,
+    'backups',
+    await scan(context, 'POST', storage, 'import', source === undefined ? {} : { source }),
+    false,
+    `no new backups found on ${storage}`,
+  );
+}
+
+export const ACTIONS = {
+  createBackup,
+  cancelBackup,
+  drill,
+  createRestore,
+  undoRestore,
+  clone,
+  listBackups,
+  listRestores,
+  importBackups,
+} satisfies Record<string, Action>;

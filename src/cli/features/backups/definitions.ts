@@ -1,0 +1,180 @@
+/** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
+import { type Command, Option } from 'commander';
+import {
+  type Action,
+  type AddSubcommand,
+  examples,
+  flag,
+  parseCount,
+  text,
+  timeOption,
+} from '../../core/options.ts';
+import type { ACTIONS } from './commands.ts';
+
+/** Accepts names as commands print them, such as `backups/nightly`. */
+const bare = (word: string): string =>
+  word.replace(/^(mongodb|mdb|backups?|restores?|backupstorages?)\//i, '');
+const repeated = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
+
+const run =
+  (name: keyof typeof ACTIONS): Action =>
+  async (context, options, words) => {
+    const { ACTIONS: actions } = await import('./commands.ts');
+    const backup = text(options, 'backup');
+    const given = text(options, 'time');
+    const time = given === undefined ? undefined : (await import('./time.ts')).parseTime(given);
+    await actions[name](context, { ...options, time, backup: backup && bare(backup) }, words.map(bare));
+  };
+
+const describe =
+  (kind: string): Action =>
+  async (context, _, words) =>
+    (await import('../resources/describe.ts')).describe(context, [kind, ...words.map(bare)]);
+
+const waiting = (command: Command, timeout = '24h'): Command =>
+  command
+    .option('--no-wait', 'do not wait for it to finish')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', timeout));
+
+export function backupCommands(program: Command, add: AddSubcommand): void {
+  const backup = program.command('backup').description('take, list, test and delete backups');
+  examples(
+    waiting(add(backup, 'create <database>', 'back up a database', run('createBackup')))
+      .option('--name <name>', 'name of the Backup (default: generated)')
+      .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
+      .option('--type <type>', 'snapshot, logical or physical (default: logical)')
+      .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
+      .option('--expire-after <duration>', 'delete the backup after this time, such as 30d'),
+    'belay backup create orders --type snapshot',
+    'belay backup create orders --name before-migration --expire-after 30d',
+  );
+  add(backup, 'list [database]', 'list backups, oldest first', run('listBackups'))
+    .option(
+      '--storage <name>',
+      'read the list from this BackupStorage, including backups that are not imported',
+    )
+    .option('--source <directory>', 'list only the backups of this source, as shown by -o wide')
+    .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'));
+  add(backup, 'describe <backup>', 'show the details of a backup', describe('backup'));
+  waiting(add(backup, 'cancel <backup>', 'cancel a waiting or running backup', run('cancelBackup')), '5m');
+  const remove: Action = async (context, options, words) =>
+    (await import('../resources/delete.ts')).remove(context, ['backup', ...words.map(bare)], {
+      keepVolumes: false,
+      keepBackups: flag(options, 'keepBackups'),
+      yes: flag(options, 'yes'),
+      wait: flag(options, 'wait'),
+      timeoutMillis: options['timeout'] as number,
+      files: [],
+    });
+  waiting(add(backup, 'delete <backups...>', 'delete backups and their files', remove), '5m')
+    .option('--keep-backups', 'delete only the objects and leave the files on the storage')
+    .option('-y, --yes', 'skip the confirmation prompt');
+  add(
+    backup,
+    'import <storage>',
+    'create Backup objects for the backups on a storage',
+    run('importBackups'),
+  ).option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide');
+  examples(
+    waiting(
+      add(backup, 'drill <database>', 'test a backup by restoring it into a scratch database', run('drill')),
+    )
+      .option('--name <name>', 'name of the RestoreDrill (default: generated)')
+      .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
+      .option('--collection <db.collection>', 'collection to query after the restore')
+      .option('--filter <json>', 'query filter in Extended JSON (default: {})')
+      .option('--min-count <number>', 'fail if fewer documents match (default: 1)', (value) =>
+        /^\d+$/.test(value) ? Number(value) : value,
+      )
+      .option(
+        '--host <name>',
+        "host for the scratch database (repeatable; default: the source's hosts)",
+        repeated,
+      )
+      .option('--memory <size>', 'memory of the scratch database, per shard (default: 2Gi)')
+      .option('--time-limit <duration>', 'fail the drill after this time (default: 6h)')
+      .addHelpText('after', "\nThe database's spec.backup.drill overrides these defaults."),
+    `belay backup drill orders --collection shop.orders --filter '{"status": "paid"}' --min-count 1000`,
+  );
+}
+
+const pauseExpiry = (): Option =>
+  new Option('--pause-expiry', 'keep TTL indexes from deleting restored documents until belay resume-expiry');
+
+const replacing = (command: Command): Command =>
+  waiting(command)
+    .addOption(
+      new Option(
+        '--previous-data <choice>',
+        'keep the current data (the default), keep it as a safety backup, or discard it',
+      ).choices(['keep', 'backup', 'discard']),
+    )
+    .option('--skip-checks', 'restore without checks or corrections; the result may differ from the source')
+    .addOption(pauseExpiry())
+    .option('--keep-for <duration>', 'how long it can be undone (default: 24h)')
+    .option('--start-within <duration>', 'fail if it has not started after this time (default: 30m)')
+    .option('--name <name>', 'name of the Restore (default: generated)')
+    .option('--plan', 'show the steps and what they destroy without running them')
+    .option('-y, --yes', 'skip the confirmation prompt');
+
+export function restoreCommands(program: Command, add: AddSubcommand): void {
+  const restore = program.command('restore').description('restore or clone a database from a backup');
+  const time = (): Option =>
+    new Option(
+      '--time <timestamp>',
+      'point in time to restore to, such as 2026-11-29T10:00:00Z, or latest for the end of the saved oplog',
+    );
+  examples(
+    replacing(
+      add(restore, 'create <database>', "replace a database's data with a backup", run('createRestore')),
+    )
+      .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
+      .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
+      .addOption(time())
+      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
+      .option(
+        '--as <db.collection>',
+        'get the collection back from a snapshot under this new name, without downtime',
+      ),
+    'belay restore create orders --backup before-migration',
+    'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
+    'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
+  );
+  examples(
+    waiting(
+      add(
+        restore,
+        'clone <source> <new-name>',
+        'create a database from a backup of another, which may be deleted',
+        run('clone'),
+      ),
+    )
+      .option('--backup <name>', 'backup to restore (default: the newest)')
+      .addOption(time())
+      .addOption(pauseExpiry())
+      .option(
+        '--members <number>',
+        'members of each replica set (default: 3, or fewer like a sharded source)',
+        parseCount,
+      )
+      .addOption(
+        new Option(
+          '-f, --filename <file>',
+          'take the settings from the MongoDB <new-name> in this file',
+        ).conflicts('members'),
+      ),
+    'belay restore clone orders orders-copy --members 1',
+    'belay restore clone orders orders --time latest -f orders.yaml',
+  );
+  examples(
+    replacing(
+      add(restore, 'undo <restore>', 'return to the data that a restore replaced', run('undoRestore')),
+    ),
+    'belay restore undo orders-20261129-100000-3fa1',
+  );
+  add(restore, 'list [database]', 'list restores, oldest first', run('listRestores')).option(
+    '-A, --all-namespaces',
+    'list restores in all namespaces',
+  );
+  add(restore, 'describe <restore>', 'show the details of a restore', describe('restore'));
+}

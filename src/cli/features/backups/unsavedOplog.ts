@@ -1,0 +1,18 @@
+import type { Millis } from '../../../base/units.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+
+/** Advice for a refused time after the newest backup. Choosing an earlier time instead would lose writes needlessly. */
+export function unsavedOplogFix(
+  database: ApiObject<'MongoDB'> | null,
+  time: Millis,
+  now: Millis,
+): string | undefined {
+  const { pitr, lastSuccessful, restorable } = database?.status?.backup ?? {};
+  const saving = pitr === 'Starting' || pitr === 'Running';
+  const base = lastSuccessful?.restoreTo ?? '';
+  const last = restorable?.at(-1);
+  if (last?.endReason !== undefined && last.to >= base) return undefined;
+  if (!(saving && Date.parse(base) < time && time <= now)) return undefined;
+  const span = database?.spec.backup?.pitr.oplogSpan;
+  return `the oplog is saved every ${span}; wait for the next save and run this command again`;
+}

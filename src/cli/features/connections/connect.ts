@@ -1,0 +1,162 @@
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { objectPath } from '../../core/connection/client.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { asText, inLine } from '../../core/output.ts';
+import { loginProblem } from './clientCertificate.ts';
+
+interface Connection {
+  readonly connectionString: string;
+  readonly publicConnectionString?: string;
+  readonly tls: boolean;
+  readonly caPem: string;
+  readonly username?: string;
+  readonly password?: string;
+  readonly warning?: string;
+}
+
+export interface ConnectOptions {
+  readonly print: boolean;
+  readonly public?: boolean;
+  readonly user: string | undefined;
+  /** A file with the client's key and certificate. */
+  readonly certificate?: string | undefined;
+  /** The arguments after `--`, for mongosh. */
+  readonly shellArguments: readonly string[];
+}
+
+/** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments. */
+export async function connect(context: Context, word: string, options: ConnectOptions): Promise<void> {
+  // Accepts `mongodb/orders`, as other subcommands print it.
+  const name = word.replace(/^(mongodb|mdb)\//i, '');
+  const base = `${objectPath('mongodb', context.namespace, name)}/connection`;
+  const connection =
+    options.user === undefined
+      ? await context.client.get<Connection>(base)
+      : await context.client.request<Connection>('POST', base, { body: { user: options.user } });
+  const uri =
+    withCa(
+      options.public ? publicConnection(context, name, connection) : connection,
+      connection.tls ? cacheCaFile(connection.caPem, context.io.env) : null,
+    ) + certificateOption(connection, options.certificate);
+  if (connection.username !== undefined && uri.includes('authMechanism=MONGODB-X509') && !context.quiet) {
+    const problem = loginProblem(
+      options.certificate && readFileSync(options.certificate, 'utf8'),
+      connection.username,
+    );
+    if (problem !== undefined) context.terminal.err(`warning: ${problem}`);
+  }
+  if (connection.warning !== undefined && !context.quiet)
+    context.terminal.err(inLine(`warning: ${connection.warning}`));
+  const format = structured(context);
+  if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
+  else if (options.print) context.terminal.out(uri);
+  else throw new Exit(await startShell(context, name, uri, options.shellArguments));
+}
+
+function certificateOption({ tls }: Connection, file: string | undefined): string {
+  if (file === undefined) return '';
+  if (tls && existsSync(file)) return `&tlsCertificateKeyFile=${encodeURIComponent(path.resolve(file))}`;
+  throw new BelayError('Usage', tls ? `${file} does not exist` : 'the database does not use TLS', {
+    retry: 'never',
+    fix: tls ? 'create it with belay certificate issue' : 'omit --certificate',
+  });
+}
+
+function publicConnection({ namespace }: Context, name: string, connection: Connection): Connection {
+  const connectionString = connection.publicConnectionString;
+  if (connectionString !== undefined) return { ...connection, connectionString };
+  throw new BelayError('NotExposed', `${name} has no public address`, {
+    retry: 'never',
+    fix: `set spec.exposure, then check the Exposed condition: ${belay(namespace, 'describe', 'mongodb', name)}`,
+  });
+}
+
+/** Adds `tlsCAFile`, so that the string works as it is. */
+export function withCa(
+  connection: Pick<Connection, 'connectionString' | 'tls'>,
+  caFile: string | null,
+): string {
+  if (!connection.tls || caFile === null) return connection.connectionString;
+  return `${connection.connectionString}${connection.connectionString.includes('?') ? '&' : '?'}tlsCAFile=${encodeURIComponent(caFile)}`;
+}
+
+type Env = Readonly<Record<string, string | undefined>>;
+
+/** Writes the CA certificate to the cache directory, named by its hash, and returns the path. */
+export function cacheCaFile(caPem: string, env: Env = process.env): string {
+  const directory = path.join(
+    env['XDG_CACHE_HOME'] || path.join(env['HOME'] || os.homedir(), '.cache'),
+    'belay',
+  );
+  const file = path.join(
+    directory,
+    `ca-${createHash('sha256').update(caPem).digest('hex').slice(0, 12)}.pem`,
+  );
+  if (!existsSync(file)) {
+    mkdirSync(directory, { recursive: true });
+    const temporary = `${file}.${process.pid}`;
+    writeFileSync(temporary, caPem, { mode: 0o644 });
+    renameSync(temporary, file);
+  }
+  return file;
+}
+
+/** Returns the exit code of mongosh. */
+async function startShell(
+  { namespace, io: { env } }: Context,
+  name: string,
+  uri: string,
+  userArguments: readonly string[],
+): Promise<number> {
+  // A private script file keeps the password out of argv.
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-'));
+  const script = path.join(directory, 'connect.js');
+  writeFileSync(script, `db = connect(${JSON.stringify(uri)});\n`, { mode: 0o600 });
+  // mongosh handles Ctrl-C. Exiting here would leave the file with the password behind.
+  const ignore = (): void => {};
+  for (const signal of ['SIGINT', 'SIGQUIT'] as const) process.on(signal, ignore);
+  try {
+    return await new Promise<number>((resolve, reject) => {
+      const { BELAY_TOKEN: _, ...environment } = env;
+      const shell = spawn('mongosh', ['--nodb', '--quiet', ...shellArguments(script, userArguments)], {
+        stdio: 'inherit',
+        env: environment,
+      });
+      const forward = (): void => void shell.kill('SIGTERM');
+      process.once('SIGTERM', forward);
+      shell.once('error', (cause: NodeJS.ErrnoException) => reject(shellError(namespace, name, cause)));
+      shell.once('exit', (code) => {
+        process.off('SIGTERM', forward);
+        resolve(code ?? EXIT.failed);
+      });
+    });
+  } finally {
+    for (const signal of ['SIGINT', 'SIGQUIT'] as const) process.off(signal, ignore);
+    rmSync(directory, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Makes mongosh run the connection script first. It runs `--eval` before files, so with the user's arguments the
+ * script is loaded by an `--eval` too. The shell stays open unless those arguments include code to run.
+ */
+export function shellArguments(script: string, userArguments: readonly string[]): readonly string[] {
+  if (userArguments.length === 0) return ['--shell', script];
+  const hasCode = userArguments.some((word) => /^(--eval|--file|-f)\b/.test(word) || !word.startsWith('-'));
+  return ['--eval', `load(${JSON.stringify(script)})`, ...(hasCode ? [] : ['--shell']), ...userArguments];
+}
+
+const shellError = (namespace: string, name: string, cause: NodeJS.ErrnoException): BelayError =>
+  cause.code === 'ENOENT'
+    ? new BelayError('NoShell', 'mongosh is not installed', {
+        retry: 'never',
+        fix: `install it, or print the connection string for another client: ${belay(namespace, 'connect', name, '--print')}`,
+      })
+    : new BelayError('NoShell', `cannot start mongosh: ${cause.message}`, { retry: 'never', cause });

@@ -1,0 +1,52 @@
+/** The main process of a runtime that a platform has created for one member. The deployment sets its variables. */
+import { writeFileSync } from 'node:fs';
+import { runAgent } from '../../../agent/agent.ts';
+import { takeOverVolume } from '../../../agent/host/container.ts';
+import { asBelayError, BelayError } from '../../../base/error.ts';
+import { Secret } from '../../../base/secret.ts';
+import { mongodbInstaller } from '../../../install/mongodb.ts';
+import { pbmInstaller } from '../../../install/pbm.ts';
+import { resticInstaller } from '../../../install/restic.ts';
+import { makeLog } from '../../../security/log.ts';
+import { surviveFullDisk } from './fullDisk.ts';
+
+const log = makeLog({ level: 'info' });
+
+function variable(name: string): string {
+  const value = process.env[name];
+  if (value) return value;
+  throw new BelayError('Usage', `${name} is not set`, { retry: 'never' });
+}
+
+try {
+  const token = process.env['BELAY_JOIN_TOKEN'];
+  delete process.env['BELAY_JOIN_TOKEN'];
+  const dataDir = variable('BELAY_DATA_DIR');
+  const container = { serviceId: variable('BELAY_SERVICE_ID'), volumeId: variable('BELAY_VOLUME_ID') };
+  takeOverVolume(dataDir, container.serviceId);
+  const agent = await surviveFullDisk(log, () =>
+    runAgent({
+      dataDir,
+      container,
+      name: variable('BELAY_HOST'),
+      address: variable('BELAY_ADDRESS'),
+      urls: variable('BELAY_AGENT_URLS').split(' '),
+      caFingerprint: variable('BELAY_CA_FINGERPRINT'),
+      joinToken: token ? new Secret(token) : null,
+      installer: mongodbInstaller({}, process.env, dataDir),
+      pbmInstaller: pbmInstaller({}, process.env, dataDir),
+      resticInstaller: resticInstaller({}, process.env, dataDir),
+      log,
+    }),
+  );
+  writeFileSync(variable('BELAY_READY_FILE'), String(process.pid));
+  // The agent's own timers do not keep the process alive while it is disconnected.
+  setInterval(() => {}, 60_000);
+  await new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
+  await agent.close({ stopMembers: true });
+  process.exit(0);
+} catch (failure) {
+  const { code, message } = asBelayError(failure);
+  log.error(message, { code });
+  process.exit(1);
+}

@@ -1,0 +1,115 @@
+/** `belay server` and `belay agent`. Logs go to stderr as JSON lines. */
+
+import os from 'node:os';
+import { setFlagsFromString } from 'node:v8';
+import { runAgent } from '../../../agent/index.ts';
+import { type NetworkFlags, networkOptions, networkWarnings } from '../../../agent/routes/settings.ts';
+import { BelayError } from '../../../base/error.ts';
+import { Secret } from '../../../base/secret.ts';
+import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { pbmInstaller } from '../../../install/pbm.ts';
+import { resticInstaller } from '../../../install/restic.ts';
+import { makeLog } from '../../../security/log.ts';
+import { parseAddress } from '../../../server/core/address.ts';
+import { startServer } from '../../../server/start.ts';
+import { ownVersion } from '../../core/version.ts';
+import { mcpInstaller } from '../install/mcpInstaller.ts';
+import { surviveFullDisk } from './fullDisk.ts';
+import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
+import { type SignInFlags, signInOf, type TlsFlags, tlsOf } from './serverOptions.ts';
+import { shutDown, untilSignal } from './signals.ts';
+import { type ZeropsFlags, zeropsOf } from './zeropsFlags.ts';
+
+export interface ServerFlags extends InstallFlags, MaintenanceListen, TlsFlags, ZeropsFlags, SignInFlags {
+  readonly data: string;
+  readonly listen: string;
+  readonly agentListen: string;
+  readonly store?: string;
+  readonly masterKeyFile?: string;
+  readonly opsManagerBootstrap?: string;
+  readonly notificationsFile?: string;
+  readonly metricsTokenFile?: string;
+  readonly publicUrl?: readonly string[];
+}
+
+/** Runs until SIGINT or SIGTERM. */
+export async function server(options: ServerFlags): Promise<void> {
+  // By default, V8 lets the heap grow to four times the live data before it collects. Here that data is a large cache.
+  setFlagsFromString('--heap-growing-percent=30');
+  const log = makeLog({ level: 'info' });
+  const running = await surviveFullDisk(log, () =>
+    startServer({
+      dataDir: options.data,
+      ...(options.store === undefined ? {} : { storeUrl: options.store }),
+      listen: parseAddress(options.listen),
+      agentListen: parseAddress(options.agentListen),
+      ...(options.masterKeyFile === undefined ? {} : { masterKeyFile: options.masterKeyFile }),
+      ...(options.publicUrl === undefined ? {} : { publicUrls: options.publicUrl }),
+      opsManagerBootstrap: options.opsManagerBootstrap,
+      notificationsFile: options.notificationsFile,
+      metricsTokenFile: options.metricsTokenFile,
+      zerops: zeropsOf(options),
+      ...maintenanceOf(options),
+      ...tlsOf(options),
+      signIn: signInOf(options, process.env),
+      mcpInstaller: mcpInstaller(options, process.env, options.data),
+      version: ownVersion(),
+      log,
+    }),
+  );
+  log.info('control plane ready', {
+    url: running.url,
+    agents: running.agentUrls,
+    tokenFile: running.tokenFile,
+  });
+  await untilSignal().stopped;
+  await shutDown(running);
+}
+
+export interface AgentFlags extends InstallFlags, NetworkFlags {
+  readonly data: string;
+  readonly server?: readonly string[];
+  readonly joinToken?: string;
+  readonly caFingerprint?: string;
+  readonly name?: string;
+  readonly address?: string;
+  readonly binDir?: string;
+  readonly label: readonly string[];
+}
+
+/** Runs until SIGINT or SIGTERM. Members keep running afterwards. */
+export async function agent(options: AgentFlags): Promise<void> {
+  const token = options.joinToken ?? process.env['BELAY_JOIN_TOKEN'];
+  delete process.env['BELAY_JOIN_TOKEN'];
+  const log = makeLog({ level: 'info' });
+  for (const warning of networkWarnings(options)) log.warn(warning);
+  const running = await surviveFullDisk(log, () =>
+    runAgent({
+      dataDir: options.data,
+      name: options.name ?? os.hostname(),
+      address: options.address ?? os.hostname(),
+      ...networkOptions(options, options.address ?? os.hostname()),
+      urls: options.server ?? [],
+      ...(token === undefined ? {} : { joinToken: new Secret(token) }),
+      ...(options.caFingerprint === undefined ? {} : { caFingerprint: options.caFingerprint }),
+      ...(options.binDir === undefined ? {} : { binDir: options.binDir }),
+      installer: mongodbInstaller(options, process.env, options.data),
+      pbmInstaller: pbmInstaller(options, process.env, options.data),
+      resticInstaller: resticInstaller(options, process.env, options.data),
+      labels: labelsOf(options.label),
+      log,
+    }),
+  );
+  await untilSignal().stopped;
+  await shutDown(running);
+}
+
+function labelsOf(pairs: readonly string[]): Readonly<Record<string, string>> {
+  const labels: Record<string, string> = {};
+  for (const pair of pairs) {
+    const at = pair.indexOf('=');
+    if (at < 1) throw new BelayError('Usage', `--label ${pair} is not key=value`, { retry: 'never' });
+    labels[pair.slice(0, at)] = pair.slice(at + 1);
+  }
+  return labels;
+}

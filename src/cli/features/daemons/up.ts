@@ -1,0 +1,265 @@
+/** `belay up`: a control plane and an agent in one process. Databases keep running when it stops. */
+
+import { existsSync, globSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { openExecutables } from '../../../agent/host/executables.ts';
+import { type RunningAgent, runAgent } from '../../../agent/index.ts';
+import { type NetworkFlags, networkOptions, networkWarnings } from '../../../agent/routes/settings.ts';
+import { BelayError, isDiskFull } from '../../../base/error.ts';
+import { Secret } from '../../../base/secret.ts';
+import type { Installer } from '../../../install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { pbmInstaller } from '../../../install/pbm.ts';
+import { resticInstaller } from '../../../install/restic.ts';
+import { CATALOG } from '../../../model/index.ts';
+import { makeLog } from '../../../security/log.ts';
+import { parseAddress } from '../../../server/core/address.ts';
+import { isLoopback, type RunningServer, type ServerOptions, startServer } from '../../../server/start.ts';
+import { type Profile, writeProfile } from '../../core/connection/profile.ts';
+import type { Io } from '../../core/io.ts';
+import { type Terminal, terminalOf } from '../../core/output.ts';
+import { ownVersion } from '../../core/version.ts';
+import { packageFile } from '../../packageFile.ts';
+import { mcpInstaller } from '../install/mcpInstaller.ts';
+import { surviveFullDisk } from './fullDisk.ts';
+import { type MaintenanceListen, maintenanceOf } from './maintenanceListen.ts';
+import { type SignInFlags, signInOf } from './serverOptions.ts';
+import { shutDown, untilSignal } from './signals.ts';
+
+export interface UpOptions extends NetworkFlags, MaintenanceListen, InstallFlags, SignInFlags {
+  readonly data?: string;
+  readonly listen: string;
+  readonly agentListen: string;
+  readonly store?: string;
+  readonly binDir?: string;
+  readonly simulate?: boolean;
+  readonly address: string;
+  readonly color?: boolean;
+}
+
+/** The simulator's executables. */
+const SIMULATOR_BIN = packageFile('simulator/bin');
+
+/** A control plane and its local agent. */
+export interface Local {
+  readonly server: RunningServer;
+  readonly agent: RunningAgent;
+  /** Stops both. Databases keep running. */
+  close(): Promise<void>;
+}
+
+export interface LocalOptions {
+  readonly dataDir: string;
+  readonly listen: string;
+  readonly agentListen: string;
+  readonly store?: string | undefined;
+  /** Null: executables on PATH. */
+  readonly binDir: string | null;
+  /** Null for the simulator. */
+  readonly installer: Installer | null;
+  readonly pbmInstaller?: Installer | null;
+  readonly resticInstaller?: Installer | null;
+  readonly mcpInstaller?: Installer | null;
+  readonly address: string;
+  readonly logFile: string;
+  readonly network?: ReturnType<typeof networkOptions>;
+  readonly signIn?: ServerOptions['signIn'];
+  readonly maintenance?: ServerOptions['maintenance'];
+}
+
+/** Starts both. The agent joins with a single-use token, like any other. */
+export async function startLocal(options: LocalOptions): Promise<Local> {
+  mkdirSync(options.dataDir, { recursive: true, mode: 0o700 });
+  const log = makeLog({ level: 'info', destination: options.logFile });
+  const listen = parseAddress(options.listen);
+  const server = await startServer({
+    dataDir: path.join(options.dataDir, 'server'),
+    ...(options.store === undefined ? {} : { storeUrl: options.store }),
+    listen,
+    agentListen: parseAddress(options.agentListen),
+    // The API carries passwords and tokens, so only loopback may be unencrypted.
+    tls: !isLoopback(listen.host),
+    ...(options.maintenance === undefined ? {} : { maintenance: options.maintenance }),
+    signIn: options.signIn,
+    mcpInstaller: options.mcpInstaller ?? null,
+    version: ownVersion(),
+    log,
+  });
+  try {
+    const agentDir = path.join(options.dataDir, 'agent');
+    const joined = existsSync(path.join(agentDir, 'identity'));
+    const join = joined ? null : await server.createJoinToken('local', 600_000);
+    const agent = await runAgent({
+      dataDir: agentDir,
+      name: 'local',
+      address: options.address,
+      ...options.network,
+      urls: server.agentUrls,
+      ...(join === null ? {} : { joinToken: new Secret(join.token), caFingerprint: join.caFingerprint }),
+      binDir: options.binDir,
+      installer: options.installer,
+      pbmInstaller: options.pbmInstaller ?? null,
+      resticInstaller: options.resticInstaller ?? null,
+      labels: {},
+      log,
+    });
+    return {
+      server,
+      agent,
+      close: async () => {
+        await agent.close();
+        await server.close();
+      },
+    };
+  } catch (error) {
+    await server.close();
+    throw error;
+  }
+}
+
+/**
+ * Links the simulator as every build of the catalog; it takes its version from the directory's name. The links are
+ * recreated, because Belay may have moved.
+ */
+export function simulatedBuilds(dataDir: string, extra: readonly string[] = []): string {
+  const directory = path.join(dataDir, 'simulator');
+  for (const version of [...CATALOG.map((build) => build.version), ...extra]) {
+    const bin = path.join(directory, version, 'bin');
+    mkdirSync(bin, { recursive: true, mode: 0o700 });
+    for (const program of ['mongod', 'mongos']) {
+      const link = path.join(bin, program);
+      rmSync(link, { force: true });
+      symlinkSync(path.join(SIMULATOR_BIN, program), link);
+    }
+  }
+  return directory;
+}
+
+/** Where the agent gets its executables. Throws `NoExecutables` when there are none and installation is off. */
+async function chooseBinaries(
+  options: UpOptions,
+  dataDir: string,
+  env: Io['env'],
+  terminal: Terminal,
+): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'mcpInstaller'>> {
+  if (options.simulate) {
+    terminal.err('MongoDB executables   the simulator (not real MongoDB)');
+    return { binDir: simulatedBuilds(dataDir), installer: null };
+  }
+  const binDir = options.binDir === undefined ? null : path.resolve(options.binDir);
+  if (binDir === null) refuseSimulatorData(dataDir);
+  const installer = mongodbInstaller(options, env, path.join(dataDir, 'agent'));
+  const { mongod = [] } = await openExecutables(binDir, undefined, installer.directories).found();
+  const sources = installer.sources.map(({ name }) => name).join(', ');
+  if (mongod.length === 0 && sources === '')
+    throw new BelayError(
+      'NoExecutables',
+      `no mongod found in ${binDir ?? installer.directories[0]} or on PATH, and installation is turned off`,
+      {
+        retry: 'never',
+        fix: 'specify a source with --install-sources or a directory with --bin-dir, or try the simulator: belay up --simulate',
+      },
+    );
+  const installed = mongod.length === 0 ? 'none yet' : `mongod ${mongod.join(', ')}`;
+  terminal.err(
+    `MongoDB executables   ${installed}${sources === '' ? '' : `; missing versions are installed from ${sources}`}`,
+  );
+  return {
+    binDir,
+    installer,
+    pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')),
+    resticInstaller: resticInstaller(options, env, path.join(dataDir, 'agent')),
+    mcpInstaller: mcpInstaller(options, env, path.join(dataDir, 'server')),
+  };
+}
+
+/** A real mongod would start as an empty member on a volume that the simulator wrote. */
+function refuseSimulatorData(dataDir: string): void {
+  if (!existsSync(path.join(dataDir, 'simulator'))) return;
+  if (globSync('agent/volumes/*/data/sim-data.*', { cwd: dataDir }).length === 0) return;
+  throw new BelayError(
+    'NoExecutables',
+    `${dataDir} contains simulated databases, which MongoDB cannot open`,
+    {
+      retry: 'never',
+      fix: 'keep using them with belay up --simulate, or choose another directory with --data',
+    },
+  );
+}
+
+/** Runs until SIGINT or SIGTERM. */
+export async function up(options: UpOptions, io: Io): Promise<void> {
+  const terminal = terminalOf(io, options.color === false);
+  const dataDir = path.resolve(
+    options.data ??
+      path.join(
+        io.env['XDG_DATA_HOME'] || path.join(io.env['HOME'] || os.homedir(), '.local/share'),
+        'belay',
+      ),
+  );
+  const signIn = signInOf(options, process.env);
+  for (const warning of networkWarnings(options)) terminal.err(`warning: ${warning}`);
+  let attempts = 0;
+  // A failed start closes the installers, so each attempt needs its own.
+  const binaries = () =>
+    chooseBinaries(options, dataDir, io.env, attempts++ === 0 ? terminal : { ...terminal, err: () => {} });
+  const { listen, agentListen, store, address } = options;
+  const logFile = path.join(dataDir, 'belay.log');
+  const local = await surviveFullDisk(
+    { error: (message, fields) => terminal.err(`warning: ${message}: ${fields?.['error']}`) },
+    async () =>
+      startLocal({
+        network: networkOptions(options, options.address),
+        dataDir,
+        listen,
+        agentListen,
+        store,
+        ...(await binaries()),
+        address,
+        logFile,
+        signIn,
+        ...maintenanceOf(options),
+      }),
+  );
+  const { url, tokenFile, caFile, agentUrls, maintenancePort } = local.server;
+  const link = await local.server
+    .createSignInLink()
+    .catch((failure) => (isDiskFull(failure) ? url : Promise.reject(failure)));
+  const tls = url.startsWith('https:');
+  offerProfile({ server: url, tokenFile, ...(tls ? { caFile } : {}) }, io.env, terminal);
+  terminal.out(`control plane   ${url}`);
+  terminal.out(`console         ${link}   single use; for another: belay console`);
+  terminal.out(`agents          ${agentUrls.join(' ')}`);
+  if (maintenancePort !== null)
+    terminal.out(`maintenance     grpc${tls ? 's' : ''}://localhost:${maintenancePort}`);
+  terminal.out(`data            ${dataDir}`);
+  terminal.out(`log             ${logFile}`);
+  terminal.out(`token           ${tokenFile}`);
+  if (tls) terminal.out(`CA              ${caFile}`);
+  terminal.out(
+    `next            belay apply -f ${examplePath()}   belay get mongodb   belay describe mongodb orders`,
+  );
+  terminal.out(
+    'Ctrl-C stops the control plane and the agent; databases keep running, and belay up resumes managing them',
+  );
+  await untilSignal().stopped;
+  terminal.err('stopping; databases keep running');
+  await shutDown(local);
+}
+
+/** Saves the profile for other terminals or, without a writable home, prints the settings that replace it. */
+export function offerProfile(profile: Profile, env: Io['env'], terminal: Terminal): void {
+  try {
+    writeProfile(profile, env);
+  } catch (error) {
+    terminal.err(`cannot save the profile (${(error as Error).message}); in other terminals, run:`);
+    terminal.err(`  export BELAY_SERVER=${profile.server} BELAY_TOKEN=$(cat '${profile.tokenFile}')`);
+  }
+}
+
+/** Outside a checkout, the example is in the installed package. */
+function examplePath(): string {
+  const relative = 'examples/replica-set.yaml';
+  return existsSync(relative) ? relative : packageFile(relative);
+}

@@ -1,0 +1,324 @@
+/** `belay demo`: runs a temporary control plane and database. Only the installed MongoDB binaries are kept. */
+
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MongoClient } from 'mongodb';
+import { BelayError } from '../../../base/error.ts';
+import { Secret } from '../../../base/secret.ts';
+import { formatDuration } from '../../../base/units.ts';
+import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { pbmInstaller } from '../../../install/pbm.ts';
+import { resticInstaller } from '../../../install/restic.ts';
+import { distributionOf, type Host } from '../../../model/index.ts';
+import { ApiClient, type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import { readProfile, removeProfile, writeProfile } from '../../core/connection/profile.ts';
+import { type Context, kindOf } from '../../core/context.ts';
+import { follow } from '../../core/display/progress.ts';
+import type { Io } from '../../core/io.ts';
+import { type Terminal, terminalOf } from '../../core/output.ts';
+import { packageFile } from '../../packageFile.ts';
+import { cacheCaFile, withCa } from '../connections/connect.ts';
+import { untilSignal } from '../daemons/signals.ts';
+import { type Local, offerProfile, simulatedBuilds, startLocal } from '../daemons/up.ts';
+import { mcpInstaller } from '../install/mcpInstaller.ts';
+import { apply } from '../resources/apply.ts';
+import { statusOf } from '../resources/rows.ts';
+import { goalTest } from '../resources/wait.ts';
+import { milestones } from './milestones.ts';
+
+export interface DemoOptions extends InstallFlags {
+  readonly simulate?: boolean;
+  readonly filename?: string;
+  readonly once?: boolean;
+  readonly color?: boolean;
+}
+
+const EXAMPLE = packageFile('examples/replica-set.yaml');
+/** Creation takes seconds; a machine under load may take longer. */
+const READY_TIMEOUT = 180_000;
+const DELETION_TIMEOUT = 120_000;
+
+/** No MongoDB binary is available for one of the demo's databases. */
+class NoBinary extends Error {}
+
+/** Runs on real MongoDB, and starts again on the simulator if no binary is available. */
+export async function demo(options: DemoOptions, given: Io): Promise<void> {
+  const io = withReplayableInput(given);
+  const terminal = terminalOf(io, options.color === false);
+  // The demo has no clients that need time to notice a shutdown.
+  process.env['BELAY_SIM_SHUTDOWN_MILLIS'] ??= '500';
+  process.env['BELAY_QUIESCE_MILLIS'] ??= '500';
+  terminal.err('Belay demo · everything below runs on this machine; its data is removed on exit');
+  try {
+    await run(options, terminal, io);
+  } catch (error) {
+    if (!(error instanceof NoBinary)) throw error;
+    terminal.err(`\n  Falling back to the simulator: ${error.message}`);
+    await run({ ...options, simulate: true }, terminal, io);
+  }
+}
+
+/** The fallback reads `-f -` a second time. */
+function withReplayableInput(io: Io): Io {
+  const chunks: Uint8Array[] = [];
+  async function* record(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of io.stdin()) {
+      chunks.push(chunk);
+      yield chunk;
+    }
+  }
+  return { ...io, stdin: () => (chunks.length > 0 ? chunks : record()) };
+}
+
+async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<void> {
+  const scratch = mkdtempSync(path.join(os.tmpdir(), 'belay-demo-'));
+  terminal.err(
+    `  MongoDB executables   ${options.simulate ? 'the simulator (not real MongoDB)' : 'real MongoDB, installed if missing'}`,
+  );
+  let installer: Installer | null = null;
+  const before = readProfile();
+  const ended = new AbortController();
+  let local: Local | null = null;
+  const { stopped, release } = untilSignal();
+  try {
+    installer = options.simulate ? null : mongodbInstaller(options, io.env, scratch);
+    local = await startLocal({
+      dataDir: scratch,
+      listen: '127.0.0.1:0',
+      agentListen: '127.0.0.1:0',
+      binDir: options.simulate ? simulatedBuilds(scratch) : null,
+      installer,
+      pbmInstaller: installer && pbmInstaller(options, io.env, scratch),
+      resticInstaller: installer && resticInstaller(options, io.env, scratch),
+      mcpInstaller: installer && mcpInstaller(options, io.env, scratch),
+      address: 'localhost',
+      logFile: path.join(scratch, 'belay.log'),
+    });
+    terminal.err(`  control plane         ${local.server.url}   state in a temporary directory`);
+    const created = createDatabases(contextFor(local, terminal, io, ended.signal), options, local, scratch);
+    // After Ctrl-C, the outcome no longer matters.
+    created.catch(() => undefined);
+    const outcome = await Promise.race([created, stopped.then(() => 'interrupted' as const)]);
+    if (outcome !== 'interrupted' && !options.once) {
+      offerProfile({ server: local.server.url, tokenFile: local.server.tokenFile }, io.env, terminal);
+      terminal.err(`  console      ${await local.server.createSignInLink()}`);
+      terminal.err('  Ctrl-C stops and cleans up');
+      await stopped;
+    }
+  } catch (error) {
+    throw error instanceof NoBinary
+      ? new NoBinary([error.message, ...(installer?.problems ?? [])].join('\n    '))
+      : error;
+  } finally {
+    // From here on, a second Ctrl-C ends the process.
+    release();
+    ended.abort();
+    await installer?.close();
+    await cleanUp(local, scratch, terminal, io);
+    if (local !== null) removeProfile(local.server.url);
+    if (before !== null && readProfile() === null) writeProfile(before);
+  }
+}
+
+async function createDatabases(
+  context: Context,
+  options: DemoOptions,
+  local: Local,
+  scratch: string,
+): Promise<'created'> {
+  const started = Date.now();
+  // Without a host, a database would be reported as blocked.
+  while (local.agent.connected().length === 0 && Date.now() - started < READY_TIMEOUT)
+    await sleep(20, undefined, { signal: context.io.interrupted() });
+  const { terminal } = context;
+  const file = options.filename ?? EXAMPLE;
+  const silent = { ...context, terminal: { ...terminal, out: () => undefined } };
+  const applied = await apply(silent, { files: [file], dryRun: false, waitMillis: null });
+  const clusters = applied.filter((o) => o.kind === 'MongoDB');
+  if (clusters.length === 0)
+    throw new BelayError('Usage', `${file} contains no MongoDB document`, { retry: 'never' });
+  if (options.simulate) {
+    const versions = clusters.map(({ spec }) => String(spec['version']));
+    simulatedBuilds(
+      scratch,
+      versions.filter((version) => distributionOf(version) !== undefined),
+    );
+    await local.agent.rescan();
+  }
+  for (const { metadata, spec } of clusters) {
+    const { namespace, name } = metadata;
+    const summary = `${namespace}/${name} (${String(spec['type'])}, ${String(spec['version'])})`;
+    terminal.err(`  applied               ${path.relative(process.cwd(), file)} → MongoDB ${summary}\n`);
+    const printed = new Set<string>();
+    const ready = await follow(terminal.errIsTty ? context : { ...context, quiet: true }, {
+      kind: await kindOf('mongodb'),
+      namespace,
+      name,
+      timeoutMillis: READY_TIMEOUT + ((await isInstalled(context, spec['version'])) ? 0 : INSTALL_TIMEOUT),
+      reached: (object) => {
+        const lines = object === null || terminal.errIsTty ? [] : milestones(object);
+        for (const line of lines) if (!printed.has(line)) terminal.err(line);
+        for (const line of lines) printed.add(line);
+        return isReady(object, options);
+      },
+      goal: `${name} to be Ready`,
+    });
+    terminal.err(`  ${'─'.repeat(58)}`);
+    terminal.err(`  Ready in ${formatDuration(Date.now() - started)}`);
+    if (ready === null) continue;
+    await writeAndRead(context, ready, scratch);
+    if (!options.once) printNextSteps(context, ready);
+  }
+  return 'created';
+}
+
+async function isInstalled({ client }: Context, version: unknown): Promise<boolean> {
+  const { status } = await client.get<Host>(objectPath('hosts', 'default', 'local'));
+  return status?.executables?.['mongod']?.includes(String(version)) === true;
+}
+
+/** Throws when the database has no binary or, with `--once`, is blocked for another reason. */
+function isReady(object: ApiObject | null, { simulate, once }: DemoOptions): boolean {
+  if (object === null || !goalTest('Blocked')(object)) return goalTest('Ready')(object);
+  const { reason = 'Blocked', message = '' } =
+    statusOf(object).conditions?.find(({ type }) => type === 'Blocked') ?? {};
+  if (reason === 'NoExecutables') {
+    // The simulator gets a version outside the catalog only after the document is applied.
+    if (simulate) return false;
+    throw new NoBinary(message);
+  }
+  if (once)
+    throw new BelayError('DemoFailed', `${object.metadata.name} is blocked (${reason}): ${message}`, {
+      retry: 'never',
+    });
+  return false;
+}
+
+function contextFor(
+  local: Local,
+  terminal: Terminal,
+  io: Io,
+  ended: AbortSignal = new AbortController().signal,
+): Context {
+  const token = new Secret(readFileSync(local.server.tokenFile, 'utf8').trim());
+  return {
+    client: new ApiClient(local.server.url, token),
+    namespace: 'default',
+    terminal,
+    output: 'table',
+    quiet: false,
+    // The demo handles Ctrl-C itself, so that the cleanup is not interrupted.
+    io: { ...io, interrupted: () => ended },
+    now: () => Date.now(),
+  };
+}
+
+const appUser = (cluster: ApiObject) => ({
+  apiVersion: 'belay.dev/v1',
+  kind: 'MongoDBUser',
+  metadata: { name: `${cluster.metadata.name}-app`, namespace: cluster.metadata.namespace },
+  spec: {
+    username: 'app',
+    db: 'admin',
+    mongodbResourceRef: { name: cluster.metadata.name },
+    roles: [{ name: 'readWriteAnyDatabase', db: 'admin' }],
+  },
+});
+
+/** Writes and reads a document through the official driver: TLS, SCRAM-SHA-256, majority. */
+async function writeAndRead(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
+  const { terminal } = context;
+  const { namespace, name } = cluster.metadata;
+  await context.client.request('POST', '/api/v1/apply', { body: appUser(cluster) });
+  await follow(
+    { ...context, quiet: true },
+    {
+      kind: await kindOf('mongodbuser'),
+      namespace,
+      name: `${name}-app`,
+      timeoutMillis: READY_TIMEOUT,
+      reached: goalTest('Ready'),
+      goal: 'user app to be Ready',
+    },
+  );
+  const connection = await context.client.request<{ connectionString: string; tls: boolean; caPem: string }>(
+    'POST',
+    `${objectPath('mongodb', namespace, name)}/connection`,
+    { body: { user: `${name}-app` } },
+  );
+  const uri = withCa(
+    connection,
+    connection.tls ? cacheCaFile(connection.caPem, { XDG_CACHE_HOME: scratch }) : null,
+  );
+  const client = new MongoClient(uri, { serverSelectionTimeoutMS: 20_000 });
+  try {
+    const collection = client
+      .db('demo')
+      .collection('greetings', { writeConcern: { w: 'majority' }, readConcern: { level: 'majority' } });
+    const { insertedId } = await collection.insertOne({ hello: 'belay' });
+    const found = await collection.findOne({ _id: insertedId });
+    if (found?.['hello'] !== 'belay')
+      throw new BelayError('DemoFailed', 'the document read back differs from the one written', {
+        retry: 'never',
+      });
+    terminal.err(
+      `  wrote and read { hello: "belay" } with ${connection.tls ? 'TLS, ' : ''}SCRAM-SHA-256, w: majority\n`,
+    );
+  } finally {
+    await client.close();
+  }
+}
+
+function printNextSteps({ terminal, io }: Context, cluster: ApiObject): void {
+  const { name } = cluster.metadata;
+  const belay = executableName(io.env);
+  terminal.err('  in another terminal:');
+  terminal.err(`    connect    ${belay} connect ${name} --user ${name}-app          (mongosh)`);
+  terminal.err(`               ${belay} connect ${name} --user ${name}-app --print  (connection string)`);
+  terminal.err(`    try        ${belay} get mongodb        ${belay} describe mongodb ${name}`);
+  terminal.err(`               kill any mongod and watch: ${belay} get mongodb ${name} -w`);
+}
+
+/** `belay` if it is on PATH, otherwise its relative path. */
+function executableName(env: Io['env']): string {
+  const onPath = (env['PATH'] ?? '')
+    .split(path.delimiter)
+    .some((directory) => directory !== '' && existsSync(path.join(directory, 'belay')));
+  return onPath ? 'belay' : path.relative(process.cwd(), packageFile('bin/belay'));
+}
+
+/** Deletes the databases, stops the daemons and removes the directory. If a deletion fails, it stops the members. */
+async function cleanUp(local: Local | null, scratch: string, terminal: Terminal, io: Io): Promise<void> {
+  terminal.err('  cleaning up');
+  if (local !== null) {
+    try {
+      await deleteAll({ ...contextFor(local, terminal, io), quiet: true });
+    } catch (error) {
+      terminal.err(`  deletion did not finish (${(error as Error).message}); stopping the processes`);
+      await local.agent.close({ stopMembers: true });
+    }
+    await local.close();
+  }
+  if (existsSync(scratch)) rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });
+  terminal.err('  all processes stopped');
+}
+
+async function deleteAll(context: Context): Promise<void> {
+  const kind = await kindOf('mongodb');
+  for (const { metadata } of await listAll(context.client, kind.plural, null)) {
+    const { namespace, name } = metadata;
+    await context.client.request('DELETE', objectPath(kind.plural, namespace, name));
+    const reached = (o: ApiObject | null): boolean => o === null;
+    await follow(context, {
+      kind,
+      namespace,
+      name,
+      timeoutMillis: DELETION_TIMEOUT,
+      reached,
+      goal: `deletion of ${name}`,
+    });
+  }
+}

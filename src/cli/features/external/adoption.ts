@@ -1,0 +1,62 @@
+/** Ends or resumes an adoption. */
+
+import { belay } from '../../../base/commandLine.ts';
+import type { MongoDBStatus } from '../../../model/index.ts';
+import type { PlanAnswer } from '../../../protocol/responses.ts';
+import { getObject, objectPath } from '../../core/connection/client.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { inLine, table } from '../../core/output.ts';
+import { type OperationOptions, requestOperation } from '../operations/commands.ts';
+import { confirm } from '../resources/backupDeletion.ts';
+import { remove } from '../resources/delete.ts';
+
+type Options = OperationOptions & { readonly yes: boolean };
+type Adoption = NonNullable<MongoDBStatus['adoption']>;
+
+export async function finish(context: Context, name: string, options: Options): Promise<void> {
+  const object = await getObject(context.client, 'mongodb', context.namespace, name);
+  const { adoption, connectionString } = object.status ?? {};
+  if (adoption?.stage === 'AwaitingFinish') {
+    // A refusal comes before the question.
+    const body = { spec: { type: 'FinishAdoption', mongodbResourceRef: { name } } };
+    const path = objectPath('operations', context.namespace);
+    const plan = options.plan
+      ? null
+      : await context.client.request<PlanAnswer>('POST', path, { body, query: { dryRun: 'plan' } });
+    const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
+    if (!context.quiet) context.terminal.err([clientsText(adoption), ...warnings].join('\n'));
+    const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;
+    if (!options.yes && !options.plan) await confirm(context, consequence, 'add --yes to confirm');
+  }
+  await requestOperation(context, name, { type: 'FinishAdoption' }, options);
+}
+
+function clientsText({ externalMembers, clients }: Adoption): string {
+  const seed = inLine(externalMembers.join(', '));
+  if (externalMembers.length === 0) return 'No old member is left in the replica set.';
+  if (clients === undefined) return `The seed ${seed} does not respond, so its clients are unknown.`;
+  const caveat = 'An application that has been running for longer may still have the old connection string.';
+  if (clients.length === 0) return `No client has connected to the seed ${seed} in the last hour. ${caveat}`;
+  const rows = clients.map(({ address, application = '', connected }) =>
+    [address, application, connected ? 'now' : 'in the last hour'].map(inLine),
+  );
+  return `Clients of the seed ${seed}:\n${table(['ADDRESS', 'APPLICATION', 'CONNECTED'], rows)}\n${caveat}`;
+}
+
+/** The database is deleted only after the operation has proven that the replica set no longer needs it. */
+export async function abort(context: Context, name: string, options: Options): Promise<void> {
+  await requestOperation(context, name, { type: 'AbortAdoption' }, options);
+  if (options.plan) return;
+  if (options.wait) {
+    // Structured output stays one document.
+    const out = structured(context) === null ? context.terminal.out : context.terminal.err;
+    const deletion = { ...options, yes: true, keepVolumes: false, keepBackups: true, files: [] };
+    await remove({ ...context, terminal: { ...context.terminal, out } }, ['mongodb', name], deletion);
+  } else if (!context.quiet)
+    context.terminal.err(
+      `afterwards, delete Belay's members: ${belay(context.namespace, 'delete', 'mongodb', name)}`,
+    );
+}
+
+export const resume = (context: Context, name: string, options: Options): Promise<void> =>
+  requestOperation(context, name, { type: 'ResumeAdoption' }, options);

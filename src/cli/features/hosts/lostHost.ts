@@ -1,0 +1,29 @@
+/** `belay host lost` sets the Host's `spec.lost`. */
+
+import { type ApiObject, getObject, objectPath } from '../../core/connection/client.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { asText, inLine } from '../../core/output.ts';
+import { confirm } from '../resources/backupDeletion.ts';
+
+export async function declareLost(
+  context: Context,
+  name: string,
+  { undo, yes }: { readonly undo: boolean; readonly yes: boolean },
+): Promise<void> {
+  const { client, terminal } = context;
+  const path = objectPath('hosts', 'default', name);
+  const members = (await getObject(client, 'hosts', 'default', name)).status?.members?.join(', ') ?? '';
+  if (!undo && !yes && members !== '')
+    await confirm(
+      context,
+      `gives up the data of ${members} on host ${name}`,
+      'make sure that the host is down, then add --yes',
+    );
+  const host = await client.request<ApiObject>('PATCH', path, {
+    body: { spec: { lost: undo ? null : true } },
+  });
+  const next = members === '' ? '' : `; to be replaced: ${members}`;
+  const format = structured(context);
+  const text = `host ${name} ${undo ? 'is no longer lost' : `is lost${next}`}`;
+  terminal.out(format === null ? inLine(text) : await asText(host, format));
+}

@@ -1,0 +1,107 @@
+/** `belay install`: puts MongoDB, PBM, restic or the MCP server into this machine's cache. It needs no control plane. */
+
+import path from 'node:path';
+import { openExecutables } from '../../../agent/host/executables.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Installer } from '../../../install/installer.ts';
+import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
+import { installPbm, pbmInstaller } from '../../../install/pbm.ts';
+import { installRestic, resticInstaller } from '../../../install/restic.ts';
+import { chooseBuild, resolveVersion } from '../../../model/index.ts';
+import { findSeries, SUPPORTED_SERIES } from '../../../model/mongodb/series.ts';
+import { MCP_VERSION } from '../../../server/features/mcp/installation.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import type { Io } from '../../core/io.ts';
+import { terminalOf } from '../../core/output.ts';
+import { mcpInstaller } from './mcpInstaller.ts';
+
+const TOOLS = new Map([
+  ['pbm', pbmInstaller],
+  ['restic', resticInstaller],
+  ['mcp', mcpInstaller],
+]);
+
+/** Prints progress on stderr and the directory of the executables on stdout. */
+export async function install(
+  wanted: string,
+  flags: InstallFlags & { readonly mongodb?: string },
+  io: Io,
+): Promise<void> {
+  if (flags.mongodb !== undefined && (wanted !== 'pbm' || findSeries(flags.mongodb) === undefined))
+    throw new BelayError(
+      'Usage',
+      wanted === 'pbm'
+        ? `--mongodb: "${flags.mongodb}" is not a MongoDB series`
+        : '--mongodb applies only to pbm',
+      { retry: 'never', fix: `run belay install pbm --mongodb with one of ${SUPPORTED_SERIES.join(', ')}` },
+    );
+  const terminal = terminalOf(io, true);
+  const parsed = TOOLS.has(wanted) ? null : resolveVersion(wanted);
+  if (parsed?.kind === 'refused')
+    throw new BelayError('Usage', `version "${wanted}": ${parsed.message}`, { retry: 'never' });
+  const installer = (TOOLS.get(wanted) ?? mongodbInstaller)(flags, io.env);
+  const interrupted = io.interrupted();
+  interrupted.addEventListener('abort', () => void installer.close());
+  try {
+    if (wanted === 'mcp') {
+      const directory = await installer.install(MCP_VERSION, terminal.err);
+      terminal.err(`mongodb-mcp-server ${MCP_VERSION} is installed`);
+      terminal.out(directory);
+      return;
+    }
+    if (wanted === 'restic') {
+      const build = await installRestic(installer, terminal.err);
+      terminal.err(`restic ${build.version} is installed`);
+      terminal.out(path.dirname(build.executable));
+      return;
+    }
+    if (parsed === null) {
+      const build = await installPbm(installer, terminal.err, flags.mongodb);
+      terminal.err(`PBM ${build.version} is installed`);
+      terminal.out(build.directory);
+      return;
+    }
+    const version = parsed.kind === 'exact' ? wanted : await installSeries(installer, wanted, terminal.err);
+    const directory = await installer.install(version, terminal.err);
+    terminal.err(`MongoDB ${version} is installed`);
+    terminal.out(path.join(directory, 'bin'));
+  } catch (error) {
+    throw interrupted.aborted ? new Exit(EXIT.interrupted) : error;
+  }
+}
+
+/** Installs the best build of the series that runs on this host, and returns its version. */
+async function installSeries(
+  installer: Installer,
+  series: string,
+  progress: (message: string) => void,
+): Promise<string> {
+  for (;;) {
+    const version = await bestBuild(installer, series);
+    const wasUnusable = installer.unusable.has(version);
+    try {
+      await installer.install(version, progress);
+      return version;
+    } catch (error) {
+      if (wasUnusable || !installer.unusable.has(version)) throw error;
+      progress((error as Error).message);
+    }
+  }
+}
+
+/** The best build on offer or, when the sources have none, the best in the cache. */
+async function bestBuild(installer: Installer, series: string): Promise<string> {
+  await installer.probe();
+  const offered = chooseBuild({ series }, [{ installed: [], installable: installer.installable }]);
+  if (offered.kind === 'chosen') return offered.version;
+  const { mongod = [] } = await openExecutables(null, '', installer.directories).found();
+  const cached = chooseBuild({ series }, [{ installed: mongod, installable: [] }]);
+  if (cached.kind === 'chosen') return cached.version;
+  throw new BelayError(
+    'InstallFailed',
+    [`no source offers MongoDB ${series}`, ...installer.unusable.values(), ...installer.problems].join('; '),
+    {
+      fix: 'put micromamba on PATH, or provide a release archive with --archive or --install-mirror',
+    },
+  );
+}

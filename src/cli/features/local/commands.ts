@@ -1,0 +1,161 @@
+/** The subcommands that need no control plane: explain, catalog and convert. */
+import { BelayError, type Problem } from '../../../base/error.ts';
+import { withOptionalCertificates } from '../../../model/convert/optionalCertificates.ts';
+import {
+  CATALOG,
+  convertMongodbCom,
+  distributionOf,
+  explain,
+  KINDS,
+  MONGODB_COM,
+  SERIES,
+  seriesOf,
+  type Validation,
+  validate,
+} from '../../../model/index.ts';
+import { mapAt, textAt } from '../../../model/schema/paths.ts';
+import { type Context, kindOf, structured } from '../../core/context.ts';
+import {
+  noteText,
+  type Report,
+  report,
+  syntaxReports,
+  titleOf,
+  warningsOf,
+} from '../../core/display/reports.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { readSources } from '../../core/input/documents.ts';
+import { asText, table } from '../../core/output.ts';
+
+/** `belay explain [KIND[.path]]`. */
+export async function explainKind(context: Context, what: string | undefined): Promise<void> {
+  const format = structured(context);
+  if (what === undefined) {
+    const rows = KINDS.map((k) => [k.plural, k.shortNames.join(','), k.kind, k.description]);
+    if (context.output === 'name') context.terminal.out(KINDS.map((k) => k.plural).join('\n'));
+    else if (format === null) context.terminal.out(table(['NAME', 'SHORT', 'KIND', 'WHAT IT IS'], rows));
+    else
+      context.terminal.out(
+        await asText(
+          KINDS.map(({ kind, plural, shortNames, description }) => ({
+            kind,
+            plural,
+            shortNames,
+            description,
+          })),
+          format,
+        ),
+      );
+    return;
+  }
+  const found = explain(what);
+  if (found.kind === 'unknown') {
+    throw new BelayError('Usage', found.message, {
+      retry: 'never',
+      fix: 'list the top-level fields with: belay explain mongodb',
+    });
+  }
+  if (context.output === 'name') {
+    const { path, fields } = found.about;
+    const names = fields.map((field) => (path === '' ? field.name : `${path}.${field.name}`));
+    if (names.length > 0) context.terminal.out(names.join('\n'));
+  } else context.terminal.out(format === null ? found.text.trimEnd() : await asText(found.about, format));
+}
+
+/** `belay catalog`. */
+export async function catalog(context: Context): Promise<void> {
+  const format = structured(context);
+  if (format !== null) {
+    context.terminal.out(await asText(CATALOG, format));
+    return;
+  }
+  if (context.output === 'name') {
+    for (const build of CATALOG) context.terminal.out(build.version);
+    return;
+  }
+  const rows = CATALOG.map((b) => [
+    b.version,
+    b.series,
+    b.isDefault ? 'default' : b.deprecated ? 'deprecated' : '–',
+    b.source.index,
+    b.source.readOn,
+  ]);
+  context.terminal.out(table(['VERSION', 'SERIES', 'NOTE', 'SOURCE', 'READ ON'], rows));
+  context.terminal.err(
+    `These are the preferred builds. Any release of ${SERIES.map(({ name, supported }) => `${name} (${supported.join(', ') || 'untested'})`).join(', ')} is accepted: belay install VERSION`,
+  );
+}
+
+/** `belay convert -f FILE`: prints the documents as belay.dev/v1, and reports the fields that have no equivalent. */
+export async function convert(context: Context, files: readonly string[]): Promise<void> {
+  const { documents, problems } = await readSources(files, context.io.stdin);
+  const reports: Report[] = [...syntaxReports(problems)];
+  const converted: unknown[] = [];
+  for (const document of documents) {
+    const { value, warnings: versionNotes } = withSeries(document.value);
+    const result = validate(document.value);
+    if (result.problems.length > 0) {
+      const error = { code: 'Invalid', message: '', fix: undefined, problems: result.problems };
+      reports.push({
+        document,
+        title: titleOf(document, context.namespace),
+        what: 'cannot be converted',
+        error,
+      });
+      continue;
+    }
+    const notes = conversionNotes({
+      ...result,
+      warnings: [...versionNotes, ...warningsOf(document, result.warnings)],
+    });
+    if (!context.quiet) for (const note of notes) context.terminal.err(noteText(document, note.kind, note));
+    if (result.object !== undefined) converted.push(toBelayDocument(value));
+  }
+  await report(context, reports);
+  if (context.output === 'name') context.terminal.out((await Promise.all(converted.map(nameOf))).join('\n'));
+  else if (converted.length > 0)
+    context.terminal.out(await documentsText(converted, context.output === 'json'));
+  if (reports.length > 0) throw new Exit(EXIT.refused);
+}
+
+/** In `mongodb.com/v1` a Community release is a preference. In `belay.dev/v1` it would replace the running build. */
+function withSeries(value: unknown): { readonly value: unknown; readonly warnings: readonly Problem[] } {
+  const version = textAt(value, 'spec', 'version') ?? '';
+  if (textAt(value, 'apiVersion') !== MONGODB_COM || distributionOf(version) !== 'community')
+    return { value, warnings: [] };
+  const series = seriesOf(version);
+  const message = `${version} becomes series ${series}, so an existing database keeps its build; write ${version} in the output to require that Community release`;
+  return {
+    value: { ...mapAt(value), spec: { ...mapAt(value, 'spec'), version: series } },
+    warnings: [{ path: 'spec.version', message }],
+  };
+}
+
+/** The conversion report, followed by the warnings that are not part of it. */
+function conversionNotes({ report, warnings, secret }: Validation): readonly (Problem & { kind: string })[] {
+  if (secret !== undefined) {
+    const message = `Secret ${secret.name} is omitted from the output; it needs no conversion, so apply the original`;
+    return [{ kind: 'warning', path: 'kind', message }];
+  }
+  const id = ({ path, message }: Problem): string => `${path} ${message}`;
+  const reported = new Set(report.map(id));
+  const others = warnings.filter((warning) => !reported.has(id(warning)));
+  return [...report, ...others.map((warning) => ({ ...warning, kind: 'warning' }))];
+}
+
+async function documentsText(documents: readonly unknown[], json: boolean): Promise<string> {
+  if (json) return asText(documents.length === 1 ? documents[0] : documents, 'json');
+  return (await Promise.all(documents.map((document) => asText(document, 'yaml')))).join('\n---\n');
+}
+
+/** Such as `mongodb/orders`. */
+async function nameOf(document: unknown): Promise<string> {
+  const { kind, metadata } = document as { kind: string; metadata: { name: string } };
+  return `${(await kindOf(kind)).plural}/${metadata.name}`;
+}
+
+/** Adds no defaults. */
+function toBelayDocument(value: unknown): unknown {
+  const foreign = (value as { apiVersion?: unknown }).apiVersion === MONGODB_COM;
+  return foreign ? withOptionalCertificates(convertMongodbCom(mapAt(value)).document ?? {}) : value;
+}

@@ -1,0 +1,210 @@
+/** Declares the `belay maintenance` subcommands. */
+import { type Command, Option } from 'commander';
+import { BelayError } from '../../../base/error.ts';
+import {
+  type AddSubcommand,
+  examples,
+  flag,
+  type Options,
+  parseCount,
+  parsePriority,
+  parseTimeout,
+  text,
+  timeOption,
+} from '../../core/options.ts';
+import type { LockSelection, TaskRequest } from './commands.ts';
+
+const parseNames = (value: string, previous: string[]): string[] => [
+  ...previous,
+  ...value.split(',').filter((n) => n !== ''),
+];
+
+/** Adds the options that describe a task. */
+function withTaskOptions(command: Command, duration: string): Command {
+  return command
+    .option(
+      '--host, --hosts <hosts>',
+      'hosts to lock, with all their nodes (comma-separated or repeated)',
+      parseNames,
+      [],
+    )
+    .option('--node, --nodes <names>', 'member names (orders-0) or topology node IDs', parseNames, [])
+    .option('--topology <name>', 'topology of the nodes (default: the managed databases)')
+    .addOption(
+      new Option('--mode <mode>', 'availability mode, which limits how many nodes may be unavailable')
+        .choices(['strong', 'weak', 'smart', 'force'])
+        .default('strong'),
+    )
+    .option('--duration <duration>', 'time after which each lock expires', duration)
+    .option('--priority <number>', 'task priority; lower numbers go first', parsePriority, 0)
+    .option('--step-down', 'step down affected primaries before granting the lock')
+    .option('--reason <text>', 'reason for the maintenance, shown to other users', '')
+    .option('--name <name>', 'task name (default: generated)');
+}
+
+const taskRequestOf = (o: Options): TaskRequest => ({
+  hosts: o['hosts'] as readonly string[],
+  nodes: o['nodes'] as readonly string[],
+  topology: text(o, 'topology'),
+  mode: String(o['mode']),
+  duration: String(o['duration']),
+  priority: o['priority'] as number,
+  reason: String(o['reason']),
+  name: text(o, 'name'),
+  together: flag(o, 'together'),
+  maxInFlight: (o['inFlight'] as number | undefined) ?? 0,
+  stepDown: flag(o, 'stepDown'),
+});
+
+const WAIT_DEFAULT = '1h';
+
+/** The timeout of --wait; null without --wait. */
+function waitOf(o: Options): number | null {
+  const limit = o['timeout'] as number | undefined;
+  if (flag(o, 'wait')) return limit ?? parseTimeout(WAIT_DEFAULT);
+  if (limit === undefined) return null;
+  throw new BelayError('Usage', '--timeout requires --wait', {
+    retry: 'never',
+    fix: 'add --wait, or remove --timeout to create the task and return immediately',
+  });
+}
+
+/** Adds the options that select some of a task's locks. */
+const selection = (command: Command): Command =>
+  command
+    .option('--host, --hosts <hosts>', 'only these hosts (default: all locks of the task)', parseNames, [])
+    .option('--action <ids>', 'only these action IDs', parseNames, []);
+
+const selectionOf = (o: Options): LockSelection => ({
+  hosts: o['hosts'] as readonly string[],
+  actions: o['action'] as readonly string[],
+});
+
+const load = () => import('./commands.ts');
+
+export function maintenanceCommands(program: Command, subcommand: AddSubcommand): void {
+  const parent = program.command('maintenance').description('take hosts out of service safely');
+  taskCommands(parent, subcommand);
+  lockCommands(parent, subcommand);
+  fleetCommands(parent, subcommand);
+  runCommand(parent, subcommand);
+}
+
+function taskCommands(parent: Command, subcommand: AddSubcommand): void {
+  examples(
+    withTaskOptions(
+      subcommand(parent, 'create', 'request locks on hosts or nodes', async (c, o) =>
+        (await load()).create(c, taskRequestOf(o), waitOf(o)),
+      ),
+      '30m',
+    )
+      .option('--together', 'grant all locks together or none')
+      .option('--in-flight <number>', 'maximum number of locks held at a time', parseCount)
+      .option('--wait', 'wait until all locks are granted')
+      .addOption(
+        new Option('--timeout <duration>', `timeout for --wait (default: ${WAIT_DEFAULT})`).argParser(
+          parseTimeout,
+        ),
+      ),
+    'belay maintenance create --host db6 --mode strong --duration 30m --reason "kernel update"',
+  ).addHelpText(
+    'after',
+    `
+Exit codes: 0 task created, even if still pending; 2 usage error; 3 --wait timed out; 4 refused.
+In scripts, use --wait, or check first with belay maintenance explain, which exits with 4 if a lock would be pending.`,
+  );
+  subcommand(parent, 'list', 'list maintenance tasks', async (c, o) =>
+    (await load()).list(c, text(o, 'owner'), flag(o, 'all')),
+  )
+    .option('--owner <name>', 'only tasks of this owner')
+    .option('--all', "include the control plane's own locks and requests");
+  subcommand(
+    parent,
+    'get <name>',
+    "show a task's owner, locks and pending actions",
+    async (c, _, [name = '']) => (await load()).get(c, name),
+  );
+  subcommand(parent, 'refresh <name>', "retry a task's pending actions", async (c, _, [name = '']) =>
+    (await load()).refresh(c, name),
+  );
+}
+
+function lockCommands(parent: Command, subcommand: AddSubcommand): void {
+  selection(
+    subcommand(parent, 'extend <name>', "extend a task's locks", async (c, o, [name = '']) =>
+      (await load()).extend(c, name, String(o['duration']), selectionOf(o)),
+    ).requiredOption('--duration <duration>', 'new duration, counted from now; never shortens a lock'),
+  ).addHelpText(
+    'after',
+    `
+Exit codes: 0 locked for at least that long; 1 task or lock not found; 2 usage error;
+4 refused: the task has another owner or holds no locks yet.`,
+  );
+  selection(
+    subcommand(
+      parent,
+      'complete <name>',
+      "release a task's locks before they expire",
+      async (c, o, [name = '']) => (await load()).complete(c, name, selectionOf(o)),
+    ),
+  ).addHelpText(
+    'after',
+    '\nExit codes: 0 released; 1 task or lock not found; 2 usage error; 4 the task holds no locks yet.',
+  );
+  subcommand(parent, 'drop <name>', 'delete a task and release its locks', async (c, _, [name = '']) =>
+    (await load()).drop(c, name),
+  );
+}
+
+function fleetCommands(parent: Command, subcommand: AddSubcommand): void {
+  subcommand(parent, 'nodes', 'list members and nodes with their state and locks', async (c, o) =>
+    (await load()).nodes(c, text(o, 'cluster'), flag(o, 'byHost')),
+  )
+    .option('--cluster <name>', 'only this topology or database (NAMESPACE/NAME)')
+    .option('--by-host', 'list hosts instead, with pending tasks and warnings');
+  withTaskOptions(
+    subcommand(parent, 'explain', 'show which locks would be granted now, and why (dry run)', async (c, o) =>
+      (await load()).explain(c, taskRequestOf(o)),
+    ),
+    '30m',
+  )
+    .option('--together', 'grant all locks together or none')
+    .addHelpText(
+      'after',
+      '\nExit codes: 0 all locks would be granted; 2 usage error; 4 a lock would be pending or refused, or maintenance is switched off.',
+    );
+  subcommand(
+    parent,
+    'switch <on|off>',
+    'enable or disable the granting of new locks',
+    async (c, _, [to = '']) => (await load()).switchGrants(c, to),
+  );
+}
+
+function runCommand(parent: Command, subcommand: AddSubcommand): void {
+  examples(
+    withTaskOptions(
+      subcommand(
+        parent,
+        'run [command...]',
+        'lock each host in turn and run a command for it',
+        async (c, o, command) =>
+          (await import('./run.ts')).run(c, taskRequestOf(o), {
+            command,
+            allHosts: flag(o, 'allHosts'),
+            settleMillis: o['settle'] as number,
+            keepGoing: flag(o, 'keepGoing'),
+          }),
+      ),
+      '1h',
+    )
+      .option('--all-hosts', 'select all hosts')
+      .option('--in-flight <number>', 'maximum number of hosts at a time', parseCount, 1)
+      .addOption(timeOption('--settle <duration>', 'delay between the command and the health check', '5s'))
+      .option('--keep-going', 'continue with the remaining hosts if the command fails'),
+    'belay maintenance run --all-hosts --in-flight 1 -- ssh {host} sudo reboot',
+  ).addHelpText(
+    'after',
+    '\nExit codes: 0 succeeded on all hosts; 1 failed on some (failed and skipped hosts are listed); 2 usage error; 4 refused; 130 interrupted.',
+  );
+}

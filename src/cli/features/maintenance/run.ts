@@ -1,0 +1,370 @@
+/**
+ * `belay maintenance run`: runs a command for each host as its lock is granted, and releases the lock when the host's
+ * nodes have recovered. The lock is renewed while the command runs, because releasing it early could take down two
+ * members of a replica set.
+ */
+
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { formatDuration, formatLimit, type Millis, SECOND } from '../../../base/units.ts';
+import type { ActionRow, TaskRow } from '../../../protocol/responses.ts';
+import type { Context } from '../../core/context.ts';
+import { makePainter } from '../../core/display/progress.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { send, type TaskRequest, taskPath } from './commands.ts';
+import { type HostRow, type NodeRow, nameOf, refreshDelay, waiting } from './display.ts';
+import { pause } from './pause.ts';
+import { Reconnector } from './reconnector.ts';
+import { type CommandTarget, checkCommand, type Started, start, targetOf } from './rollCommand.ts';
+
+export interface RunOptions {
+  readonly command: readonly string[];
+  readonly allHosts: boolean;
+  /** The delay between the command and the health check. */
+  readonly settleMillis: Millis;
+  /** Continue with the other hosts after a failure. */
+  readonly keepGoing: boolean;
+}
+
+/** The longest sleep between renewal checks, so that a clock change or system suspend is noticed in time. */
+const RENEWAL_CHECK: Millis = 30 * SECOND;
+
+/** Exits with 1 if a command failed or was never started, and with 130 after Ctrl-C. */
+export async function run(context: Context, initial: TaskRequest, options: RunOptions): Promise<void> {
+  checkCommand(options.command, options.allHosts || initial.hosts.length > 0);
+  const hosts = options.allHosts ? (await hostsOf(context)).map((h) => h.host) : initial.hosts;
+  const task = await send(context, '/api/v1/maintenance/tasks', { ...initial, hosts });
+  const rolling = new RollingRun(context, task, options, initial.topology);
+  try {
+    await rolling.go();
+  } finally {
+    await rolling.end();
+  }
+  const { done, failed, total, left } = rolling;
+  // The full list lets the user resume with exactly these.
+  const rest = left.length === 0 ? '' : `; not started: ${left.join(', ')}`;
+  if (context.io.interrupted().aborted) {
+    context.terminal.err(`interrupted: ${done} of ${total} done${rest}`);
+    throw new Exit(EXIT.interrupted);
+  }
+  const bad = failed.length === 0 ? '' : `, failed: ${failed.join(', ')}`;
+  context.terminal.out(`${done} of ${total} done${bad}${rest}`);
+  if (failed.length + left.length > 0) throw new Exit(EXIT.failed);
+}
+
+const hostsOf = async (context: Context): Promise<readonly HostRow[]> =>
+  (await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts')).items;
+
+interface Job {
+  readonly id: string;
+  readonly action: ActionRow;
+  readonly name: string;
+  readonly startedAt: Millis;
+  /** The duration of the lock and of each renewal. */
+  readonly duration: Millis;
+  /** The expiry by the local clock, which may differ from the control plane's. */
+  until: Millis;
+  doing: string;
+  command: Started | null;
+  /** The lock expired or was released while the command ran. */
+  lost: boolean;
+}
+
+class RollingRun {
+  readonly total: number;
+  readonly failed: string[] = [];
+  done = 0;
+  readonly #context: Context;
+  readonly #options: RunOptions;
+  readonly #topology: string | undefined;
+  /** The first Ctrl-C: start no more commands. */
+  readonly #stop: AbortSignal;
+  /** The second Ctrl-C: stop waiting. */
+  readonly #quit: AbortSignal;
+  readonly #reconnector: Reconnector;
+  readonly #jobs = new Map<string, Job>();
+  /** The ids of the actions that have been started. */
+  readonly #begun = new Set<string>();
+  /** The hosts and nodes whose command has not started. */
+  readonly #left: Set<string>;
+  readonly #running = new Set<Promise<void>>();
+  readonly #paint: (lines: readonly string[]) => void;
+  /** An error other than the failure of a command. */
+  #fault: unknown = null;
+  #reportedDisabled = false;
+  #task: TaskRow | null;
+  readonly #name: string;
+
+  constructor(context: Context, task: TaskRow, options: RunOptions, topology: string | undefined) {
+    this.#context = context;
+    this.#options = options;
+    this.#topology = topology;
+    this.#task = task;
+    this.#name = task.name;
+    this.total = task.groups.flat().length;
+    this.#left = new Set(task.groups.flat().map(nameOf));
+    this.#paint = context.quiet ? () => {} : makePainter(context.terminal);
+    this.#stop = context.io.interrupted();
+    this.#quit = context.io.interruptedAgain();
+    this.#reconnector = new Reconnector(context);
+    this.#stop.addEventListener('abort', () => this.#onInterrupt());
+  }
+
+  /** In the order of the request. */
+  get left(): readonly string[] {
+    return [...this.#left];
+  }
+
+  /** Runs until the task ends, a command fails or the user interrupts. */
+  async go(): Promise<void> {
+    while (this.#task !== null && !this.#stop.aborted) {
+      this.#begin(this.#task);
+      this.#show();
+      if (this.#running.size > 0) await Promise.race([...this.#running, aborted(this.#stop)]);
+      else await pause(this.#context, refreshDelay(this.#task, this.#context.now()), this.#stop);
+      if (this.#fault !== null) throw this.#fault;
+      if (this.#stop.aborted || (this.failed.length > 0 && !this.#options.keepGoing)) return;
+      await this.#refresh();
+    }
+    this.#show();
+    if (this.#task === null && this.#left.size > 0)
+      this.#context.terminal.err(`task ${this.#name} no longer exists; no further commands will start`);
+  }
+
+  /** Starts a job for each newly granted action. */
+  #begin(task: TaskRow): void {
+    for (const action of task.groups.flat()) {
+      const { id, deadline } = action;
+      if (id === null || action.state !== 'performed' || this.#begun.has(id)) continue;
+      this.#begun.add(id);
+      const now = this.#context.now();
+      const reported = deadline === null ? Number.POSITIVE_INFINITY : Date.parse(deadline) - now;
+      const job: Job = {
+        id,
+        action,
+        name: nameOf(action),
+        startedAt: now,
+        duration: action.durationMillis,
+        until: now + Math.min(action.durationMillis, Math.max(0, reported)),
+        doing: this.#options.command[0] ?? '',
+        command: null,
+        lost: false,
+      };
+      this.#jobs.set(id, job);
+      const work = this.#work(job)
+        .catch((failure) => {
+          this.#fault ??= failure;
+        })
+        .finally(() => this.#running.delete(work));
+      this.#running.add(work);
+    }
+  }
+
+  async #work(job: Job): Promise<void> {
+    const target = targetOf(job.action, this.#topology, await this.#nodes());
+    if (this.#stop.aborted) return;
+    const over = new AbortController();
+    const renewal = this.#renewLock(job, AbortSignal.any([over.signal, this.#quit]));
+    try {
+      job.command = start(this.#context, this.#options.command, job.name, target);
+      this.#left.delete(job.name);
+      const end = await job.command.ended;
+      job.command = null;
+      await this.#recordResult(job, target, end);
+    } finally {
+      over.abort();
+      await renewal;
+    }
+    if (!this.#quit.aborted && !job.lost) await this.#release(job);
+    this.#jobs.delete(job.id);
+  }
+
+  /** Records success or failure from the exit status and the health of the nodes. */
+  async #recordResult(job: Job, target: CommandTarget, end: number | string): Promise<void> {
+    const { name } = job;
+    if (end !== 0) {
+      const how = typeof end === 'number' ? `exit ${end}` : end;
+      this.failed.push(`${name} (${how})`);
+      this.#context.terminal.err(`${name}: the command failed with ${end}`);
+      return;
+    }
+    job.doing = 'recovering';
+    const down = await this.#awaitRecovery(job, target);
+    if (down.length > 0) {
+      this.failed.push(`${name} (still down: ${down.join(', ')})`);
+      this.#context.terminal.err(
+        `${name}: ${down.join(', ')} still down ${formatLimit(job.duration)} after the command`,
+      );
+      return;
+    }
+    this.done++;
+  }
+
+  /** Waits for up to the lock's duration and returns the nodes that are still down; none after Ctrl-C. */
+  async #awaitRecovery(job: Job, target: CommandTarget): Promise<readonly string[]> {
+    const keys = new Set(target.nodes.map((n) => n.key));
+    const until = this.#context.now() + job.duration;
+    // Give the control plane time to notice that the nodes went down.
+    await pause(this.#context, this.#options.settleMillis, this.#stop);
+    for (;;) {
+      if (this.#stop.aborted) return [];
+      const unhealthy = (await this.#nodes()).filter((n) => keys.has(n.key) && n.state !== 'Up');
+      const down = unhealthy.map((n) => n.name);
+      if (down.length === 0 || this.#context.now() >= until) return down;
+      job.doing = `waiting for ${down.join(', ')}`;
+      await pause(this.#context, SECOND, this.#stop);
+    }
+  }
+
+  /** Renews the lock halfway through each period until the job ends. */
+  async #renewLock(job: Job, over: AbortSignal): Promise<void> {
+    const path = `${taskPath(this.#name)}/extend`;
+    while (!over.aborted) {
+      const wait = job.until - job.duration / 2 - this.#context.now();
+      if (wait > 0) {
+        await pause(this.#context, Math.min(wait, RENEWAL_CHECK), over);
+        continue;
+      }
+      const body = { ids: [job.id], duration: `${job.duration}ms` };
+      try {
+        const requestedAt = await this.#reconnector.send(async () => {
+          const at = this.#context.now();
+          await this.#context.client.request('POST', path, { body });
+          return at;
+        }, over);
+        job.until = requestedAt + job.duration;
+      } catch (failure) {
+        if (over.aborted) return;
+        return this.#warnRenewalFailed(job, failure);
+      }
+    }
+  }
+
+  #warnRenewalFailed(job: Job, failure: unknown): void {
+    const { terminal } = this.#context;
+    job.lost = failure instanceof BelayError && failure.code === 'NotFound';
+    const why = failure instanceof Error ? failure.message : String(failure);
+    terminal.err(
+      job.lost
+        ? `warning: ${job.name} is no longer locked but its command is still running; other tasks can now lock its members`
+        : `warning: cannot renew the lock on ${job.name} (${why}); it expires at ${iso(job.until)} and the command is still running`,
+    );
+  }
+
+  /** A lock that no longer exists counts as released: an earlier reply may have been lost. */
+  async #release({ id }: Job): Promise<void> {
+    const complete = { body: { ids: [id] } };
+    await this.#reconnector
+      .send(
+        () => this.#context.client.request('POST', `${taskPath(this.#name)}/complete`, complete),
+        this.#quit,
+      )
+      .catch(ignoreNotFound);
+  }
+
+  /** Sets `#task` to null if the task has ended. */
+  async #refresh(): Promise<void> {
+    this.#task = await this.#reconnector
+      .send(
+        () => this.#context.client.request<TaskRow>('POST', `${taskPath(this.#name)}/refresh`),
+        this.#stop,
+      )
+      .catch((failure) => {
+        if (this.#stop.aborted || this.#isDisabled(failure)) return this.#task;
+        return ignoreNotFound(failure);
+      });
+  }
+
+  /** Maintenance is switched off; the run waits until it is switched on. */
+  #isDisabled(failure: unknown): boolean {
+    if (!(failure instanceof BelayError) || failure.code !== 'MaintenanceDisabled') return false;
+    if (!this.#reportedDisabled)
+      this.#context.terminal.err(`${failure.message}; waiting until maintenance is switched on`);
+    this.#reportedDisabled = true;
+    return true;
+  }
+
+  async #nodes(): Promise<readonly NodeRow[]> {
+    const path = '/api/v1/maintenance/nodes';
+    const send = () => this.#context.client.get<{ items: readonly NodeRow[] }>(path);
+    return (await this.#reconnector.send(send, this.#quit)).items;
+  }
+
+  #show(): void {
+    const doing = [...this.#jobs.values()].map(
+      (j) => `${j.name} ${j.doing} (${formatDuration(this.#context.now() - j.startedAt)})`,
+    );
+    const waits = this.#task === null ? [] : waiting(this.#task);
+    const [first] = waits.filter((a) => a.message !== '');
+    const width = 20;
+    const filled = Math.round((this.done / Math.max(1, this.total)) * width);
+    const bar = `${'█'.repeat(filled)}${'░'.repeat(width - filled)}`;
+    const why = first === undefined ? '' : `   waiting ${nameOf(first)}: ${first.message}`;
+    this.#paint([` ${this.done}/${this.total}  ${bar}  ${doing.join(', ')}${why}`.trimEnd()]);
+  }
+
+  get #busy(): readonly Job[] {
+    return [...this.#jobs.values()].filter((job) => job.command !== null);
+  }
+
+  #onInterrupt(): void {
+    const names = this.#busy.map((job) => job.name);
+    if (names.length === 0) return;
+    if (this.#context.io.terminated?.()) {
+      for (const job of this.#busy) job.command?.terminate();
+      this.#context.terminal.err(
+        `no further commands will start; terminating the command on ${names.join(', ')} and keeping the lock until it exits`,
+      );
+      return;
+    }
+    this.#context.terminal.err(
+      `no further commands will start; ${names.join(', ')} stays locked until its command exits; press Ctrl-C again to stop waiting`,
+    );
+  }
+
+  /** Waits for running commands, then drops the task. */
+  async end(): Promise<void> {
+    if (this.#running.size > 0 && this.#task !== null) await this.#withdrawPending();
+    await Promise.race([Promise.allSettled(this.#running), aborted(this.#quit)]);
+    if (this.#quit.aborted) return this.#giveUp();
+    if (this.#task === null) return;
+    try {
+      const drop = () => this.#context.client.request('DELETE', taskPath(this.#name));
+      await this.#reconnector.send(drop, this.#quit);
+    } catch (failure) {
+      if (failure instanceof BelayError && failure.code === 'NotFound') return;
+      const until = [...this.#jobs.values()].map((job) => `; ${job.name} is locked until ${iso(job.until)}`);
+      this.#context.terminal.err(`task ${this.#name} could not be dropped${until.join('')}`);
+    }
+  }
+
+  /** Withdraws the pending actions early, so that they do not block other tasks. */
+  async #withdrawPending(): Promise<void> {
+    await this.#context.client.request('POST', `${taskPath(this.#name)}/withdraw`).catch(() => undefined);
+  }
+
+  #giveUp(): void {
+    for (const job of this.#jobs.values()) {
+      const why =
+        job.command === null ? 'its lock has not been released' : 'its command may still be running';
+      job.command?.abandon();
+      this.#context.terminal.err(
+        `${job.name} stays locked until ${iso(job.until)}: ${why}. Once it is healthy, run: ${belay(null, 'maintenance', 'drop', this.#name)}`,
+      );
+    }
+  }
+}
+
+const iso = (at: Millis): string => new Date(at).toISOString();
+
+/** Converts `NotFound` to null. */
+function ignoreNotFound(failure: unknown): null {
+  if (failure instanceof BelayError && failure.code === 'NotFound') return null;
+  throw failure;
+}
+
+const aborted = (signal: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    else signal.addEventListener('abort', () => resolve(), { once: true });
+  });

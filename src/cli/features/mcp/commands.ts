@@ -1,0 +1,58 @@
+import { readFileSync } from 'node:fs';
+import { tokenCommand } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { getObject, objectPath } from '../../core/connection/client.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { asText } from '../../core/output.ts';
+
+const TOKEN_VARIABLE = 'BELAY_MCP_TOKEN';
+
+/** `belay mcp config`. It never prints the caller's own token. */
+export async function printConfig(
+  context: Context,
+  given: string,
+  write: boolean,
+  tokenFile: string | undefined,
+): Promise<void> {
+  const { client, namespace, terminal } = context;
+  const name = given.replace(/^(mongodb|mdb)\//i, '');
+  const path = objectPath('mongodb', namespace, name);
+  const access = (await getObject(client, 'mongodb', namespace, name)).spec.dataAccess;
+  if (!access?.enabled || (write && !access.readWrite))
+    throw new BelayError('Refused', `${write ? 'read-write ' : ''}data access is not enabled for ${name}`, {
+      retry: 'never',
+      fix: `set spec.dataAccess.${access?.enabled ? 'readWrite' : 'enabled'} to true`,
+    });
+  const server = {
+    type: 'http',
+    url: `${client.url}${path}/mcp${write ? '/read-write' : ''}`,
+    headers: {
+      Authorization: `Bearer ${tokenFile === undefined ? `\${${TOKEN_VARIABLE}}` : readToken(tokenFile)}`,
+    },
+  };
+  const mcpServers = { [write ? `${name}-read-write` : name]: server };
+  terminal.out(await asText({ mcpServers }, structured(context) ?? 'json'));
+  if (context.quiet) return;
+  const role = write ? 'operator' : (access.readRole ?? 'operator');
+  if (tokenFile === undefined)
+    terminal.err(`Set ${TOKEN_VARIABLE} to the output of: ${tokenCommand(role, namespace, 'assistant')}`);
+  if (client.url.startsWith('https:'))
+    terminal.err(
+      "The client must trust the API's CA; for Node.js clients, set NODE_EXTRA_CA_CERTS to its file.",
+    );
+}
+
+function readToken(file: string): string {
+  let cause = 'it does not contain one token';
+  try {
+    const token = readFileSync(file, 'utf8').trim();
+    if (/^belay_\S+$/.test(token)) return token;
+  } catch (error) {
+    // The message would repeat the argument, which may be a token.
+    cause = String((error as NodeJS.ErrnoException).code);
+  }
+  throw new BelayError('Usage', `cannot read the file in --embed-token: ${cause}`, {
+    retry: 'never',
+    fix: 'write the output of belay token create to a file, and pass its path',
+  });
+}

@@ -1,0 +1,195 @@
+/** Requests, follows, lists and cancels operations. */
+
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Millis } from '../../../base/units.ts';
+import { isOperationOver, OPERATION_STATES } from '../../../model/index.ts';
+import type { PlanAnswer } from '../../../protocol/responses.ts';
+import { type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import { type Context, kindOf, structured } from '../../core/context.ts';
+import { follow } from '../../core/display/progress.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { asText, inLine } from '../../core/output.ts';
+import { showPlans } from '../preview/commands.ts';
+import { get } from '../resources/get.ts';
+import { statusOf } from '../resources/rows.ts';
+
+/** An operation's spec without its database. */
+export type OperationSpec = Readonly<Record<string, unknown>> & { readonly type: string };
+
+export interface OperationOptions {
+  /** Wait until the operation ends. */
+  readonly wait: boolean;
+  /** Only show the steps. */
+  readonly plan: boolean;
+  readonly timeoutMillis: Millis;
+}
+
+export const hasEnded = (object: ApiObject | null): boolean =>
+  object !== null && isOperationOver(statusOf(object).state);
+
+/** Removes the kind from `mongodb/orders` or `operations/orders-restart-x7k2`. */
+const withoutKind = (word: string, kinds: RegExp): string => word.replace(kinds, '');
+
+/** Requests an operation, as `belay restart NAME` does, and follows it. Exits with 1 unless it succeeds. */
+export async function requestOperation(
+  context: Context,
+  name: string,
+  spec: OperationSpec,
+  options: OperationOptions,
+): Promise<void> {
+  const body = { spec: { ...spec, mongodbResourceRef: { name: withoutKind(name, /^(mongodbs?|mdb)\//i) } } };
+  const path = objectPath('operations', context.namespace);
+  if (options.plan) {
+    const answer = await context.client.request<PlanAnswer>('POST', path, {
+      body,
+      query: { dryRun: 'plan' },
+    });
+    return showPlans(context, [answer]);
+  }
+  const requested = await context.client.request<ApiObject>('POST', path, { body });
+  const reference = `operations/${requested.metadata.name}`;
+  if (!options.wait) return show(context, requested, `${reference} requested`, hint(requested));
+  if (!context.quiet) context.terminal.err(`${reference} requested`);
+  const object = await followed(context, requested.metadata.name, options.timeoutMillis);
+  await show(context, object, outcome(object), null);
+  if (statusOf(object).state !== 'Succeeded') throw new Exit(EXIT.failed);
+}
+
+/** The operation's state and message on one line. */
+export function outcome(object: ApiObject): string {
+  const { state = 'Waiting', message } = statusOf(object);
+  const reference = `operations/${object.metadata.name} ${state}`;
+  return message === undefined || message === '' ? reference : `${reference}: ${message}`;
+}
+
+const hint = ({ metadata }: ApiObject): string =>
+  `wait: ${belay(metadata.namespace, 'wait', 'operation', metadata.name)}   cancel: ${belay(metadata.namespace, 'cancel', metadata.name)}`;
+
+/** Shows progress until the operation ends. After Ctrl-C or a timeout, it keeps running. */
+export async function followed(
+  context: Context,
+  name: string,
+  timeoutMillis: Millis,
+  reached: (object: ApiObject | null) => boolean = hasEnded,
+): Promise<ApiObject> {
+  const kind = await kindOf('operation');
+  const goal = `operations/${name} to finish`;
+  try {
+    const end = await follow(context, {
+      kind,
+      namespace: context.namespace,
+      name,
+      timeoutMillis,
+      reached,
+      goal,
+    });
+    if (end !== null) return end;
+  } catch (failure) {
+    const interrupted = failure instanceof Exit && failure.code === EXIT.interrupted;
+    const timedOut = failure instanceof BelayError && failure.code === 'WaitTimedOut';
+    if ((interrupted || timedOut) && !context.quiet)
+      context.terminal.err(
+        `operations/${name} continues in the background\n  wait     ${belay(context.namespace, 'wait', 'operation', name)}\n  cancel   ${belay(context.namespace, 'cancel', name)}`,
+      );
+    throw failure;
+  }
+  throw new BelayError('Deleted', `operations/${name} was deleted before it finished`, {
+    retry: 'never',
+  });
+}
+
+/** `belay wait operation NAME…`. Exits with 1 if an operation ends in another state than `goal`. */
+export async function waitForOperations(
+  context: Context,
+  names: readonly string[],
+  goal: string,
+  timeoutMillis: Millis,
+): Promise<void> {
+  const kind = await kindOf('operation');
+  const wanted = OPERATION_STATES.find((state) => state.toLowerCase() === goal.toLowerCase());
+  if (names.length === 0 || wanted === undefined)
+    throw new BelayError(
+      'Usage',
+      wanted === undefined ? `${goal} is not an operation state` : 'no operation specified',
+      {
+        retry: 'never',
+        fix: `states: ${OPERATION_STATES.join(', ')}; or --for delete`,
+      },
+    );
+  const until = context.now() + timeoutMillis;
+  let failed = false;
+  for (const name of names) {
+    const object = await follow(context, {
+      kind,
+      namespace: context.namespace,
+      name,
+      timeoutMillis: Math.max(1, until - context.now()),
+      reached: (o) => hasEnded(o) || (o !== null && statusOf(o).state === wanted),
+      goal: `operations/${name} to be ${wanted}`,
+    });
+    if (object === null) continue;
+    await show(context, object, outcome(object), null);
+    failed ||= statusOf(object).state !== wanted;
+  }
+  if (failed) throw new Exit(EXIT.failed);
+}
+
+async function show(context: Context, object: ApiObject, line: string, note: string | null): Promise<void> {
+  const { terminal, output, quiet } = context;
+  const format = structured(context);
+  if (format !== null) terminal.out(await asText(object, format));
+  else terminal.out(output === 'name' ? `operations/${object.metadata.name}` : inLine(line));
+  if (note !== null && !quiet) terminal.err(note);
+}
+
+/** `belay operations [NAME]`, oldest first. */
+export async function operations(
+  context: Context,
+  name: string | undefined,
+  options: { readonly watch: boolean; readonly allNamespaces: boolean },
+): Promise<void> {
+  const target = name === undefined ? undefined : withoutKind(name, /^(mongodbs?|mdb)\//i);
+  const selector = target === undefined ? undefined : `belay.dev/mongodb=${target}`;
+  if (target !== undefined && !options.watch && !options.allNamespaces) {
+    const found = await listAll(context.client, 'operations', context.namespace, selector);
+    // Throws `NotFound` if the database does not exist.
+    if (found.length === 0) await context.client.get(objectPath('mongodb', context.namespace, target));
+  }
+  const none = target === undefined ? undefined : `${target} has no operations`;
+  return get(context, ['operations'], { ...options, selector, none });
+}
+
+/** Cancellation was requested, but the operation cannot stop safely now. */
+export const isCancelRefused = (object: ApiObject | null): boolean => {
+  if (object === null) return false;
+  const { state, cancelRequested, cancellable } = statusOf(object);
+  return state === 'Running' && cancelRequested === true && cancellable === false;
+};
+
+/**
+ * `belay cancel OPERATION`: waits until the operation has stopped. Exits with 1 if it ended otherwise, and with 4 if
+ * it cannot stop safely.
+ */
+export async function cancel(
+  context: Context,
+  word: string,
+  options: { readonly wait: boolean; readonly timeoutMillis: Millis },
+): Promise<void> {
+  const name = withoutKind(word, /^(operations?|ops?)\//i);
+  const path = `${objectPath('operations', context.namespace, name)}/cancel`;
+  const requested = await context.client.request<ApiObject>('POST', path);
+  if (!options.wait) return show(context, requested, `operations/${name} is being cancelled`, null);
+  const object = await followed(
+    context,
+    name,
+    options.timeoutMillis,
+    (seen) => hasEnded(seen) || isCancelRefused(seen),
+  );
+  if (!hasEnded(object)) {
+    await show(context, object, `operations/${name} ${statusOf(object).message}`, null);
+    throw new Exit(EXIT.refused);
+  }
+  await show(context, object, outcome(object), null);
+  if (statusOf(object).state !== 'Cancelled') throw new Exit(EXIT.failed);
+}

@@ -1,0 +1,37 @@
+/** `belay api-key`: keys for the Ops Manager API. */
+import type { ApiKey } from '../../../server/features/projects/keys.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { age, asText, table } from '../../core/output.ts';
+
+const PATH = '/api/v1/api-keys';
+
+/** The output suits a shell and `kubectl create secret --from-env-file`. */
+export async function createApiKey(context: Context, body: Readonly<Record<string, unknown>>): Promise<void> {
+  const key = await context.client.request<ApiKey & { privateKey: string }>('POST', PATH, { body });
+  const format = structured(context);
+  if (format !== null) return context.terminal.out(await asText(key, format));
+  context.terminal.err('save the private key now; it will not be shown again');
+  context.terminal.out(`orgId=${key.orgId ?? ''}\npublicKey=${key.publicKey}\nprivateKey=${key.privateKey}`);
+}
+
+export async function listApiKeys(context: Context): Promise<void> {
+  const { items } = await context.client.get<{ items: readonly (ApiKey & { createdAt: string })[] }>(PATH);
+  const format = structured(context);
+  if (format !== null) return context.terminal.out(await asText(items, format));
+  const rows = items.map((key) => [
+    key.publicKey,
+    key.description,
+    key.orgId ?? 'all',
+    key.namespaces?.join(',') ?? 'all',
+    key.readOnly ? 'read-only' : 'read-write',
+    age(key.createdAt, context.now()),
+  ]);
+  context.terminal.out(
+    table(['PUBLIC KEY', 'DESCRIPTION', 'ORGANISATION', 'NAMESPACES', 'ACCESS', 'AGE'], rows),
+  );
+}
+
+export async function revokeApiKey(context: Context, publicKey: string): Promise<void> {
+  await context.client.request('DELETE', `${PATH}/${encodeURIComponent(publicKey)}`);
+  context.terminal.out(`API key ${publicKey} revoked`);
+}

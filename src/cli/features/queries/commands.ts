@@ -1,0 +1,254 @@
+/** `belay queries`, `belay current-ops` and `belay kill-op`. */
+import { belay } from '../../../base/commandLine.ts';
+import { formatCount, formatDuration, formatLimit, SECOND } from '../../../base/units.ts';
+import {
+  type CurrentOpReport,
+  estimateText,
+  type MemberOp,
+  type MissingMember,
+  operationText,
+  planText,
+  type SlowQuery,
+  type SlowQueryReport,
+  stateOf,
+  suggestedChanges,
+  transactionText,
+  type UnusedIndexReport,
+} from '../../../protocol/queries.ts';
+import { getObject, objectPath } from '../../core/connection/client.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { age, asText, inLine, table } from '../../core/output.ts';
+
+const SHORT_SHAPE = 100;
+const BARS = '▁▂▃▄▅▆▇█';
+const TREND_WIDTH = 9;
+
+interface QueryOptions {
+  readonly hours: number | undefined;
+  readonly limit: number | undefined;
+  readonly all: boolean;
+  readonly collection: string | undefined;
+  readonly unusedSeconds: number | undefined;
+}
+
+const bare = (word: string): string => word.replace(/^(mongodb|mdb)\//i, '');
+const pathOf = ({ namespace }: Context, word: string): string => objectPath('mongodb', namespace, bare(word));
+const shortened = (shape: string, wide: boolean): string =>
+  wide || shape.length <= SHORT_SHAPE ? shape : `${shape.slice(0, SHORT_SHAPE)}…`;
+
+function warn({ terminal, quiet }: Context, missing: readonly MissingMember[], what: string): void {
+  if (quiet) return;
+  for (const { member, reason } of missing)
+    terminal.err(inLine(`warning: the ${what} of ${member} are missing or incomplete: ${reason}`));
+}
+
+export async function queries(
+  context: Context,
+  name: string,
+  { hours, limit, all, collection, unusedSeconds }: QueryOptions,
+): Promise<void> {
+  const { client, terminal } = context;
+  const path = pathOf(context, name);
+  const scope = collection === undefined ? {} : { collection };
+  const [slow, unused] = await Promise.all([
+    client.get<SlowQueryReport>(`${path}/slow-queries`, {
+      ...scope,
+      ...(hours && { hours: String(hours) }),
+      ...(limit && { limit: String(limit) }),
+      all: String(all === true),
+    }),
+    client.get<UnusedIndexReport>(`${path}/unused-indexes`, {
+      ...scope,
+      ...(unusedSeconds && { periodSeconds: String(unusedSeconds) }),
+    }),
+  ]);
+  warn(context, slow.missing, 'slow queries');
+  warn(context, unused.missing, 'index statistics');
+  const format = structured(context);
+  if (format !== null) return terminal.out(await asText({ ...slow, unusedIndexes: unused }, format));
+  const shell = belay(context.namespace, 'connect', bare(name), '--user', 'databaseAdmin');
+  const mayRehearse =
+    slow.queries.some(({ indexes }) => indexes?.length) &&
+    (await getObject(client, 'mongodb', context.namespace, bare(name))).spec.type !== 'ShardedCluster';
+  const verify = (query: SlowQuery): string | undefined =>
+    mayRehearse ? verifyCommand(context.namespace, bare(name), query) : undefined;
+  const sections = [slowText(context, slow), adviceText(slow, shell, verify), unusedText(context, unused)];
+  // Otherwise a collection's name without its database would look like a clean result.
+  if (collection !== undefined)
+    terminal.out(inLine(`Only the ${collection.includes('.') ? 'collection' : 'database'} ${collection}:`));
+  terminal.out(sections.filter((section) => section !== '').join('\n\n'));
+}
+
+/** Undefined without a suggestion. */
+export function verifyCommand(namespace: string, database: string, query: SlowQuery): string | undefined {
+  const changes = suggestedChanges(query);
+  const options = changes.flatMap(({ key, options = '{}' }) => (key === undefined ? [] : options));
+  const words = [
+    ...changes.flatMap(({ key, name = '' }) =>
+      key === undefined ? ['--unhide-index', name] : ['--create-index', key],
+    ),
+    ...(options.every((each) => each === '{}') ? [] : options.flatMap((each) => ['--index-options', each])),
+  ];
+  return changes.length === 0
+    ? undefined
+    : belay(namespace, 'rehearse', database, '--collection', query.namespace, ...words);
+}
+
+/** The total time, oldest first. Each bar has the same number of hours; a dot stands for no slow execution. */
+function trendText({ trend = [] }: SlowQuery): string {
+  const width = Math.ceil(trend.length / TREND_WIDTH);
+  const bars = [...Map.groupBy(trend, (_, at) => Math.floor((trend.length - 1 - at) / width)).values()].map(
+    (hours) => hours.reduce((sum, { count, totalMillis }) => sum + Math.max(count, totalMillis), 0),
+  );
+  const highest = Math.max(...bars);
+  return bars.map((bar) => (bar === 0 ? '·' : BARS[Math.ceil((BARS.length * bar) / highest) - 1])).join('');
+}
+
+const appsText = ({ apps = [] }: SlowQuery, wide: boolean): string =>
+  wide || apps.length <= 2 ? apps.join(',') : `${apps[0]},+${apps.length - 1}`;
+
+function slowText(context: Context, report: SlowQueryReport): string {
+  const { since, queries, shapes, otherShapes, dropped, missing } = report;
+  const others =
+    otherShapes > 0
+      ? [`${formatCount(otherShapes, 'shape')} of other slow commands; add --all to see them.`]
+      : [];
+  if (queries.length === 0)
+    return [
+      `No slow queries since ${since}${missing.length > 0 ? ' on the members that answered' : ''}.`,
+      ...others,
+    ].join('\n');
+  const wide = context.output === 'wide';
+  const headings = ['#', 'COUNT', 'TOTAL', 'P95', 'EXAMINED/RESULT', 'LAST', 'PLAN', 'COLLECTION'];
+  const rows = queries.map((query, at) => [
+    String(at + 1),
+    String(query.count),
+    formatDuration(query.totalMillis),
+    formatDuration(query.p95Millis),
+    String(Math.round(query.examinedPerResult)),
+    age(query.lastSeen, context.now()),
+    wide ? planText(query) : planText(query).replace(/ \{.*?(\}|$)/g, ''),
+    query.namespace,
+    ...(wide ? [query.members.join(',')] : []),
+    appsText(query, wide) || '–',
+    trendText(query) || '–',
+    `${query.operation} ${shortened(query.shape, wide)}`,
+  ]);
+  return [
+    `Slow queries since ${since}:`,
+    table([...headings, ...(wide ? ['MEMBERS'] : []), 'APP', 'TREND', 'SHAPE'], rows),
+    ...(shapes > queries.length
+      ? [`${formatCount(shapes - queries.length, 'more shape')}; raise --limit to see them.`]
+      : []),
+    ...others,
+    ...(dropped > 0 ? [`Not counted: ${formatCount(dropped, 'execution')} of minor shapes.`] : []),
+  ].join('\n');
+}
+
+/** Everything below the heading is valid in mongosh. */
+function adviceText(
+  { queries }: SlowQueryReport,
+  shell: string,
+  verify: (query: SlowQuery) => string | undefined,
+): string {
+  const numbered = queries.map((query, at) => ({ ...query, number: `#${at + 1}` }));
+  const commands = Map.groupBy(
+    numbered.flatMap(({ suggestions, number, estimate }) =>
+      suggestions.map((command) => ({ command, number, estimate })),
+    ),
+    ({ command }) => command,
+  );
+  const numbers = (users: readonly { number: string }[]): string =>
+    users.map(({ number }) => number).join(', ');
+  const suggested = [...commands].map(([command, users]) => {
+    const estimate = users.length === 1 && users[0]?.estimate;
+    return `${command}  // ${numbers(users)}${estimate ? `: ${estimateText(estimate)}` : ''}`;
+  });
+  const notes = [...Map.groupBy(numbered, ({ note }) => note)].flatMap(([note, users]) =>
+    note === undefined ? [] : `${numbers(users)}: ${note}`,
+  );
+  const rehearsals = [...Map.groupBy(numbered, verify)].flatMap(([command, users]) =>
+    command === undefined ? [] : `${command}  ${numbers(users)}`,
+  );
+  const section = (heading: string, lines: readonly string[]): string[] =>
+    lines.length === 0 ? [] : [[heading, ...lines.map((line) => `  ${inLine(line)}`)].join('\n')];
+  return [
+    ...section(`Suggested indexes, to run in mongosh (${shell}):`, suggested),
+    ...section('To verify them on a copy first:', rehearsals),
+    ...section('No suggestion:', notes),
+  ].join('\n\n');
+}
+
+function unusedText({ output }: Context, { indexes, missing, periodSeconds }: UnusedIndexReport): string {
+  if (indexes.length === 0) return missing.length === 0 ? 'No unused indexes.' : '';
+  const wide = output === 'wide';
+  // A control plane of an earlier release has no period.
+  const period = periodSeconds ? formatLimit(periodSeconds * SECOND) : undefined;
+  const rows = indexes.map(({ namespace, name, key, usage, since, hidden, command = '' }) => [
+    namespace,
+    name,
+    `${usage}${hidden ? ', hidden' : ''}`,
+    since,
+    key,
+    ...(wide ? [command] : []),
+  ]);
+  const headings = ['COLLECTION', 'INDEX', 'USAGE', 'COUNTED SINCE', 'KEY', ...(wide ? ['TO HIDE IT'] : [])];
+  const unknown =
+    missing.length > 0
+      ? 'a member that did not answer may use it'
+      : `not yet observed for ${period} without interruption`;
+  return [
+    `Indexes without a known use${period ? ` in the last ${period}` : ''}:`,
+    table(headings, rows),
+    ...(indexes.some(({ usage }) => usage === 'unknown') ? [`unknown: ${unknown}.`] : []),
+    ...indexes.flatMap(({ namespace, name, warning }) =>
+      warning ? inLine(`Warning: ${namespace} ${name}: ${warning}.`) : [],
+    ),
+    ...(indexes.some(({ command }) => command)
+      ? ['A query that names a hidden or dropped index in a hint fails.']
+      : []),
+  ].join('\n');
+}
+
+export async function currentOps(context: Context, name: string, all: boolean): Promise<void> {
+  const { client, terminal } = context;
+  const report = await client.get<CurrentOpReport>(`${pathOf(context, name)}/current-ops`, {
+    all: String(all),
+  });
+  warn(context, report.missing, 'operations');
+  const format = structured(context);
+  if (format !== null) return terminal.out(await asText(report, format));
+  if (report.operations.length === 0)
+    return terminal.err(
+      `no operations of applications are running${report.missing.length > 0 ? ' on the members that answered' : ''}`,
+    );
+  const wide = context.output === 'wide';
+  const rows = report.operations.map((op) =>
+    [
+      op.id,
+      formatDuration(op.runningMillis),
+      stateOf(op),
+      op.user,
+      op.appName,
+      ...(wide ? [op.client, op.plan] : []),
+      op.namespace,
+      `${op.operation} ${shortened(op.shape, wide)}${transactionText(op)}`.trimEnd(),
+    ].map((cell) => cell || '–'),
+  );
+  const headings = ['ID', 'TIME', 'STATE', 'USER', 'APP', ...(wide ? ['CLIENT', 'PLAN'] : [])];
+  terminal.out(table([...headings, 'COLLECTION', 'SHAPE'], rows));
+}
+
+export async function killOp(context: Context, name: string, id: string): Promise<void> {
+  const path = `${pathOf(context, name)}/current-ops/${encodeURIComponent(id)}/kill`;
+  const op = await context.client.request<MemberOp>('POST', path);
+  const format = structured(context);
+  if (format !== null) return context.terminal.out(await asText(op, format));
+  const check = belay(context.namespace, 'current-ops', bare(name));
+  context.terminal.out(
+    [
+      inLine(`killing ${operationText(op)} after ${formatDuration(op.runningMillis)}`),
+      op.ended ? 'it has ended' : `it ends at its next interruption point; check with: ${check}`,
+    ].join('\n'),
+  );
+}

@@ -1,0 +1,86 @@
+import { type Command, InvalidArgumentError } from 'commander';
+import { type AddSubcommand, examples, flag, parseCount, parseTimeout, text } from '../../core/options.ts';
+
+const HOUR = 3_600_000;
+
+function parseHours(value: string): number {
+  if (/^([1-9]|1\d|2[0-4])h$|^1d$/.test(value)) return parseTimeout(value) / HOUR;
+  throw new InvalidArgumentError('Expected whole hours from 1h to 24h.');
+}
+
+function parsePeriod(value: string): number {
+  const [, count, unit = ''] = /^([1-9]\d{0,7})([smhd])$/.exec(value) ?? [];
+  const seconds = Number(count) * ({ s: 1, m: 60, h: 3_600, d: 86_400 }[unit] ?? 0);
+  if (seconds <= 400 * 86_400) return seconds;
+  throw new InvalidArgumentError('Expected a duration such as 12h or 35d, of at most 400d.');
+}
+
+export function inspectCommands(program: Command, subcommand: AddSubcommand): void {
+  examples(
+    subcommand(
+      program,
+      'logs <name> [member]',
+      'print the log of a member (default: the primary or a router)',
+      async (c, o, words) =>
+        (await import('./logs.ts')).logs(c, words, {
+          tail: o['tail'] as number | undefined,
+          since: text(o, 'since'),
+          until: text(o, 'until'),
+          follow: flag(o, 'follow'),
+          pretty: flag(o, 'pretty'),
+        }),
+    )
+      .option('--tail <number>', 'number of recent lines (default: 100)', (value) =>
+        value === '0' ? 0 : parseCount(value),
+      )
+      .option(
+        '--since <time>',
+        'lines from a time such as 2026-01-31T12:00:00Z, or a duration ago such as 15m',
+      )
+      .option('--until <time>', 'lines up to a time, or a duration ago')
+      .option('--pretty', 'print readable lines instead of JSON')
+      .option('-f, --follow', 'keep printing new lines'),
+    'belay logs orders --since 15m --pretty',
+  );
+  examples(
+    subcommand(
+      program,
+      'queries <name>',
+      'list slow queries, suggested indexes and unused indexes',
+      async (c, o, [name = '']) =>
+        (await import('./commands.ts')).queries(c, name, {
+          hours: o['since'] as number | undefined,
+          limit: o['limit'] as number | undefined,
+          all: flag(o, 'all'),
+          collection: text(o, 'collection'),
+          unusedSeconds: o['unusedFor'] as number | undefined,
+        }),
+    )
+      .option('--since <hours>', 'length of the period, from 1h to 24h (default: 24h)', parseHours)
+      .option('--limit <number>', 'number of query shapes (default: 20)', parseCount)
+      .option('--all', 'include commands that are not queries, such as inserts and index builds')
+      .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
+      .option(
+        '--unused-for <duration>',
+        'time without use after which an index is unused (default: 7d)',
+        parsePeriod,
+      ),
+    'belay queries orders --since 1h',
+    'belay queries orders --collection shop.orders --unused-for 35d',
+  );
+  subcommand(
+    program,
+    'current-ops <name>',
+    'list the running operations and open transactions of a database',
+    async (c, o, [name = '']) => (await import('./commands.ts')).currentOps(c, name, flag(o, 'all')),
+  ).option('--all', 'include internal operations');
+  examples(
+    subcommand(
+      program,
+      'kill-op <name> <id>',
+      'kill an operation or transaction that current-ops lists',
+      async (c, _o, [name = '', id = '']) => (await import('./commands.ts')).killOp(c, name, id),
+    ).helpGroup('Operate:'),
+    'belay kill-op orders orders-0:4711:9f2c1a',
+  );
+}

@@ -1,0 +1,130 @@
+import { belay } from '../../../base/commandLine.ts';
+import { asBelayError, BelayError } from '../../../base/error.ts';
+import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { readableEntry } from '../../../protocol/logEntry.ts';
+import type { LogPage } from '../../../protocol/monitor.ts';
+import { objectPath } from '../../core/connection/client.ts';
+import type { Context } from '../../core/context.ts';
+import { statusOf } from '../resources/rows.ts';
+
+const POLL: Millis = SECOND;
+const REQUEST_TIMEOUT: Millis = 30 * SECOND;
+/** Long enough for a host to reboot. */
+const OUTAGE_LIMIT: Millis = 10 * MINUTE;
+const DEFAULT_TAIL = 100;
+const ZONED_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+
+interface Options {
+  readonly tail: number | undefined;
+  readonly since: string | undefined;
+  readonly until: string | undefined;
+  readonly follow: boolean;
+  readonly pretty: boolean;
+}
+
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+
+/** Milliseconds since the epoch. */
+function timeOf(flag: string, text: string, now: Millis): string {
+  const isDuration = /^\d+(\.\d+)?[smhd]$/.test(text);
+  const at = isDuration ? now - parseDuration(text) : ZONED_TIME.test(text) ? Date.parse(text) : Number.NaN;
+  if (!Number.isNaN(at)) return String(Math.max(0, Math.round(at)));
+  throw usage(
+    `--${flag} ${text} is not a time`,
+    'use a duration such as 15m, or a time with its zone such as 2026-01-31T12:00:00Z',
+  );
+}
+
+const UNITS: Readonly<Record<string, Millis>> = { s: SECOND, m: MINUTE, h: HOUR, d: DAY };
+const parseDuration = (text: string): Millis => Number.parseFloat(text) * (UNITS[text.slice(-1)] ?? SECOND);
+
+/** `belay logs NAME [MEMBER] [-f]`. */
+export async function logs(
+  context: Context,
+  [name = '', named]: readonly string[],
+  options: Options,
+): Promise<void> {
+  const { tail, since, until, pretty } = options;
+  const isRange = since !== undefined || until !== undefined;
+  if (isRange && tail !== undefined)
+    throw usage('--tail cannot be combined with --since or --until', 'omit --tail');
+  if (until !== undefined && options.follow)
+    throw usage('--until cannot be combined with --follow', 'omit one of them');
+  if (pretty && context.output === 'json')
+    throw usage('--pretty cannot be combined with -o json', 'omit one of them');
+  const start = since === undefined ? {} : { since: timeOf('since', since, context.now()) };
+  const end = until === undefined ? {} : { until: timeOf('until', until, context.now()) };
+  if (context.output !== 'table' && context.output !== 'json')
+    throw new BelayError('Usage', `logs are JSON lines and cannot be shown with -o ${context.output}`, {
+      retry: 'never',
+    });
+  const database = objectPath('mongodb', context.namespace, name.replace(/^mongodb\//, ''));
+  const member = named ?? (await defaultMember(context, database));
+  const path = `${database}/members/${encodeURIComponent(member)}/log`;
+  let page = await context.client.get<LogPage>(
+    path,
+    isRange ? { ...start, ...end } : { tail: String(tail ?? DEFAULT_TAIL) },
+  );
+  print(context, page, pretty);
+  while (page.more) {
+    page = await context.client.get<LogPage>(path, { ...start, ...end, cursor: page.cursor });
+    print(context, page, pretty);
+  }
+  if (options.follow) await follow(context, path, page.cursor, pretty);
+}
+
+async function defaultMember({ client, terminal, quiet }: Context, path: string): Promise<string> {
+  const object = await client.get(path);
+  const { members = [] } = statusOf(object);
+  const member =
+    members.find(({ role }) => role === 'router') ??
+    members.find(({ state }) => state === 'PRIMARY') ??
+    members[0];
+  if (member === undefined)
+    throw new BelayError('NotReady', `database ${object.metadata.name} has no members yet`, {
+      fix: `see ${belay(object.metadata.namespace, 'describe', 'mongodb', object.metadata.name)}`,
+    });
+  if (members.length > 1 && !quiet)
+    terminal.err(`showing ${member.name}; members: ${members.map(({ name }) => name).join(', ')}`);
+  return member.name;
+}
+
+function print({ terminal }: Context, { lines, gap }: LogPage, pretty: boolean): void {
+  if (gap) terminal.err('some lines were deleted before they could be read');
+  for (const line of lines) terminal.out(pretty ? readable(line) : line);
+}
+
+function readable(line: string): string {
+  const entry = readableEntry(line);
+  if (entry === null) return line;
+  return `${entry.time}Z ${entry.severity} ${entry.component.padEnd(8)} ${entry.message} ${entry.details}`;
+}
+
+async function follow(context: Context, path: string, start: string, pretty: boolean): Promise<void> {
+  const { client, io, terminal } = context;
+  const interrupted = io.interrupted();
+  let cursor = start;
+  let failingSince: Millis | null = null;
+  while (!interrupted.aborted) {
+    const timeout = AbortSignal.timeout(REQUEST_TIMEOUT);
+    try {
+      const page: LogPage = await client.request('GET', path, {
+        query: { cursor },
+        signal: AbortSignal.any([interrupted, timeout]),
+      });
+      print(context, page, pretty);
+      cursor = page.cursor;
+      failingSince = null;
+      if (page.more) continue;
+    } catch (failure) {
+      if (interrupted.aborted) return;
+      const error = asBelayError(failure);
+      if (error.retry === 'never' || io.now() - (failingSince ?? io.now()) > OUTAGE_LIMIT) throw error;
+      if (failingSince === null && !context.quiet)
+        terminal.err(`${timeout.aborted ? 'the request timed out' : error.message}; retrying`);
+      failingSince ??= io.now();
+    }
+    await io.sleep(POLL, interrupted);
+  }
+}

@@ -1,0 +1,213 @@
+import { tokenCommand } from '../../../base/commandLine.ts';
+import { BelayError, type Problem } from '../../../base/error.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import type { SourceDocument } from '../../../model/index.ts';
+import { textAt } from '../../../model/schema/paths.ts';
+import { type Identity, namespacesWith } from '../../../security/grants.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+import { type Context, kindOf, structured } from '../../core/context.ts';
+import { follow } from '../../core/display/progress.ts';
+import {
+  clashingNames,
+  isDocumentRefusal,
+  noteText,
+  type Report,
+  repeatedNames,
+  report,
+  syntaxReports,
+  titleOf,
+  warningsOf,
+} from '../../core/display/reports.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { dryRunBody, isResolvedInBatch } from '../../core/input/batchReferences.ts';
+import { readSources } from '../../core/input/documents.ts';
+import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../../core/jobs.ts';
+import { asText, inLine } from '../../core/output.ts';
+import { confirm, confirmRestore } from './backupDeletion.ts';
+import { statusOf } from './rows.ts';
+import { goalTest } from './wait.ts';
+
+/** The server's response for one document. */
+export interface ApplyResponse {
+  readonly outcome: 'created' | 'configured' | 'unchanged';
+  /** Null for an ignored document. */
+  readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
+  readonly objects: readonly ApiObject[];
+  readonly warnings: readonly Problem[];
+  /** As in `Plan`. */
+  readonly deletes?: string;
+}
+
+export interface ApplyOptions {
+  readonly files: readonly string[];
+  readonly dryRun: boolean;
+  /** Do not ask before a restore, or before backups are deleted. */
+  readonly yes?: boolean;
+  /** How long to wait for each object to be Ready, finished or granted. Null does not wait. */
+  readonly waitMillis: Millis | null;
+}
+
+/** Concurrent validation requests. */
+const CONCURRENCY = 8;
+/** The default timeout of `--wait`. */
+export const WAIT_DEFAULT: Millis = 5 * MINUTE;
+
+/** `belay apply`. The server validates all documents first, so that an invalid one changes nothing. */
+export async function apply(context: Context, options: ApplyOptions): Promise<readonly ApiObject[]> {
+  const { documents, problems } = await readSources(options.files, context.io.stdin);
+  const dryRuns = await inChunks(documents, (document) =>
+    attempt(context, document, true, dryRunBody(document, documents, context.namespace)),
+  );
+  const refused = dryRuns.flatMap((result) => ('report' in result ? [result.report] : []));
+  if (refused.length > 0 && !options.dryRun) await refuseViewer(context);
+  const reports = [
+    ...syntaxReports(problems),
+    ...refused,
+    ...repeatedNames(documents, context.namespace),
+    ...clashingNames(documents, context.namespace, refused),
+  ];
+  if (reports.length > 0) {
+    await report(context, reports);
+    throw new Exit(EXIT.refused);
+  }
+  if (!options.dryRun && !options.yes) await confirmLosses(context, documents, dryRuns);
+  const responses: ApplyResponse[] = [];
+  for (const [index, document] of documents.entries()) {
+    const result = options.dryRun ? dryRuns[index] : await attempt(context, document, false);
+    if (result === undefined) continue;
+    if ('report' in result) {
+      await report(context, [result.report]);
+      throw new Exit(EXIT.refused);
+    }
+    responses.push(result.answer);
+    const warnings = result.answer.warnings.filter(
+      (warning) => !isResolvedInBatch(warning, documents, context.namespace),
+    );
+    await printResult(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
+  }
+  const objects = responses.flatMap((response) => response.objects);
+  const format = structured(context);
+  if (format !== null) context.terminal.out(await asText(objectOrList(objects), format));
+  if (options.waitMillis !== null && !options.dryRun) await untilReady(context, objects, options.waitMillis);
+  return objects;
+}
+
+/** Viewers may run the validation. Throws `Forbidden` for them, which matters more than the validation errors. */
+async function refuseViewer({ client, namespace }: Context): Promise<void> {
+  const identity = await client.get<Identity>('/api/v1/whoami');
+  const { name, role } = identity;
+  if (role !== 'viewer') return;
+  throw new BelayError('Forbidden', `token ${name} has role viewer, but apply requires role operator`, {
+    retry: 'never',
+    fix: `ask an admin for an operator token (${tokenCommand('operator', namespacesWith(identity, 'viewer')?.join(',') ?? namespace)}), or only validate with --dry-run`,
+  });
+}
+
+const objectOrList = (objects: readonly ApiObject[]): unknown =>
+  objects.length === 1 ? objects[0] : { apiVersion: 'v1', kind: 'List', items: objects };
+
+type Attempt = { readonly answer: ApplyResponse } | { readonly report: Report };
+
+async function attempt(
+  context: Context,
+  document: SourceDocument,
+  dryRun: boolean,
+  body: unknown = document.value,
+): Promise<Attempt> {
+  try {
+    const answer = await context.client.request<ApplyResponse>('POST', '/api/v1/apply', {
+      body,
+      query: { namespace: context.namespace, dryRun: dryRun ? 'validate' : undefined },
+    });
+    return { answer };
+  } catch (error) {
+    if (!(error instanceof BelayError) || !isDocumentRefusal(error)) throw error;
+    return {
+      report: { document, title: titleOf(document, context.namespace), what: 'was not applied', error },
+    };
+  }
+}
+
+async function inChunks<A, B>(items: readonly A[], work: (item: A) => Promise<B>): Promise<readonly B[]> {
+  const results: B[] = [];
+  for (let at = 0; at < items.length; at += CONCURRENCY)
+    results.push(...(await Promise.all(items.slice(at, at + CONCURRENCY).map(work))));
+  return results;
+}
+
+async function printResult(
+  context: Context,
+  document: SourceDocument,
+  answer: ApplyResponse,
+  suffix: string,
+): Promise<void> {
+  const { terminal, output, quiet } = context;
+  if (answer.name !== null && structured(context) === null) {
+    const { plural } = await kindOf(answer.name.kind);
+    const what = `${plural}/${answer.name.name}`;
+    terminal.out(output === 'name' ? what : `${what} ${answer.outcome}${suffix}`);
+  }
+  if (quiet) return;
+  for (const warning of warningsOf(document, answer.warnings))
+    terminal.err(noteText(document, 'warning', warning));
+}
+
+async function confirmLosses(
+  context: Context,
+  documents: readonly SourceDocument[],
+  dryRuns: readonly Attempt[],
+): Promise<void> {
+  for (const { value } of documents)
+    if (textAt(value, 'kind') === 'Restore') await confirmRestore(context, value);
+  // A script gets only the warning, because earlier releases needed no --yes.
+  if (context.io.ask === null) return;
+  for (const { name, deletes } of dryRuns.flatMap((result) => ('answer' in result ? result.answer : [])))
+    if (deletes !== undefined)
+      await confirm(context, `change of ${name?.name} permanently deletes ${deletes}`, 'add --yes');
+}
+
+/** No retry resolves these. */
+const PERMANENT_USER_FAILURES = ['UserExists', 'ReservedName', 'SecretNotOurs'];
+
+function refuseFailedUser({ terminal }: Context, user: ApiObject | null): void {
+  if (user?.kind !== 'MongoDBUser' || !goalTest('phase=Failed')(user)) return;
+  const failure = statusOf(user).conditions?.find(({ reason }) => PERMANENT_USER_FAILURES.includes(reason));
+  if (failure === undefined) return;
+  terminal.err(inLine(`mongodbusers/${user.metadata.name} ${failure.reason}: ${failure.message}`));
+  throw new Exit(EXIT.failed);
+}
+
+export async function untilReady(
+  context: Context,
+  objects: readonly ApiObject[],
+  timeoutMillis: Millis,
+): Promise<void> {
+  // Jobs come first, because a Restore may repair a database of the same input.
+  for (const job of objects.filter(({ kind }) => isJob(kind))) {
+    const ended = await followJob(context, job, timeoutMillis);
+    if (stateOf(ended) === 'Succeeded') continue;
+    context.terminal.err(`${job.kind} ${job.metadata.name} ${resultOf(ended)}`);
+    throw new Exit(EXIT.failed);
+  }
+  for (const { kind, metadata, spec } of objects) {
+    const { namespace, name } = metadata;
+    if (kind === 'MaintenanceTask') {
+      const { untilGranted } = await import('../maintenance/commands.ts');
+      await untilGranted(context, typeof spec['uid'] === 'string' ? spec['uid'] : name, timeoutMillis);
+    }
+    if (!['MongoDB', 'MongoDBUser', 'BackupStorage'].includes(kind)) continue;
+    const goal = `${name} to be Ready`;
+    await follow(context, {
+      kind: await kindOf(kind),
+      namespace,
+      name,
+      timeoutMillis,
+      reached: (object) => {
+        refuseHeld(context, object);
+        refuseFailedUser(context, object);
+        return goalTest('Ready')(object);
+      },
+      goal,
+    });
+  }
+}

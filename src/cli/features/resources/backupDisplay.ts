@@ -1,0 +1,233 @@
+/** The columns of `belay get` and the fields of `belay describe` for backups, restores, drills and rehearsals. */
+
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatMoment,
+  type Millis,
+  SECOND,
+} from '../../../base/units.ts';
+import { changeText } from '../../../model/display/rehearsalText.ts';
+import type { MongoDBStatus } from '../../../model/index.ts';
+import { rangeNote } from '../../../mongodb/plan/protection/backup/selection.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+import { hasKind } from '../../core/connection/client.ts';
+import { age } from '../../core/output.ts';
+import type { Column, ColumnsByKind } from './columns.ts';
+
+type Job = 'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal';
+
+type Pair = readonly [label: string, value: string];
+type Field = readonly [label: string, value: string | undefined];
+
+const moment = (time: string): string => formatMoment(Date.parse(time));
+const ago = (time: string, now: Millis): string => `${moment(time)} (${age(time, now)} ago)`;
+/** A point-in-time restore must be later than its base backup. */
+const range = (from: string, to: string): string =>
+  `${formatMoment(Date.parse(from) + SECOND)} to ${moment(to)}`;
+
+const shown = <Value>(
+  value: Value | undefined,
+  format: (value: Value) => string = String,
+): string | undefined => (value === undefined ? undefined : format(value));
+
+function duration({ status }: ApiObject<Job>): string | undefined {
+  const { startedAt, finishedAt } = status ?? {};
+  return startedAt && finishedAt && formatDuration(Date.parse(finishedAt) - Date.parse(startedAt));
+}
+
+function state({ kind, metadata, status }: ApiObject<Job>): string {
+  if (metadata.deletionTimestamp !== undefined) return 'Deleting';
+  return (kind === 'Backup' ? status?.problem?.reason : undefined) ?? status?.state ?? 'Waiting';
+}
+
+const location = ({ spec }: ApiObject<'BackupStorage'>): string =>
+  spec.type === 'Filesystem' ? spec.path : ['s3:/', spec.bucket, spec.prefix].filter(Boolean).join('/');
+
+const column = <Item>(
+  title: string,
+  read: (object: Item, now: Millis) => string | undefined,
+  wide = false,
+): Column<Item> => ({
+  title,
+  wide,
+  value: (object, now) => read(object, now) || '–',
+});
+const wide = <Item>(title: string, read: (object: Item, now: Millis) => string | undefined): Column<Item> =>
+  column(title, read, true);
+
+const NAME = column('NAME', ({ metadata }: ApiObject) => metadata.name);
+const MESSAGE = wide('MESSAGE', ({ status }: ApiObject<Job | 'BackupStorage'>) => status?.message);
+const JOB_START: readonly Column<ApiObject<Job>>[] = [
+  NAME,
+  column('MONGODB', ({ spec }) => spec.mongodbResourceRef.name),
+  column('STATE', state),
+];
+const JOB_END: readonly Column<ApiObject<Job>>[] = [
+  column('AGE', ({ metadata, status }, now) => age(status?.startedAt ?? metadata.creationTimestamp, now)),
+  MESSAGE,
+];
+
+export const BACKUP_COLUMNS: ColumnsByKind = {
+  BackupStorage: [
+    NAME,
+    column('TYPE', ({ spec }) => spec.type),
+    column('LOCATION', location),
+    wide('ENDPOINT', ({ spec }) => (spec.type === 'S3' ? spec.endpointUrl : undefined)),
+    column('PHASE', ({ status }) => status?.phase ?? 'Pending'),
+    column('BACKUPS', ({ status }) => shown(status?.backups)),
+    column('AGE', ({ metadata }, now) => age(metadata.creationTimestamp, now)),
+    MESSAGE,
+  ],
+  Backup: [
+    ...JOB_START,
+    column('SIZE', ({ status }) => shown(status?.sizeBytes, formatBytes)),
+    column('DATA AS OF', ({ status }) => shown(status?.restoreTo, moment)),
+    wide('OPLOG UNTIL', ({ status }) => shown(status?.restorableUntil, moment)),
+    wide('TYPE', ({ spec }) => spec.type),
+    wide('VERSION', ({ status }) => status?.mongodbVersion),
+    wide('SCHEDULE', ({ spec }) => spec.schedule),
+    column('STORAGE', ({ spec, status }) => status?.storage ?? spec.storage),
+    wide('SOURCE', ({ status }) => status?.prefix),
+    ...JOB_END,
+  ],
+  Restore: [
+    ...JOB_START,
+    column('BACKUP', ({ spec }) => spec.backup ?? spec.undo?.replace(/^/, 'undo:')),
+    wide('UNDO UNTIL', ({ status }) => shown(status?.undoUntil, moment)),
+    column('POINT IN TIME', ({ spec }) => shown(spec.pointInTime, moment)),
+    wide('COLLECTIONS', ({ spec }) => spec.namespaces.join(',') || 'all'),
+    column('DURATION', duration),
+    ...JOB_END,
+  ],
+  RestoreDrill: [
+    ...JOB_START,
+    column('BACKUP', ({ spec, status }) => status?.backup ?? spec.backup),
+    column('RECOVERY', ({ status }) => shown(status?.recoveryMillis, formatDuration)),
+    wide('COLLECTIONS', ({ status }) => shown(status?.collections)),
+    wide('DOCUMENTS', ({ status }) => shown(status?.documents)),
+    ...JOB_END,
+  ],
+  Rehearsal: [
+    ...JOB_START,
+    column('REGRESSIONS', ({ status }) =>
+      status?.state === 'Succeeded' ? shown(status.report?.coverage.regressedShapes) : undefined,
+    ),
+    column('CHANGE', ({ spec, status }) => changeText(spec, status)),
+    wide('MEMBER', ({ status }) => status?.member),
+    ...JOB_END,
+  ],
+};
+
+export const backupFields = (object: ApiObject, now: Millis): readonly Pair[] =>
+  fieldsOf(object, now).filter((pair): pair is Pair => Boolean(pair[1]));
+
+function fieldsOf(object: ApiObject, now: Millis): readonly Field[] {
+  if (hasKind(object, 'MongoDB')) return databaseFields(object.status ?? {}, now);
+  if (hasKind(object, 'BackupStorage')) return storageFields(object, now);
+  if (hasKind(object, 'Backup')) return [...progressFields(object, now), ...contentFields(object, now)];
+  if (hasKind(object, 'Restore')) return [...progressFields(object, now), ...restoreFields(object)];
+  if (hasKind(object, 'Rehearsal')) return progressFields(object, now);
+  return hasKind(object, 'RestoreDrill') ? [...progressFields(object, now), ...drillFields(object)] : [];
+}
+
+const storageFields = (storage: ApiObject<'BackupStorage'>, now: Millis): readonly Field[] => [
+  ['Location', location(storage)],
+  ['Backups', shown(storage.status?.backups)],
+  ['Checked', shown(storage.status?.lastChecked, (time) => ago(time, now))],
+];
+
+const progressFields = (job: ApiObject<Job>, now: Millis): readonly Field[] => [
+  ['State', state(job)],
+  ['Stage', job.kind === 'Backup' ? undefined : job.status?.stage],
+  ['Started', shown(job.status?.startedAt, (time) => ago(time, now))],
+  ['Duration', duration(job)],
+];
+
+function contentFields(backup: ApiObject<'Backup'>, now: Millis): readonly Field[] {
+  const { spec, status = {} } = backup;
+  const { restoreTo, restorableUntil, snapshot } = status;
+  const parts = snapshot === undefined ? [] : (snapshot.parts ?? [snapshot]);
+  // An unusable backup has no range, even if the oplog after it is stored.
+  const hasRange = state(backup) === 'Succeeded' && restoreTo && restorableUntil;
+  return [
+    ['Data as of', shown(restoreTo, (time) => ago(time, now))],
+    ['Restorable', hasRange ? range(restoreTo, restorableUntil) : undefined],
+    ['Range ended', status.rangeEndReason],
+    ['Size', shown(status.sizeBytes, formatBytes)],
+    ['Full size', shown(snapshot?.restoredBytes, formatBytes)],
+    ['Member', parts.map((part) => part.member).join(', ') || undefined],
+    [
+      'Method',
+      shown(snapshot?.method, (method) => [method, snapshot?.methodReason].filter(Boolean).join(': ')),
+    ],
+    [
+      'Under lock',
+      shown(
+        snapshot?.lockedMillis,
+        (time) => formatDuration(time) + (snapshot?.stalledWrites ? '; majority writes waited' : ''),
+      ),
+    ],
+    ['Version', status.mongodbVersion],
+    ['FCV', status.featureCompatibilityVersion],
+    ['Replica sets', status.replicaSets?.join(', ')],
+    ['Location', status.destination],
+    ['PBM name', spec.type === 'snapshot' ? undefined : status.pbmName],
+    ['restic ID', parts.map((part) => part.id).join(', ') || undefined],
+  ];
+}
+
+const restoreFields = ({ status = {} }: ApiObject<'Restore'>): readonly Field[] => [
+  ['Outage', shown(status.outageMillis, formatDuration)],
+  ['Undo until', shown(status.undoUntil, moment)],
+  ['Safety backup', status.safetyBackup],
+  ['PBM name', status.pbmName],
+];
+
+const drillFields = ({ spec, status = {} }: ApiObject<'RestoreDrill'>): readonly Field[] => [
+  ['Backup', status.backup ?? spec.backup],
+  ['Oplog until', shown(status.pointInTime, moment)],
+  ['Scratch', status.scratch],
+  ['Recovery', shown(status.recoveryMillis, formatDuration)],
+  ['Collections', shown(status.collections)],
+  ['Documents', shown(status.documents)],
+  ['Matched', shown(status.matched)],
+  ['Failure', status.failure],
+];
+
+function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Millis): readonly Field[] {
+  if (backup === undefined) return [];
+  const { lastSuccessful: last, restorable, schedules } = backup;
+  const { lastProven: proven, lastFailed: failed } = drills;
+  return [
+    ['Last backup', last ? `${last.name}, data as of ${ago(last.restoreTo, now)}` : 'none'],
+    ['Backing up', backup.running],
+    ...schedules.map(
+      ({ name, next, skipped }) =>
+        [
+          'Next backup',
+          next && `${moment(next)} (${name}${skipped > 0 ? `, ${formatCount(skipped, 'run')} skipped` : ''})`,
+        ] as const,
+    ),
+    ['PITR', backup.pitr],
+    [
+      'Write stall',
+      shown(backup.maxWriteStall, (limit) => `up to ${limit}, if writes need a snapshot's member`),
+    ],
+    ...restorable.map(
+      (each): Pair => [
+        'Restorable',
+        `${range(each.from, each.to)} (${age(each.to, now)} ago)${rangeNote(each)}`,
+      ],
+    ),
+    [
+      'Last proven',
+      proven
+        ? `${ago(proven.at, now)}: a drill restored ${proven.backup} in ${formatDuration(proven.recoveryMillis)}`
+        : 'never: no restore drill has succeeded',
+    ],
+    ['Drill failed', failed && `${ago(failed.at, now)}: ${failed.message}`],
+    ['Next drill', drills.next && moment(drills.next)],
+  ];
+}

@@ -1,0 +1,13 @@
+import type { Millis } from '../../../base/units.ts';
+import type { BelayObject } from '../../../model/index.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+
+/** A column of `belay get`. */
+export interface Column<Item = ApiObject> {
+  readonly title: string;
+  /** Shown only with `-o wide`. */
+  readonly wide?: boolean;
+  value(object: Item, now: Millis): string;
+}
+
+export type ColumnsByKind = { readonly [Kind in BelayObject['kind']]?: readonly Column<ApiObject<Kind>>[] };

@@ -1,0 +1,214 @@
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Millis } from '../../../base/units.ts';
+import { isWatched } from '../../../model/kinds/watch.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+import { hasKind, objectPath } from '../../core/connection/client.ts';
+import type { ApiKind, Context } from '../../core/context.ts';
+import { kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
+import { follow } from '../../core/display/progress.ts';
+import { report, syntaxReports } from '../../core/display/reports.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { readSources } from '../../core/input/documents.ts';
+import { confirmBackupDeletion, listAffectedBackups } from './backupDeletion.ts';
+import { statusOf } from './rows.ts';
+
+export interface DeleteOptions {
+  readonly keepVolumes: boolean;
+  readonly keepBackups: boolean;
+  readonly yes: boolean;
+  readonly wait: boolean;
+  readonly timeoutMillis: Millis;
+  /** Delete what these files declare. */
+  readonly files: readonly string[];
+}
+
+interface Target {
+  readonly kind: ApiKind;
+  readonly namespace: string;
+  readonly name: string;
+}
+
+/** `belay delete KIND NAME…` or `-f FILE`. Deleting data needs a confirmation. */
+export async function remove(
+  context: Context,
+  words: readonly string[],
+  options: DeleteOptions,
+): Promise<void> {
+  const targets =
+    options.files.length > 0 ? await fromFiles(context, options.files) : await fromWords(context, words);
+  if (options.files.length > 0 && words.length > 0)
+    throw new BelayError('Usage', 'specify names or files, not both', { retry: 'never' });
+  // Nothing is deleted unless all the objects exist.
+  const objects: ApiObject[] = [];
+  for (const target of targets) objects.push(await context.client.get(pathOf(target)));
+  const agreed = await confirmAll(context, objects, options);
+  const kept = keptObjects(objects, agreed);
+  for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
+  const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
+  for (const batch of batchesOf(unneeded)) {
+    const requested: { readonly target: Target; readonly remaining: ApiObject | undefined }[] = [];
+    for (const target of batch)
+      requested.push({ target, remaining: await requestDeletion(context, target, agreed) });
+    for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
+  }
+}
+
+/** A suspended database needs everything declared with it. Kept backups need their storages and credentials. */
+function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): readonly ApiObject[] {
+  if (!objects.some(({ kind }) => kind === 'MongoDB')) return [];
+  if (options.keepVolumes) return objects.filter(({ kind }) => kind !== 'MongoDB');
+  if (!options.keepBackups) return [];
+  const storages = objects.filter((object) => hasKind(object, 'BackupStorage'));
+  const credentials = objects.filter(
+    ({ kind, metadata }) =>
+      kind === 'Secret' &&
+      storages.some(
+        (storage) =>
+          storage.metadata.namespace === metadata.namespace &&
+          [
+            storage.spec.type === 'S3' ? storage.spec.credentialsSecretRef?.name : undefined,
+            storage.spec.encryption?.passwordSecretKeyRef.name,
+          ].includes(metadata.name),
+      ),
+  );
+  return [...storages, ...credentials];
+}
+
+/** Consecutive objects of one kind are deleted concurrently. Batches run in order, so users go before their database. */
+function batchesOf(targets: readonly Target[]): readonly (readonly Target[])[] {
+  const batches: Target[][] = [];
+  for (const target of targets) {
+    const last = batches.at(-1);
+    if (last?.[0]?.kind.kind === target.kind.kind) last.push(target);
+    else batches.push([target]);
+  }
+  return batches;
+}
+
+const pathOf = ({ kind, namespace, name }: Target): string =>
+  objectPath(kind.plural, kind.namespaced ? namespace : null, name);
+
+async function fromWords(context: Context, words: readonly string[]): Promise<readonly Target[]> {
+  const { kind, names } = await targetsOf(words);
+  if (names.length === 0)
+    throw new BelayError('Usage', `no ${kind.plural} specified`, {
+      retry: 'never',
+      fix: `specify at least one name; list them with: ${belay(namespaceFor(context, kind), 'get', kind.plural)}`,
+    });
+  const namespace = namespaceFor(context, kind) ?? 'default';
+  return names.map((name) => ({ kind, namespace, name }));
+}
+
+/** The objects of the files in reverse order, so that users come before their database. */
+async function fromFiles(context: Context, files: readonly string[]): Promise<readonly Target[]> {
+  const { documents, problems } = await readSources(files, context.io.stdin);
+  if (problems.length > 0) {
+    await report(context, syntaxReports(problems));
+    throw new Exit(EXIT.refused);
+  }
+  const targets: Target[] = [];
+  for (const { value, file } of documents) {
+    const { kind, metadata } = value as {
+      kind?: unknown;
+      metadata?: { name?: unknown; namespace?: unknown } | null;
+    };
+    if (typeof kind !== 'string' || typeof metadata?.name !== 'string')
+      throw new BelayError('Usage', `a document in ${file} has no kind or name`, { retry: 'never' });
+    const namespace = typeof metadata.namespace === 'string' ? metadata.namespace : context.namespace;
+    targets.unshift({ kind: await kindOf(kind), namespace, name: metadata.name });
+  }
+  return targets;
+}
+
+/** Returns the options with the user's choice about the backups. */
+async function confirmAll(
+  context: Context,
+  objects: readonly ApiObject[],
+  options: DeleteOptions,
+): Promise<DeleteOptions> {
+  const { keepVolumes, keepBackups, yes } = options;
+  if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
+    throw new BelayError('Usage', '--keep-backups applies only to databases and backups', { retry: 'never' });
+  if (keepVolumes) return options;
+  if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
+  const backups = keepBackups ? 0 : await listAffectedBackups(context, objects);
+  const databases = objects.filter((object) => object.kind === 'MongoDB' && !isWatched(object));
+  if (yes || databases.length === 0) return options;
+  await confirmDataLoss(context, databases);
+  if (
+    backups === 0 ||
+    (await context.io.ask?.(
+      `Delete the backups of ${namesOf(databases)} too? If you keep them, you can clone the database later.`,
+    ))
+  )
+    return options;
+  context.terminal.err('keeping the backups');
+  return { ...options, keepBackups: true };
+}
+
+const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
+
+const namesOf = (objects: readonly ApiObject[]): string =>
+  objects.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ');
+
+async function confirmDataLoss(context: Context, databases: readonly ApiObject[]): Promise<void> {
+  const names = namesOf(databases);
+  const { ask } = context.io;
+  if (ask === null) {
+    throw new BelayError('Usage', `deleting MongoDB ${names} destroys its data`, {
+      retry: 'never',
+      fix: 'add --yes, or --keep-volumes to keep data and credentials',
+    });
+  }
+  if (await ask(`Delete MongoDB ${names} with all data? This cannot be undone.`)) return;
+  context.terminal.err('nothing was deleted');
+  throw new Exit(EXIT.failed);
+}
+
+/** Returns the object while its deletion is pending, and undefined if it is already gone. */
+const requestDeletion = (
+  context: Context,
+  target: Target,
+  options: DeleteOptions,
+): Promise<ApiObject | undefined> =>
+  context.client.request<ApiObject | undefined>('DELETE', pathOf(target), {
+    query: {
+      keepVolumes: options.keepVolumes ? 'true' : undefined,
+      keepBackups: options.keepBackups && hasBackups(target.kind.kind) ? 'true' : undefined,
+    },
+  });
+
+async function awaitDeletion(
+  context: Context,
+  target: Target,
+  remaining: ApiObject | undefined,
+  options: DeleteOptions,
+): Promise<void> {
+  const { kind, namespace, name } = target;
+  const keep = options.keepVolumes;
+  const reference = `${kind.plural}/${name}`;
+  if (remaining !== undefined && options.wait) {
+    const isSuspended = (o: ApiObject | null): boolean =>
+      o !== null &&
+      statusOf(o).phase === 'Suspended' &&
+      statusOf(o).observedGeneration === o.metadata.generation;
+    await follow(context, {
+      kind,
+      namespace,
+      name,
+      timeoutMillis: options.timeoutMillis,
+      // An object that was recreated under the same name has another uid.
+      reached: (o) => (keep ? isSuspended(o) : o === null || o.metadata.uid !== remaining.metadata.uid),
+      goal: `${keep ? 'suspension' : 'deletion'} of ${reference}`,
+    });
+  }
+  const line = `${reference} ${outcome(remaining !== undefined && !options.wait, keep)}`;
+  context.terminal.out(context.output === 'name' ? reference : line);
+}
+
+function outcome(inProgress: boolean, keep: boolean): string {
+  if (inProgress) return keep ? 'is being suspended' : 'is being deleted';
+  if (!keep) return 'deleted';
+  return 'suspended: volumes, credentials and certificates are kept; apply the same file again to resume';
+}

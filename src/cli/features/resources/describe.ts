@@ -1,0 +1,424 @@
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import { formatBytes, formatLimit, SECOND } from '../../../base/units.ts';
+import type { Summary } from '../../../model/display/summary.ts';
+import {
+  activityOf,
+  isSummarized,
+  labelOf,
+  labelText,
+  memberNote,
+  needsAttention,
+  nextSteps,
+  nextStepText,
+  summarize,
+} from '../../../model/display/summary.ts';
+import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
+import { isWatched } from '../../../model/kinds/watch.ts';
+import { seriesOf } from '../../../model/mongodb/series.ts';
+import type { ApiList, ApiObject } from '../../core/connection/client.ts';
+import { hasKind, objectPath } from '../../core/connection/client.ts';
+import type { Context } from '../../core/context.ts';
+import { namespaceFor, structured, targetOf } from '../../core/context.ts';
+import { age, asText, inBlock, inLine, painter, table } from '../../core/output.ts';
+import type { HostRow, NodeRow } from '../maintenance/display.ts';
+import { inMaintenance } from '../maintenance/display.ts';
+import { rehearsalLines } from '../rehearsals/display.ts';
+import { backupFields } from './backupDisplay.ts';
+import type { MemberRow, StatusRow } from './rows.ts';
+import { lag, rowsOf, statusOf } from './rows.ts';
+
+/** Events shown with a description. */
+const EVENTS = '15';
+
+/** `belay describe KIND NAME`: the object's details, next steps and events. */
+export async function describe(context: Context, words: readonly string[]): Promise<void> {
+  const { kind, name } = await targetOf(words);
+  if (kind.kind === 'Event')
+    throw new BelayError('Usage', 'events cannot be described', {
+      retry: 'never',
+      fix: 'use belay events, or belay describe KIND NAME',
+    });
+  const path = objectPath(kind.plural, namespaceFor(context, kind), name);
+  const object = await context.client.get<ApiObject>(path);
+  if (context.output === 'name') {
+    context.terminal.out(`${kind.plural}/${name}`);
+    return;
+  }
+  // Secrets have no events.
+  const events =
+    kind.kind === 'Secret'
+      ? []
+      : (await context.client.get<ApiList>(`${path}/events`, { limit: EVENTS })).items;
+  const format = structured(context);
+  if (format !== null) return context.terminal.out(await asText({ object, events }, format));
+  context.terminal.outRaw(
+    await describeText(kind.kind, object, events, context.now(), {
+      memberLocks: await memberLocksOf(context, kind.kind, object),
+      hostLock: await hostLockOf(context, kind.kind, object),
+      paint: await painter(context.terminal),
+    }),
+  );
+}
+
+/** The maintenance lock of each member that has one. */
+async function memberLocksOf(
+  context: Context,
+  kind: string,
+  { metadata }: ApiObject,
+): Promise<ReadonlyMap<string, string>> {
+  if (kind !== 'MongoDB' && kind !== 'Host') return new Map();
+  const cluster = kind === 'MongoDB' ? `${metadata.namespace ?? 'default'}/${metadata.name}` : undefined;
+  const path = '/api/v1/maintenance/nodes';
+  const { items } = await context.client.get<{ items: readonly NodeRow[] }>(path, { cluster });
+  const held = items.filter((n) => n.holders.length > 0 && (kind === 'MongoDB' || n.host === metadata.name));
+  return new Map(
+    held.map((n) => {
+      const [holder] = n.holders;
+      return [n.name, holder === undefined ? '' : inMaintenance(holder)];
+    }),
+  );
+}
+
+/** The maintenance lock on a whole host. */
+async function hostLockOf(context: Context, kind: string, { metadata }: ApiObject): Promise<string | null> {
+  if (kind !== 'Host') return null;
+  const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
+  const held = items.find(({ host }) => host === metadata.name)?.held ?? null;
+  return held === null ? null : inMaintenance(held);
+}
+
+interface DescribeOptions {
+  readonly memberLocks?: ReadonlyMap<string, string>;
+  readonly hostLock?: string | null;
+  readonly paint?: (label: string) => string;
+}
+
+/** Control characters in the object are escaped. */
+export async function describeText(
+  kind: string,
+  object: ApiObject,
+  events: readonly ApiObject[],
+  now: number,
+  { memberLocks = new Map(), hostLock = null, paint = (label) => label }: DescribeOptions = {},
+): Promise<string> {
+  const status = statusOf(object);
+  const summary = kind === 'MongoDB' ? summarize(object) : null;
+  const advice = adviceLines(kind, object, status, events, hostLock !== null);
+  const urgent = summary !== null && needsAttention(summary.label);
+  const rest = [
+    ...phaseLines(kind, object, summary, now),
+    ...(urgent ? advice : []),
+    ...detailLines(status, summary),
+    ...backupFields(object, now).map(([label, value]) => pair(label, value)),
+    ...(hasKind(object, 'Rehearsal') ? [...rehearsalLines(object), ''] : []),
+    ...(await specLines(kind, object)),
+    ...conditionLines(status, summary),
+    ...(summary === null ? [] : [...setLines(status), ...memberLines(object, summary, now, memberLocks)]),
+    ...hostLines(object),
+    ...(kind === 'Host'
+      ? [...memberLocks].map(([member, text]) => pair('Maintenance', `${member}: ${text}`))
+      : []),
+    ...(hostLock === null ? [] : [pair('Maintenance', hostLock)]),
+    ...(urgent ? [] : advice),
+    ...eventLines(events, now),
+  ];
+  return [
+    ...headLines(kind, object, status, now),
+    ...(summary === null ? [] : [statusLine(object, summary, paint)]),
+    ...rest.map(inBlock),
+  ].join('\n');
+}
+
+const pair = (name: string, value: string): string => `${name.padEnd(12)} ${inLine(value)}`;
+
+function headLines(kind: string, object: ApiObject, status: StatusRow, now: number): readonly string[] {
+  const { metadata } = object;
+  const lines = [pair('Name', metadata.name), pair('Namespace', metadata.namespace), pair('Kind', kind)];
+  if (metadata.creationTimestamp === undefined) return lines;
+  const labels = Object.entries(metadata.labels ?? {});
+  if (labels.length > 0) lines.push(pair('Labels', labels.map(([k, v]) => `${k}=${v}`).join(', ')));
+  lines.push(pair('Created', `${metadata.creationTimestamp} (${age(metadata.creationTimestamp, now)} ago)`));
+  const { observedGeneration } = status;
+  const observed =
+    observedGeneration === metadata.generation || kind === 'Host' || kind === 'Restore'
+      ? ''
+      : ` (observed ${observedGeneration ?? 'none'})`;
+  lines.push(pair('Generation', `${metadata.generation}${observed}`));
+  if (metadata.deletionTimestamp !== undefined)
+    lines.push(
+      pair('Deleting', `since ${metadata.deletionTimestamp} (${age(metadata.deletionTimestamp, now)} ago)`),
+    );
+  if (hasKind(object, 'MongoDB')) lines.push(pair('Type', typeText(object)));
+  return lines;
+}
+
+function statusLine({ status }: ApiObject, summary: Summary, paint: (label: string) => string): string {
+  const { health }: Partial<MongoDBStatus> = status ?? {};
+  const service =
+    health === undefined || health.state === 'Inactive' || summary.label === 'Ready'
+      ? ''
+      : inLine(`; reads ${health.reads}, writes ${health.writes}`.toLowerCase());
+  return `${pair('Status', '')}${paint(inLine(labelText(summary)))}${service}`;
+}
+
+function phaseLines(
+  kind: string,
+  object: ApiObject,
+  summary: Summary | null,
+  now: number,
+): readonly string[] {
+  const status = statusOf(object);
+  if (object.metadata.creationTimestamp === undefined) return [];
+  if (kind === 'Operation') return operationLines(object, status, now);
+  const message = summary?.message ?? status.message;
+  const activity = activityOf(object);
+  return [
+    pair('Phase', `${status.phase ?? 'Pending'}${message ? `: ${message}` : ''}`),
+    ...(summary?.details ?? []).map((detail) => pair('Problem', detail)),
+    ...(activity === undefined ? [] : [pair('Now', activity)]),
+  ];
+}
+
+const detailLines = (status: StatusRow, summary: Summary | null): readonly string[] => [
+  ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
+  ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
+  ...(status.newerVersion
+    ? [pair('Update', `MongoDB ${status.newerVersion} can be installed; set spec.version to upgrade`)]
+    : []),
+  ...runningLines(status),
+  ...overrideLines(status),
+  ...(summary?.warnings ?? status.warnings ?? []).map((warning) => pair('Warning', warning)),
+];
+
+function runningLines({ operations = [] }: StatusRow): readonly string[] {
+  return operations
+    .filter(({ state }) => state === 'Running')
+    .map(({ name, type, requestedBy }) => {
+      const who = requestedBy === undefined ? '' : `, requested by ${requestedBy}`;
+      return pair('Operation', `${type} ${name}${who}`);
+    });
+}
+
+function overrideLines({ windowOverride }: StatusRow): readonly string[] {
+  if (windowOverride === undefined) return [];
+  const { until, operation, reason, requestedBy } = windowOverride;
+  const who = requestedBy === undefined ? operation : `${requestedBy}, ${operation}`;
+  const why = reason === undefined ? '' : `: ${reason}`;
+  return [pair('Override', `maintenance windows are overridden until ${until} (${who})${why}`)];
+}
+
+function operationLines(object: ApiObject, status: StatusRow, now: number): readonly string[] {
+  const { state = 'Waiting', message, progressPercent, currentMember, completedMembers = [] } = status;
+  const { requestedBy, startedAt, finishedAt, attempts, nextTryAt, cancelRequested } = status;
+  const at = (time: string): string => `${time} (${age(time, now)} ago)`;
+  const percent = progressPercent === undefined ? '' : `, ${Math.round(progressPercent)} %`;
+  return [
+    pair('State', `${state}${percent}${message ? `: ${message}` : ''}`),
+    ...(currentMember === undefined ? [] : [pair('Current', currentMember)]),
+    ...(completedMembers.length === 0 ? [] : [pair('Completed', completedMembers.join(', '))]),
+    ...(nextTryAt === undefined
+      ? []
+      : [pair('Next retry', `${nextTryAt} (failed attempts: ${attempts ?? 1})`)]),
+    ...(cancelRequested === true ? [pair('Cancel', `requested by ${canceller(object)}`)] : []),
+    ...(requestedBy === undefined ? [] : [pair('Requester', requestedBy)]),
+    ...(startedAt === undefined ? [] : [pair('Started', at(startedAt))]),
+    ...(finishedAt === undefined ? [] : [pair('Finished', at(finishedAt))]),
+  ];
+}
+
+const canceller = ({ metadata }: ApiObject): string =>
+  metadata.annotations?.['belay.dev/cancel-requested'] ?? 'deletion of the operation';
+
+function typeText({ spec }: ApiObject<'MongoDB'>): string {
+  const detail = isWatched({ spec }) ? 'watched only' : `TLS ${spec.security.tls.mode}`;
+  return `${spec.type}, ${spec.version}, ${detail}`;
+}
+
+/** A database's spec is too long; `belay get -o yaml` shows it. */
+async function specLines(kind: string, object: ApiObject): Promise<readonly string[]> {
+  if (kind === 'MongoDB' || Object.keys(object.spec).length === 0) return [];
+  const text = await asText(object.spec, 'yaml');
+  return ['Spec', ...text.split('\n').map((line) => `  ${line}`)];
+}
+
+function conditionLines(status: StatusRow, summary: Summary | null): readonly string[] {
+  const conditions = status.conditions ?? [];
+  if (conditions.length === 0) return [];
+  return [
+    'Conditions',
+    table(
+      null,
+      conditions.map((c) => [
+        `  ${c.type}`,
+        c.status,
+        c.reason,
+        summary !== null && isSummarized(summary, c) ? 'see above' : c.message,
+      ]),
+    ),
+  ];
+}
+
+/** The replica sets, routers and balancer of a sharded cluster. */
+function setLines(status: StatusRow): readonly string[] {
+  const sets = status.replicaSets ?? [];
+  if (sets.length < 2) return [];
+  const rows = sets.map((s) => [
+    `  ${s.name}`,
+    s.role ?? '–',
+    s.role !== 'shard' ? '' : s.registered === true ? 'registered' : 'not registered',
+    s.primary === undefined ? 'no primary' : `primary ${s.primary}`,
+    `${s.healthyVoters ?? 0} of ${s.voters ?? 0} voters, majority ${s.majority ?? '–'}`,
+    s.featureCompatibilityVersion === undefined ? '' : `FCV ${s.featureCompatibilityVersion}`,
+  ]);
+  const routers = (status.members ?? []).filter((m) => m.role === 'router');
+  const healthy = routers.filter((m) => m.health === 'healthy').length;
+  return [
+    'Sets',
+    table(null, rows),
+    pair('Routers', `${healthy} of ${routers.length} can reach the config servers`),
+    pair('Balancer', balancerText(status)),
+  ];
+}
+
+/** Distinguishes a balancer that Belay stopped from one that a user stopped. */
+function balancerText({ balancer = 'unknown', balancerBefore }: StatusRow): string {
+  if (balancer === 'on' || balancerBefore === undefined) return balancer;
+  const then = balancerBefore === 'on' ? 'will be re-enabled afterwards' : 'was already off and stays off';
+  return `${balancer}: stopped by Belay during a rolling change; it ${then}`;
+}
+
+function memberLines(
+  object: ApiObject,
+  summary: Summary,
+  now: number,
+  locks: ReadonlyMap<string, string>,
+): readonly string[] {
+  const members = statusOf(object).members ?? [];
+  if (members.length === 0) return [];
+  const rows = members.map((m) => [
+    `  ${m.name}`,
+    m.state ?? '–',
+    m.health ?? 'unknown',
+    m.version ?? '–',
+    m.configVersion === undefined ? '–' : `config ${m.configVersion}`,
+    m.hostName === undefined ? '–' : `host ${m.hostName}`,
+    m.host === undefined || m.port === undefined
+      ? '–'
+      : `${m.host.includes(':') ? `[${m.host}]` : m.host}:${m.port}`,
+    ...(m.votes === undefined ? ['', ''] : [`priority ${m.priority}`, votesText(m)]),
+    m.lagMillis === undefined || m.state !== 'SECONDARY' ? '' : `lag ${lag(m.lagMillis)}`,
+    locks.get(m.name) ??
+      (m.lastSeen === undefined
+        ? (memberNote(object, summary, m) ?? '')
+        : `agent last seen ${m.lastSeen.slice(11, 19)} (${age(m.lastSeen, now)} ago)`),
+  ]);
+  return ['Members', table(null, rows)];
+}
+
+/** The member's votes and non-default settings. */
+function votesText({ votes, hidden, secondaryDelaySecs = 0, tags = {} }: MemberRow): string {
+  const tagged = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
+  return [
+    `votes ${votes}`,
+    ...(hidden === true ? ['hidden'] : []),
+    ...(secondaryDelaySecs > 0 ? [`delay ${formatLimit(secondaryDelaySecs * SECOND)}`] : []),
+    ...(tagged.length > 0 ? [`tags ${tagged.join(' ')}`] : []),
+  ].join(', ');
+}
+
+function hostLines(object: ApiObject): readonly string[] {
+  if (!hasKind(object, 'Host')) return [];
+  const s = object.status ?? {};
+  const size = (bytes: number | undefined): string => (bytes === undefined ? '–' : formatBytes(bytes));
+  const executables = Object.entries(s.executables ?? {}).map(
+    ([name, versions]) => `${name} ${versions.join(', ')}`,
+  );
+  return [
+    'Machine',
+    pair('  Address', s.address ?? '–'),
+    pair(
+      '  Agent',
+      `${s.connected ? 'connected' : 'not connected'}${s.agentVersion ? `, version ${s.agentVersion}` : ''}${s.lastSeen ? `, last seen ${s.lastSeen}` : ''}`,
+    ),
+    pair('  System', `${s.os ?? '–'}, ${s.cpus ?? '–'} CPUs, memory ${size(s.memoryBytes)}`),
+    pair('  Disk', `${size(s.diskFreeBytes)} of ${size(s.diskTotalBytes)} free`),
+    pair('  Binaries', executables.join('; ') || 'none'),
+    pair('  Members', s.members?.join(', ') || 'none'),
+  ];
+}
+
+function adviceLines(
+  kind: string,
+  object: ApiObject,
+  status: StatusRow,
+  events: readonly ApiObject[],
+  isHostLocked: boolean,
+): readonly string[] {
+  const { namespace, name } = object.metadata;
+  const advice = kind === 'MongoDB' ? [...remedyLines(object)] : [];
+  if (hasKind(object, 'Host') && !isHostLocked && object.status?.connected !== true)
+    advice.push(`  start the agent on the host, or create a join token:   belay host token ${name}`);
+  if (kind === 'Operation' && status.finishedAt === undefined) {
+    advice.push(`  wait:   ${belay(namespace, 'wait', 'operation', name)}`);
+    if (status.cancellable !== false && status.cancelRequested !== true)
+      advice.push(`  cancel:   ${belay(namespace, 'cancel', name)}`);
+  }
+  if (status.windowOverride !== undefined)
+    advice.push(
+      `  end the maintenance window override:   ${belay(namespace, 'override-windows', name, '--end')}`,
+    );
+  if (isWatched(object))
+    advice.push(`  take it over:   ${belay(namespace, 'adopt', name, '--keyfile', 'FILE')}`);
+  else if (kind === 'MongoDB' && status.phase === 'Ready')
+    advice.push(
+      `  connect:   ${belay(namespace, 'connect', name, '--user', 'databaseAdmin')}`,
+      ...fcvAdvice(object, status),
+    );
+  if (kind === 'MongoDB' && status.phase === 'Suspended')
+    advice.push(
+      object.spec['kubernetes'] === undefined
+        ? `  resume:   ${belay(namespace, 'resume', name)}`
+        : `  resume: apply its Kubernetes resource without spec.suspend, or after belay suspend: ${belay(namespace, 'resume', name)}`,
+    );
+  const again = belay(namespace ?? null, 'events', kind.toLowerCase(), name);
+  if (events.length >= Number(EVENTS)) advice.push(`  all events:   ${again}`);
+  return advice.length === 0 ? [] : ['Next steps', ...advice];
+}
+
+function remedyLines(database: ApiObject): readonly string[] {
+  // A lock stays pending during an outage, and while the other members cannot satisfy the default write concern.
+  const { replicaSets = [] } = statusOf(database);
+  const lockable =
+    !['Down', 'Unknown'].includes(labelOf(database)) &&
+    replicaSets.every(({ defaultWriteConcern: w = 1 }) => w === 1);
+  return nextSteps(database).flatMap((step) => [
+    `  ${inLine(nextStepText(step, ':   '))}`,
+    ...(lockable && step.action === 'StartAgent' && step.host !== undefined && step.command === undefined
+      ? [
+          `    if the host is being repaired:   ${belay(null, 'maintenance', 'create', '--host', step.host, '--duration', '2h')}`,
+        ]
+      : []),
+  ]);
+}
+
+/** An upgrade to another series leaves the feature compatibility version as it was. */
+function fcvAdvice({ metadata: { namespace, name } }: ApiObject, status: StatusRow): readonly string[] {
+  const [series, fcv] = [seriesOf(status.version ?? ''), status.featureCompatibilityVersion];
+  if (series === undefined || fcv === undefined || fcv === series) return [];
+  return [
+    `  finish the upgrade by raising the feature compatibility version from ${fcv} to ${series} (irreversible):   ${belay(namespace, 'raise-fcv', name)}`,
+  ];
+}
+
+function eventLines(events: readonly ApiObject[], now: number): readonly string[] {
+  if (events.length === 0) return [];
+  const { rows } = rowsOf('Event', events, false, false, now);
+  return [
+    'Events',
+    table(
+      null,
+      rows.map((r) => [`  ${r[0]}`, ...r.slice(1)]),
+    ),
+  ];
+}

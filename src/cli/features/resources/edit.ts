@@ -1,0 +1,154 @@
+/** `belay edit KIND NAME`: changes an object in the user's editor. An edit that is not applied stays in its file. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { equalValues } from '../../../base/equal.ts';
+import { BelayError } from '../../../base/error.ts';
+import { parseDocuments } from '../../../model/input/yaml.ts';
+import { editable, sameDocument } from '../../../model/schema/editable.ts';
+import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
+import type { PlanAnswer } from '../../../protocol/responses.ts';
+import { type ApiObject, objectPath } from '../../core/connection/client.ts';
+import { type Context, namespaceFor, structured, targetOf } from '../../core/context.ts';
+import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../../core/display/reports.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { asText } from '../../core/output.ts';
+import { planText } from '../preview/commands.ts';
+
+const HEADER =
+  '# Save and close the editor to apply your changes. An unchanged or empty file cancels the edit.\n';
+/** Status updates change the resourceVersion too. */
+const WRITE_ATTEMPTS = 5;
+
+interface Edit {
+  readonly url: string;
+  readonly base: ApiObject;
+  readonly file: string;
+  readonly yes: boolean;
+}
+
+export async function edit(
+  context: Context,
+  words: readonly string[],
+  { yes }: { readonly yes: boolean },
+): Promise<void> {
+  const { client, terminal, io } = context;
+  const { kind, name } = await targetOf(words);
+  if (kind.kind === 'Secret')
+    throw new BelayError('Usage', 'the values of a Secret cannot be read, so it cannot be edited', {
+      retry: 'never',
+      fix: 'apply a Secret with the new values',
+    });
+  const url = objectPath(kind.plural, namespaceFor(context, kind), name);
+  const base = await client.get(url);
+  const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-edit-'));
+  const file = path.join(directory, `${name}.yaml`);
+  const original = `${HEADER}${await asText(editable(base), 'yaml')}\n`;
+  writeFileSync(file, original);
+  let result: Result;
+  try {
+    do {
+      await runEditor(file, io.env);
+      result = await save(context, { url, base, file, yes });
+    } while (result === 'refused' && (await io.ask?.('Edit it again?')));
+    if (result === 'refused') throw new Exit(EXIT.refused);
+  } catch (failure) {
+    if (readFileSync(file, 'utf8') === original) rmSync(directory, { recursive: true });
+    else terminal.err(`your edit was not applied; it is kept in ${file}`);
+    throw failure;
+  }
+  rmSync(directory, { recursive: true });
+  const format = structured(context);
+  const what = `${kind.plural}/${name}`;
+  if (format !== null) terminal.out(await asText(result === 'unchanged' ? base : result, format));
+  else
+    terminal.out(
+      context.output === 'name' ? what : `${what} ${result === 'unchanged' ? result : 'configured'}`,
+    );
+}
+
+async function runEditor(file: string, env: Context['io']['env']): Promise<void> {
+  const editor = env['BELAY_EDITOR'] || env['VISUAL'] || env['EDITOR'] || 'vi';
+  // The variable may have arguments, as in `code --wait`.
+  const [code] = await once(
+    spawn('/bin/sh', ['-c', `${editor} "$1"`, 'sh', file], { stdio: 'inherit' }),
+    'exit',
+  );
+  if (code !== 0)
+    throw new BelayError('Usage', `the editor ${editor} ${code === 127 ? 'was not found' : 'failed'}`, {
+      retry: 'never',
+      fix: 'choose an editor with BELAY_EDITOR or EDITOR',
+    });
+}
+
+type Result = ApiObject | 'unchanged' | 'refused';
+
+async function save(context: Context, edit: Edit): Promise<Result> {
+  const { documents, problems } = parseDocuments(readFileSync(edit.file), edit.file);
+  const [document, second] = documents;
+  if (problems.length > 0) {
+    await report(context, syntaxReports(problems));
+    return 'refused';
+  }
+  if (document === undefined || (second === undefined && equalValues(document.value, editable(edit.base))))
+    return 'unchanged';
+  const value = mapAt(document.value);
+  try {
+    if (second !== undefined || identity(value) !== identity(editable(edit.base)))
+      throw new BelayError(
+        'Invalid',
+        'the file must keep its one document, with the same kind, name and namespace',
+      );
+    const plan = await context.client.request<PlanAnswer>('PUT', edit.url, {
+      body: value,
+      query: { dryRun: 'plan' },
+    });
+    if (!context.quiet)
+      for (const note of plan.warnings) context.terminal.err(noteText(document, 'warning', note));
+    if (!(await accepts(context, plan, edit.yes))) return 'refused';
+    return await replace(context, edit, value);
+  } catch (error) {
+    if (!(error instanceof BelayError) || !isDocumentRefusal(error) || error.code === 'Conflict') throw error;
+    const title = titleOf(document, context.namespace);
+    await report(context, [{ document, title, what: 'was not applied', error }]);
+    return 'refused';
+  }
+}
+
+const identity = (document: Loose): string =>
+  [document['kind'], textAt(document, 'metadata', 'namespace'), textAt(document, 'metadata', 'name')].join(
+    '/',
+  );
+
+/** On a terminal, a change that interrupts something, deletes backups or would be blocked needs a confirmation. */
+async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean): Promise<boolean> {
+  const harmless =
+    plan.deletes === undefined &&
+    plan.refusals.length === 0 &&
+    plan.steps.every(({ impact }) => impact === NO_IMPACT);
+  if (harmless || yes || io.ask === null) return true;
+  terminal.err(planText(plan, true));
+  return io.ask('Apply this change?');
+}
+
+async function replace({ client }: Context, { url, base }: Edit, document: Loose): Promise<ApiObject> {
+  for (let attempt = 1; ; attempt++) {
+    const current = await client.get(url);
+    if (!sameDocument(base, current))
+      throw new BelayError('Conflict', `${base.kind} ${base.metadata.name} was changed while you edited it`, {
+        retry: 'never',
+        fix: 'edit it again, and copy your changes from the kept file',
+      });
+    const { resourceVersion } = current.metadata;
+    const body = { ...document, metadata: { ...mapAt(document, 'metadata'), resourceVersion } };
+    try {
+      return await client.request('PUT', url, { body });
+    } catch (error) {
+      if (attempt === WRITE_ATTEMPTS || !(error instanceof BelayError) || error.code !== 'Conflict')
+        throw error;
+    }
+  }
+}

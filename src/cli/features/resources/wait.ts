@@ -1,0 +1,125 @@
+import { BelayError } from '../../../base/error.ts';
+import type { Millis } from '../../../base/units.ts';
+import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+import { type ApiKind, type Context, structured, targetsOf } from '../../core/context.ts';
+import { follow } from '../../core/display/progress.ts';
+import { isJob, waitForJobs } from '../../core/jobs.ts';
+import { asText } from '../../core/output.ts';
+import { statusOf } from './rows.ts';
+
+/**
+ * `belay wait KIND NAME --for CONDITION`: `Ready`, `condition=Ready`, `condition=Ready=False`, `phase=Suspended`, `delete`;
+ * `belay wait operation NAME`: until it has succeeded, or `--for` another state.
+ */
+export async function waitFor(
+  context: Context,
+  words: readonly string[],
+  wanted: string | undefined,
+  timeoutMillis: Millis,
+): Promise<void> {
+  const { kind, names } = await targetsOf(words);
+  if (kind.kind === 'Operation' && !/^deleted?$/i.test(wanted ?? '')) {
+    const { waitForOperations } = await import('../operations/commands.ts');
+    return waitForOperations(context, names, wanted ?? 'Succeeded', timeoutMillis);
+  }
+  if (isJob(kind.kind) && !/^deleted?$/i.test(wanted ?? ''))
+    return waitForJobs(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
+  const goal = wanted ?? missingGoal();
+  const reached = goalTest(goal);
+  refuseUnknown(kind, goal);
+  if (names.length === 0)
+    throw new BelayError('Usage', `no ${kind.plural} specified`, {
+      retry: 'never',
+      fix: 'specify at least one name',
+    });
+  const until = context.now() + timeoutMillis;
+  for (const name of names) {
+    const object = await follow(context, {
+      kind,
+      namespace: context.namespace,
+      name,
+      // As in kubectl, the timeout covers all the objects.
+      timeoutMillis: Math.max(1, until - context.now()),
+      reached,
+      goal: `${goal} on ${kind.plural}/${name}`,
+    });
+    const format = structured(context);
+    if (format !== null && object !== null) context.terminal.out(await asText(object, format));
+    else {
+      const reference = `${kind.plural}/${name}`;
+      const line = `${reference} ${object === null ? 'deleted' : goal}`;
+      context.terminal.out(context.output === 'name' ? reference : line);
+    }
+  }
+}
+
+function missingGoal(): never {
+  throw new BelayError('Usage', '--for is required', {
+    retry: 'never',
+    fix: 'for example: --for Ready   (--for is optional only for operations, backups, restores and drills)',
+  });
+}
+
+/** A parsed value of `--for`. */
+interface Goal {
+  readonly form: string | undefined;
+  readonly name: string;
+  readonly value: string | undefined;
+}
+
+/** Null means deletion. Throws `Usage` for invalid syntax. */
+function parseGoal(goal: string): Goal | null {
+  if (/^deleted?$/i.test(goal)) return null;
+  const [, form, name, value] = /^(?:(condition|phase)=)?([A-Za-z]+)(?:=([A-Za-z]+))?$/.exec(goal) ?? [];
+  if (name !== undefined && (value === undefined || form !== 'phase')) return { form, name, value };
+  throw new BelayError('Usage', `invalid value for --for: ${goal}`, {
+    retry: 'never',
+    fix: 'use Ready, condition=NAME, condition=NAME=False, phase=NAME or delete',
+  });
+}
+
+const equalsIgnoreCase = (a: string | undefined, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
+
+/**
+ * Returns the test for a value of `--for`. A bare word is a condition or, if the object has no such condition, a
+ * phase. The status of an older generation never matches (S15).
+ */
+export function goalTest(goal: string): (object: ApiObject | null) => boolean {
+  const parsed = parseGoal(goal);
+  if (parsed === null) return (object) => object === null;
+  const { form, name, value } = parsed;
+  const holds = (object: ApiObject): boolean => {
+    const { phase, conditions = [] } = statusOf(object);
+    const condition = conditions.find((c) => equalsIgnoreCase(c.type, name));
+    if (form === 'phase' || (form === undefined && condition === undefined))
+      return equalsIgnoreCase(phase, name);
+    return condition !== undefined && equalsIgnoreCase(condition.status, value ?? 'True');
+  };
+  return (object) => object !== null && isCurrent(object) && holds(object);
+}
+
+const STATUSES = ['True', 'False', 'Unknown'];
+
+/** Throws `Usage` for a condition or phase that the kind never has, instead of waiting until the timeout. */
+function refuseUnknown(kind: ApiKind, goal: string): void {
+  const parsed = parseGoal(goal);
+  if (parsed === null) return;
+  const { form, name, value } = parsed;
+  const conditions = CONDITIONS_BY_KIND[kind.kind] ?? [];
+  const isStatus = STATUSES.some((status) => equalsIgnoreCase(status, value ?? 'True'));
+  const isCondition = isStatus && conditions.some((type) => equalsIgnoreCase(type, name));
+  // A phase has no status: `Suspended=False` could only mean a condition.
+  const isPhase = value === undefined && PHASES.some((phase) => equalsIgnoreCase(phase, name));
+  if ((form !== 'phase' && isCondition) || (form !== 'condition' && isPhase)) return;
+  const types = conditions.length === 0 ? [] : [`conditions: ${conditions.join(', ')}`];
+  throw new BelayError('Usage', `${goal} is neither a condition nor a phase of ${kind.plural}`, {
+    retry: 'never',
+    fix: [...types, `phases: ${PHASES.join(', ')}`, 'or delete'].join('; '),
+  });
+}
+
+function isCurrent(object: ApiObject): boolean {
+  const { observedGeneration } = statusOf(object);
+  return observedGeneration === undefined || observedGeneration === object.metadata.generation;
+}

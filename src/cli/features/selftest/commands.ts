@@ -1,0 +1,173 @@
+/** `belay selftest`. */
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { belay } from '../../../base/commandLine.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Millis } from '../../../base/units.ts';
+import { listAll } from '../../core/connection/client.ts';
+import { type Context, structured } from '../../core/context.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
+import { flag, type Options, text } from '../../core/options.ts';
+import { asText } from '../../core/output.ts';
+import { ownCommit, ownVersion } from '../../core/version.ts';
+import { failover, rollingRestart } from './availability.ts';
+import { Checklist, type CheckResult } from './checklist.ts';
+import { onHosts } from './hosts.ts';
+import type { Platform, Request } from './platform.ts';
+import { checkRecovery, storageIsShared } from './recovery.ts';
+import { removeAll } from './removal.ts';
+import { Scratch } from './scratch.ts';
+
+const usage = (message: string, fix: string): BelayError =>
+  new BelayError('Usage', message, { retry: 'never', fix });
+
+async function platformOf(context: Context, options: Options): Promise<Platform> {
+  const [release, kubeconfig, storageClass] = ['kubernetes', 'kubeconfig', 'storageClass'].map((name) =>
+    text(options, name),
+  );
+  if (release !== undefined)
+    return (await import('./pods.ts')).inPods({
+      namespace: context.namespace,
+      release,
+      kubeconfig,
+      storageClass,
+    });
+  if ((kubeconfig ?? storageClass) !== undefined)
+    throw usage('--kubeconfig and --storage-class apply only to pods', 'add --kubernetes RELEASE');
+  return onHosts(context);
+}
+
+const lineOf = ({ name, result, detail, seconds }: CheckResult): string =>
+  [
+    (result === 'failed' ? 'FAILED' : result).padEnd(7),
+    name.padEnd(16),
+    (result === 'skipped' ? '' : `${seconds} s`).padStart(5),
+    detail.replace(/\s*\n\s*/g, ' '),
+  ].join('  ');
+
+function writeReport(file: string, content: string): void {
+  try {
+    writeFileSync(file, content);
+  } catch (error) {
+    throw usage(`cannot write the report: ${(error as Error).message}`, 'give --report another path');
+  }
+}
+
+async function runChecks(
+  checks: Checklist,
+  scratch: Scratch,
+  platform: Platform,
+  request: Request,
+  encrypted: boolean,
+): Promise<void> {
+  let version: string | undefined;
+  let creation: Promise<void> | undefined;
+  await checks.run('create', [], async (attempt) => {
+    creation = platform.create(request);
+    await creation;
+    await attempt.until('the operator', () => platform.pending());
+    const status = await scratch.ready(attempt);
+    version = status.version;
+    attempt.activity = 'connecting to the members';
+    const builds = await scratch.readBuilds();
+    for (const member of status.members) {
+      const { gitVersion } = await scratch.command(attempt, { buildInfo: 1 }, member);
+      const build = builds.find(({ name }) => name === member.name);
+      if (build !== undefined) scratch.builds.set(member.name, { ...build, mongodbCommit: gitVersion });
+    }
+    const hosts = new Set(builds.map(({ host }) => host));
+    const unused = request.hosts?.find((host) => !hosts.has(host));
+    if (unused !== undefined && hosts.size < builds.length)
+      throw new Error(
+        `host ${unused} got no member, and would not be tested; check that it is connected and not in maintenance`,
+      );
+    const where = platform.name === 'hosts' ? `on ${[...hosts].sort().join(', ')}` : 'in pods';
+    return `${scratch.name}: ${status.members.length} members of MongoDB ${version} ${where}`;
+  });
+  await checks.run('storage', ['create'], (attempt) => storageIsShared(scratch, attempt));
+  await checks.run('failover', ['create'], (attempt) => failover(scratch, attempt));
+  await checks.run('rolling-restart', ['create'], (attempt) => rollingRestart(scratch, attempt));
+  await checkRecovery(checks, scratch, { version, encrypted });
+  await checks.runAlways('delete', async (attempt) => {
+    // Without a primary, closing a client takes a minute.
+    void scratch.close();
+    // An interrupted request can still create the database.
+    await Promise.allSettled([creation]);
+    return removeAll(scratch, platform, scratch.run, attempt);
+  });
+}
+
+export async function selftest(context: Context, options: Options): Promise<void> {
+  const { client, namespace, terminal, io } = context;
+  const format = structured(context);
+  const platform = await platformOf(context, options);
+  const show = (result: CheckResult): void => (format ? terminal.err : terminal.out)(lineOf(result));
+  const limit = options['timeout'] as Millis;
+  const pods = ['kubernetes', 'kubeconfig'].flatMap((name) => {
+    const value = text(options, name);
+    return value === undefined ? [] : [`--${name}`, value];
+  });
+  const cleanUp = belay(namespace, 'selftest', '--clean-up', ...pods);
+  const others = (await listAll(client, 'mongodb', namespace)).filter((one) => platform.owns(one, undefined));
+
+  if (flag(options, 'cleanUp')) {
+    const checks = new Checklist(limit, new AbortController().signal, show);
+    const scope = { api: client, namespace };
+    await checks.runAlways('delete', (attempt) => removeAll(scope, platform, undefined, attempt));
+    if (format !== null) terminal.out(await asText({ checks: checks.results }, format));
+    throw new Exit(checks.named('failed').length > 0 ? EXIT.failed : EXIT.done);
+  }
+
+  const [storage, version, file] = ['storage', 'version', 'report'].map((name) => text(options, name));
+  if (storage === undefined || version === undefined)
+    throw usage(
+      '--storage and --version are required',
+      'for example: belay selftest --storage s3 --version 8.0',
+    );
+  const storageSpec = await platform.storage(storage);
+  const controlPlane = (await client.get<{ info: { version: string } }>('/openapi.json')).info.version;
+  if (file !== undefined) writeReport(file, '');
+  for (const { metadata } of context.quiet ? [] : others)
+    terminal.err(
+      `warning: ${metadata.name} belongs to another self-test; if that has ended, run: ${cleanUp}`,
+    );
+
+  const scratch = new Scratch(context, platform, randomBytes(3).toString('hex'));
+  // Ctrl-C also ends the reader of a pipe, and the database must still be deleted.
+  io.outliveOutput?.();
+  const interrupted = io.interrupted();
+  interrupted.addEventListener('abort', () =>
+    terminal.err(`deleting the scratch database; if you interrupt that too, run: ${cleanUp}`),
+  );
+  const checks = new Checklist(limit, interrupted, show);
+  const startedAt = new Date(io.now()).toISOString();
+  const hosts = options['host'] as readonly string[] | undefined;
+  const request = { run: scratch.run, version, storage, memory: String(options['memory']), hosts };
+  const encrypted = storageSpec['encryption'] !== undefined;
+  await runChecks(checks, scratch, platform, request, encrypted);
+
+  const failed = checks.named('failed');
+  const result = failed.length > 0 ? 'failed' : interrupted.aborted ? 'interrupted' : 'passed';
+  const report = {
+    result,
+    startedAt,
+    finishedAt: new Date(io.now()).toISOString(),
+    platform: platform.name,
+    storage: { name: storage, type: storageSpec['type'], encrypted },
+    builds: {
+      cli: ownVersion(),
+      cliCommit: ownCommit(),
+      controlPlane,
+      members: [...scratch.builds.values()],
+    },
+    checks: checks.results,
+  };
+  if (format !== null) terminal.out(await asText(report, format));
+  else
+    terminal.out(
+      `Self-test ${result}${failed.length > 0 ? `: ${failed.join(', ')}` : ''} (${checks.named('passed').length} passed, ${failed.length} failed, ${checks.named('skipped').length} skipped)`,
+    );
+  if (failed.includes('delete')) terminal.err(`objects may be left; correct the cause, and run: ${cleanUp}`);
+  if (file !== undefined) writeReport(file, `${JSON.stringify(report, null, 2)}\n`);
+  if (result !== 'passed') throw new Exit(result === 'failed' ? EXIT.failed : EXIT.interrupted);
+}

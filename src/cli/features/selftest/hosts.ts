@@ -1,0 +1,57 @@
+import { BelayError } from '../../../base/error.ts';
+import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
+import {
+  type ApiClient,
+  type ApiObject,
+  getObject,
+  listAll,
+  objectPath,
+} from '../../core/connection/client.ts';
+import type { Context } from '../../core/context.ts';
+import { commonSpec, ignoreNotFound, isMarked, type Platform } from './platform.ts';
+
+/** Returns the object's name, with the reason if it cannot be deleted yet, like a Restore that is still ending. */
+export async function requestDeletion(client: ApiClient, plural: string, object: ApiObject): Promise<string> {
+  const { namespace, name, deletionTimestamp } = object.metadata;
+  try {
+    if (deletionTimestamp === undefined) await client.request('DELETE', objectPath(plural, namespace, name));
+  } catch (error) {
+    if (error instanceof BelayError && error.code === 'Refused')
+      return `${plural}/${name} (${error.message})`;
+    ignoreNotFound(error);
+  }
+  return `${plural}/${name}`;
+}
+
+const databaseName = (run: string): string => `selftest-${run}`;
+
+export const onHosts = ({ client, namespace }: Context): Platform => ({
+  name: 'hosts',
+  databaseName,
+  async storage(name) {
+    const { spec, status } = await getObject(client, 'backupstorages', namespace, name);
+    if (status?.['phase'] !== 'Failed') return spec;
+    throw new BelayError('Refused', `BackupStorage ${name} is Failed: ${status['message']}`, {
+      retry: 'never',
+    });
+  },
+  create: (request) =>
+    client.request('POST', objectPath('mongodb', namespace), {
+      body: {
+        apiVersion: 'belay.dev/v1',
+        kind: 'MongoDB',
+        metadata: { name: databaseName(request.run), labels: { [SELFTEST_LABEL]: request.run } },
+        spec: {
+          ...commonSpec(request),
+          resources: { memory: request.memory },
+          placement: { hosts: request.hosts },
+        },
+      },
+    }),
+  pending: async () => null,
+  owns: isMarked,
+  async remove(run) {
+    const databases = (await listAll(client, 'mongodb', namespace)).filter((one) => isMarked(one, run));
+    return Promise.all(databases.map((one) => requestDeletion(client, 'mongodb', one)));
+  },
+});

@@ -1,0 +1,48 @@
+/** What differs between a scratch database on hosts and one in pods. */
+import { BelayError } from '../../../base/error.ts';
+import { SELFTEST_LABEL, SELFTEST_TAG } from '../../../model/kinds/selftest.ts';
+import type { Loose } from '../../../model/schema/paths.ts';
+import type { ApiObject } from '../../core/connection/client.ts';
+
+export interface Request {
+  readonly run: string;
+  readonly version: string;
+  readonly storage: string;
+  readonly memory: string;
+  /** The hosts that the user has chosen. */
+  readonly hosts: readonly string[] | undefined;
+}
+
+/** `run` is undefined for the objects of all runs. */
+export interface Platform {
+  readonly name: 'hosts' | 'kubernetes';
+  databaseName(run: string): string;
+  /** The spec of a BackupStorage. Throws if the test cannot use it. */
+  storage(name: string): Promise<Loose>;
+  create(request: Request): Promise<void>;
+  /** What the platform still lacks to run the database, or null. */
+  pending(): Promise<string | null>;
+  owns(database: ApiObject<'MongoDB'>, run: string | undefined): boolean;
+  /** Requests the deletion of the marked databases, and returns what is left of them. */
+  remove(run: string | undefined): Promise<readonly string[]>;
+}
+
+export function ignoreNotFound(error: unknown): undefined {
+  if (!(error instanceof BelayError && error.code === 'NotFound')) throw error;
+}
+
+export const isMarked = (
+  { metadata }: { readonly metadata: { readonly labels?: Readonly<Record<string, string>> } },
+  run: string | undefined,
+): boolean => {
+  const mark = metadata.labels?.[SELFTEST_LABEL];
+  return mark !== undefined && mark === (run ?? mark);
+};
+
+export const commonSpec = ({ run, version, storage }: Request): Loose => ({
+  type: 'ReplicaSet',
+  members: 3,
+  version,
+  memberConfig: [{ tags: { [SELFTEST_TAG]: run } }, {}, {}],
+  backup: { storage, pitr: { enabled: true, oplogSpan: '5s' } },
+});

@@ -1,0 +1,225 @@
+/** Backups under a workload, point-in-time restores that are compared with the source, and an undo. */
+import type { MongoClient } from 'mongodb';
+import { formatBytes, formatCount, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { physicalBackupProblem } from '../../../model/kinds/backupRules.ts';
+import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
+import type { Loose } from '../../../model/schema/paths.ts';
+import { OPERATIONS } from '../../../selftest/operations.ts';
+import { differences, type RecordedState, recordState } from '../../../selftest/state.ts';
+import { type Moment, Workload } from '../../../selftest/workload.ts';
+import { getObject } from '../../core/connection/client.ts';
+import type { Attempt, Checklist } from './checklist.ts';
+import { withoutElection } from './elections.ts';
+import { storedBackups } from './removal.ts';
+import type { Scratch } from './scratch.ts';
+
+type BackupType = 'logical' | 'snapshot' | 'physical';
+
+/** The marker of a new storage can still move to another host's directory. */
+const MARKER_SETTLES: Millis = 20 * SECOND;
+const SEED = 1;
+/** Every write during a backup is replayed by the restores, and one in eight replaces a collection. */
+const WRITE_PAUSE: Millis = 250;
+/** Each has its own serial numbers, so that a round is the same however many writes the backups saw. */
+const WORKLOADS = ['fill', 'logical', 'snapshot', 'oplog'] as const;
+const SHOWN_DIFFERENCES = 3;
+
+/** A host that does not see the storage's marker stops its pbm-agent. */
+export async function storageIsShared(scratch: Scratch, attempt: Attempt): Promise<string> {
+  let unmountedSince: Millis | undefined;
+  await scratch.until(attempt, 'the first backup and saved oplog', async ({ conditions, backup }) => {
+    const { status, reason, message = '' } = conditions.find(({ type }) => type === 'BackupReady') ?? {};
+    unmountedSince = reason === 'StorageNotMounted' ? (unmountedSince ?? performance.now()) : undefined;
+    if (unmountedSince !== undefined && performance.now() - unmountedSince > MARKER_SETTLES)
+      throw new Error(message);
+    const without = (await scratch.readBuilds()).find(({ pbm }) => pbm === null);
+    if (status !== 'True') return message;
+    if (without !== undefined) return `pbm-agent does not run on ${without.host}`;
+    return backup?.pitr === 'Running' && backup.restorable.length > 0 ? null : 'no oplog is saved yet';
+  });
+  return 'the first backup succeeded, the oplog is being saved, and pbm-agent runs on every member';
+}
+
+function compare(expected: RecordedState, actual: RecordedState, source: string): string {
+  const found = differences(expected, actual);
+  if (found.length > 0)
+    throw new Error(
+      `${formatCount(found.length, 'difference')} from ${source}: ${found.slice(0, SHOWN_DIFFERENCES).join('; ')}`,
+    );
+  const collections = Object.keys(expected).filter((key) => key.endsWith(' documents'));
+  const documents = collections.reduce((sum, key) => sum + Number.parseInt(expected[key] ?? '', 10), 0);
+  return `${documents} documents in ${collections.length} collections, indexes, options and users equal ${source}`;
+}
+
+const workloadOf = (client: MongoClient, name: (typeof WORKLOADS)[number], repetition: number): Workload =>
+  new Workload(client, SEED, OPERATIONS, (repetition * WORKLOADS.length + WORKLOADS.indexOf(name)) * 1e6);
+
+async function runRound(attempt: Attempt, workload: Workload): Promise<string> {
+  attempt.activity = 'writing';
+  await workload.round();
+  const [all, { rejected }] = [Object.keys(OPERATIONS).length, workload];
+  // Older release series lack a few of them.
+  if (rejected.size > all / 4)
+    throw new Error(
+      `the server rejected ${rejected.size} operations, such as ${[...rejected][0]?.join(': ')}`,
+    );
+  return `ran ${all - rejected.size} of ${all} kinds of write and catalog change`;
+}
+
+const mark = (client: MongoClient, written: string): Promise<unknown> =>
+  client.db('live').collection('marks').insertOne({ written });
+
+/** A restore that stops early or late differs from this moment. */
+async function markedMoment(client: MongoClient): Promise<Moment> {
+  await mark(client, 'before the time');
+  const moment = await new Workload(client, SEED).moment();
+  await mark(client, 'after the time');
+  return moment;
+}
+
+class Recovery {
+  readonly #scratch: Scratch;
+  readonly #backups = new Map<BackupType, string>();
+  readonly #moments = new Map<BackupType, Moment>();
+  /** The last restore, if it passed, and the data that it replaced. */
+  undoable: { readonly restore: string; readonly before: RecordedState } | undefined;
+
+  constructor(scratch: Scratch) {
+    this.#scratch = scratch;
+  }
+
+  fill(attempt: Attempt): Promise<string> {
+    return withoutElection(this.#scratch, attempt, async (client, repetition) => {
+      await mark(client, 'before the backups');
+      return runRound(attempt, workloadOf(client, 'fill', repetition));
+    });
+  }
+
+  async backUp(attempt: Attempt, type: BackupType): Promise<string> {
+    const scratch = this.#scratch;
+    const { metadata, status, writes } = await withoutElection(
+      scratch,
+      attempt,
+      async (client, repetition) => {
+        await scratch.until(attempt, 'the running backup', ({ backup }) => backup?.running ?? null);
+        const taken = scratch.perform(attempt, 'backups', `${type}-${repetition}`, { type });
+        // Belay refuses to replay catalog changes after a physical backup.
+        if (type === 'physical') return { ...(await taken), writes: 0 };
+        const workload = workloadOf(client, type, repetition);
+        return { ...(await workload.writeDuring(taken, WRITE_PAUSE)), writes: workload.log.length };
+      },
+    );
+    if (status?.problem) throw new Error(`the Backup is ${status.problem.reason}: ${status.problem.message}`);
+    attempt.activity = 'listing the storage';
+    if (!(await storedBackups(scratch, status ?? {}))?.includes(status?.pbmName ?? ''))
+      throw new Error('the Backup succeeded, but the storage does not list it');
+    this.#backups.set(type, metadata.name);
+    if (type === 'physical')
+      await this.#untilSaved(attempt, [type], await withoutElection(scratch, attempt, markedMoment));
+    return `${formatBytes(status?.sizeBytes ?? 0)} at ${status?.destination}, taken during ${formatCount(writes, 'write')}`;
+  }
+
+  async saveOplog(attempt: Attempt, types: readonly BackupType[]): Promise<string> {
+    const { ran, moment } = await withoutElection(this.#scratch, attempt, async (client, repetition) => ({
+      ran: await runRound(attempt, workloadOf(client, 'oplog', repetition)),
+      moment: await markedMoment(client),
+    }));
+    await this.#untilSaved(attempt, types, moment);
+    return `${ran} again; restorable until ${formatMoment(Date.parse(moment.time))}`;
+  }
+
+  async #untilSaved(attempt: Attempt, types: readonly BackupType[], moment: Moment): Promise<void> {
+    const { api, namespace } = this.#scratch;
+    for (const type of types) {
+      await attempt.until(`the oplog after the ${type} backup`, async () => {
+        const { status } = await getObject(api, 'backups', namespace, this.#backups.get(type) ?? '');
+        const { restorableUntil = '', rangeEndReason } = status ?? {};
+        if (Date.parse(restorableUntil) >= Date.parse(moment.time)) return null;
+        if (rangeEndReason === undefined) return `it is saved until ${restorableUntil || 'the backup'}`;
+        throw new Error(`the restorable range of the ${type} backup ended: ${rangeEndReason}`);
+      });
+      this.#moments.set(type, moment);
+    }
+  }
+
+  async restore(attempt: Attempt, type: BackupType): Promise<string> {
+    const scratch = this.#scratch;
+    const { time, state } = this.#moments.get(type) as Moment;
+    this.undoable = undefined;
+    const before = await withoutElection(scratch, attempt, async (client) => {
+      // A restore that changed nothing must not pass.
+      await mark(client, `before the ${type} restore`);
+      await client.db('shop').dropDatabase();
+      return recordState(client);
+    });
+    const restore = `restore-${type}`;
+    const restored = await this.#replace(attempt, restore, {
+      backup: this.#backups.get(type),
+      pointInTime: time,
+    });
+    const text = compare(state, restored, `the source at ${formatMoment(Date.parse(time))}`);
+    this.undoable = { restore: scratch.jobName(restore), before };
+    return text;
+  }
+
+  async undo(attempt: Attempt, { restore, before }: NonNullable<Recovery['undoable']>): Promise<string> {
+    return compare(
+      before,
+      await this.#replace(attempt, 'undo', { undo: restore }),
+      'the data before the restore',
+    );
+  }
+
+  async #replace(attempt: Attempt, name: string, spec: Loose): Promise<RecordedState> {
+    const scratch = this.#scratch;
+    await scratch.perform(attempt, 'restores', name, spec);
+    await scratch.ready(attempt);
+    await scratch.readBuilds();
+    return withoutElection(scratch, attempt, (client) => {
+      attempt.activity = 'reading the restored data';
+      return recordState(client);
+    });
+  }
+}
+
+/** `version` is the release that runs, once that is known. */
+export async function checkRecovery(
+  checks: Checklist,
+  scratch: Scratch,
+  { version, encrypted }: { readonly version: MongoDBStatus['version']; readonly encrypted: boolean },
+): Promise<void> {
+  const recovery = new Recovery(scratch);
+  const unsupported: Readonly<Record<BackupType, string | undefined>> = {
+    logical: undefined,
+    snapshot: encrypted ? undefined : 'snapshots need a BackupStorage with spec.encryption',
+    physical: physicalBackupProblem(version ?? '') ? 'physical backups need Percona Server' : undefined,
+  };
+  const forType = async (
+    prefix: string,
+    type: BackupType,
+    needs: readonly string[],
+    check: (attempt: Attempt, type: BackupType) => Promise<string>,
+  ): Promise<void> => {
+    const reason = unsupported[type];
+    if (reason !== undefined) checks.skip(`${prefix}-${type}`, reason);
+    else await checks.run(`${prefix}-${type}`, needs, (attempt) => check(attempt, type));
+  };
+  const backUp = (type: BackupType): Promise<void> =>
+    forType('backup', type, ['storage', 'workload'], (...args) => recovery.backUp(...args));
+  const replayed = ['logical', 'snapshot'] as const;
+
+  await checks.run('workload', ['storage'], (attempt) => recovery.fill(attempt));
+  for (const type of replayed) await backUp(type);
+  const taken = replayed.filter((type) => checks.passed(`backup-${type}`));
+  await checks.run('oplog', [`backup-${taken[0] ?? 'logical'}`], (attempt) =>
+    recovery.saveOplog(attempt, taken),
+  );
+  await backUp('physical');
+  for (const type of [...replayed, 'physical'] as const)
+    await forType('restore', type, [`backup-${type}`, ...(type === 'physical' ? [] : ['oplog'])], (...args) =>
+      recovery.restore(...args),
+    );
+  const { undoable } = recovery;
+  if (undoable === undefined) checks.skip('undo', 'needs the last restore');
+  else await checks.run('undo', [], (attempt) => recovery.undo(attempt, undoable));
+}
