@@ -5,7 +5,7 @@ await build({
   input: {
     main: 'src/cli/features/daemons/containerAgent.ts',
     communityWorker: 'src/install/communityWorker.ts',
-    unlockGuard: 'src/agent/snapshot/unlockGuard.ts',
+    unlockGuard: 'src/agent/features/snapshot/unlockGuard.ts',
   },
   platform: 'node',
   // Optional dependencies of the driver and of ws, which both load inside try blocks.

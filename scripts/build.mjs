@@ -17,7 +17,7 @@ await build({
   input: {
     main: 'src/cli/main.ts',
     communityWorker: 'src/install/communityWorker.ts',
-    unlockGuard: 'src/agent/snapshot/unlockGuard.ts',
+    unlockGuard: 'src/agent/features/snapshot/unlockGuard.ts',
     yamlBody: 'src/server/http/yamlBody.ts',
     readiness: 'src/agent/readiness.ts',
     mongod: 'simulator/src/process/mongod.ts',

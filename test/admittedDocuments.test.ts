@@ -2,8 +2,8 @@
 import { X509Certificate } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { renderConfig } from '../src/agent/config/render.ts';
-import { servicePaths } from '../src/agent/layout.ts';
+import { renderConfig } from '../src/agent/core/config/render.ts';
+import { servicePaths } from '../src/agent/core/layout.ts';
 import { BelayError } from '../src/base/error.ts';
 import { makeRng, type Rng } from '../src/base/rng.ts';
 import { decodeGoalConfig, encodeGoalConfig } from '../src/channel/protocol.ts';

@@ -7,7 +7,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { join } from 'node:path';
 import tls from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { runStorageCommand } from '../src/backup/storage/run.ts';
+import { runStorageCommand } from '../src/backup/stored/run.ts';
 import { secret } from '../src/base/secret.ts';
 import { mongodbInstaller } from '../src/install/mongodb.ts';
 import { communitySource } from '../src/install/vendor.ts';

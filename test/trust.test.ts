@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { loadOrJoin } from '../src/agent/host/identity.ts';
+import { loadOrJoin } from '../src/agent/core/host/identity.ts';
 import { runAgent } from '../src/agent/index.ts';
 import { Secret } from '../src/base/secret.ts';
 import { HOUR } from '../src/base/units.ts';

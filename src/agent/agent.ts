@@ -1,7 +1,7 @@
 /** The agent of one host: all its members, its operations, and the channel to the control planes. */
 
 import { delimiter } from 'node:path';
-import { runStorageCommand } from '../backup/storage/run.ts';
+import { runStorageCommand } from '../backup/stored/run.ts';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError, BelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
@@ -21,31 +21,31 @@ import { FEATURES, type Feature } from '../protocol/features.ts';
 import { systemClock } from '../system/clock.ts';
 import { takeLock } from '../system/lock.ts';
 import { keepReserve } from '../system/reserve.ts';
-import { containerMemory } from './config/containerMemory.ts';
-import { Preflights } from './config/preflight.ts';
-import { Tunnels } from './database/tunnels.ts';
-import { ExternalSets } from './external/externalSets.ts';
-import { type Executables, openExecutables } from './host/executables.ts';
-import { fenceFiles } from './host/fenceFiles.ts';
-import { readHostFacts } from './host/hostFacts.ts';
+import { containerMemory } from './core/config/containerMemory.ts';
+import { Preflights } from './core/config/preflight.ts';
+import { Tunnels } from './core/database/tunnels.ts';
+import { type Executables, openExecutables } from './core/host/executables.ts';
+import { fenceFiles } from './core/host/fenceFiles.ts';
+import { readHostFacts } from './core/host/hostFacts.ts';
 import {
   type IdentityKeeper,
   identityFacts,
   keepRenewed,
   loadOrJoin,
   type Membership,
-} from './host/identity.ts';
-import { Inventory } from './host/inventory.ts';
-import { openJournal } from './host/operationJournal.ts';
-import { Operations } from './host/operations.ts';
-import { productionWarnings } from './host/productionNotes.ts';
-import { type Layout, openLayout } from './layout.ts';
-import { FIRST_LOOKS, HOUSEKEEPING } from './limits.ts';
+} from './core/host/identity.ts';
+import { Inventory } from './core/host/inventory.ts';
+import { productionWarnings } from './core/host/productionNotes.ts';
+import { type Layout, openLayout } from './core/layout.ts';
+import { FIRST_LOOKS, HOUSEKEEPING } from './core/limits.ts';
+import { quiesceMillis } from './core/process/quiesce.ts';
+import { ExternalSets } from './features/external/externalSets.ts';
+import { openJournal } from './features/hostOperations/operationJournal.ts';
+import { Operations } from './features/hostOperations/operations.ts';
+import { Routes } from './features/routes/routes.ts';
+import type { PublicSettings } from './features/routes/settings.ts';
 import { Member } from './member/member.ts';
-import { answerMonitor } from './monitor/answer.ts';
-import { quiesceMillis } from './process/quiesce.ts';
-import { Routes } from './routes/routes.ts';
-import type { PublicSettings } from './routes/settings.ts';
+import { answerMonitor } from './member/monitorQueries.ts';
 
 export interface AgentOptions {
   /** Everything of this agent lies below this folder. */

@@ -13,10 +13,10 @@ import { readHello, readStatus } from '../driver/replies.ts';
 import { atomicWrite, PRIVATE, readText } from '../system/files.ts';
 import { takeLock } from '../system/lock.ts';
 import { listenerOf } from '../system/procfs.ts';
-import { openExecutables } from './host/executables.ts';
-import { keepRenewed, loadMembership, type Membership, needsRenewal } from './host/identity.ts';
-import { readSpace, steadySpace } from './host/space.ts';
-import { judgeExit } from './process/exits.ts';
+import { openExecutables } from './core/host/executables.ts';
+import { keepRenewed, loadMembership, type Membership, needsRenewal } from './core/host/identity.ts';
+import { readSpace, steadySpace } from './core/host/space.ts';
+import { judgeExit } from './core/process/exits.ts';
 
 let box: Scratch;
 beforeEach(() => {

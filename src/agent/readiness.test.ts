@@ -7,7 +7,7 @@ import { goalConfig } from '../../test/support/channel/facts.ts';
 import { freePort } from '../../test/support/engine/freePort.ts';
 import { encodeGoalConfig } from '../channel/index.ts';
 import type { MemberStateName } from '../protocol/facts.ts';
-import { layoutOf } from './layout.ts';
+import { layoutOf } from './core/layout.ts';
 import { checkMember, judgeLiveness, judgeReadiness, main } from './readiness.ts';
 
 let box: Scratch;

@@ -15,9 +15,9 @@ import type { MemberStateName } from '../protocol/facts.ts';
 import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
 import { readJson } from '../system/files.ts';
-import { dropClient, endpointOf, listens, openClient } from './database/mongo.ts';
-import type { ServiceRecord, VolumeRecord } from './host/inventory.ts';
-import { layoutOf, servicePaths } from './layout.ts';
+import { dropClient, endpointOf, listens, openClient } from './core/database/mongo.ts';
+import type { ServiceRecord, VolumeRecord } from './core/host/inventory.ts';
+import { layoutOf, servicePaths } from './core/layout.ts';
 
 export interface Verdict {
   readonly ok: boolean;

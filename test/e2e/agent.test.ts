@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { servicePaths } from '../../src/agent/layout.ts';
+import { servicePaths } from '../../src/agent/core/layout.ts';
 import { secret } from '../../src/base/secret.ts';
 import { identify } from '../../src/system/procfs.ts';
 import {

@@ -3,13 +3,13 @@
  * code. This file wires them as src/agent/member/member.ts does, and models observation and reporting.
  */
 
-import { CommandQueue } from '../../src/agent/commands/queue.ts';
-import { isRepairCommand, runRepair } from '../../src/agent/commands/repair.ts';
-import { checkGoalConfig, runOf } from '../../src/agent/config/rules.ts';
-import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
-import { Operations } from '../../src/agent/host/operations.ts';
-import { STATUS_CAP, STATUS_FIRST } from '../../src/agent/limits.ts';
-import { type Goal, Supervisor } from '../../src/agent/process/supervisor.ts';
+import { checkGoalConfig, runOf } from '../../src/agent/core/config/rules.ts';
+import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
+import { STATUS_CAP, STATUS_FIRST } from '../../src/agent/core/limits.ts';
+import { type Goal, Supervisor } from '../../src/agent/core/process/supervisor.ts';
+import { isRepairCommand, runRepair } from '../../src/agent/features/commands/repair.ts';
+import { Operations } from '../../src/agent/features/hostOperations/operations.ts';
+import { CommandQueue } from '../../src/agent/member/commandQueue.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { equalValues } from '../../src/base/equal.ts';
 import { BelayError } from '../../src/base/error.ts';

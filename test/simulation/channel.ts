@@ -3,7 +3,7 @@
  * message gives an unknown outcome, as on a real connection.
  */
 
-import { clusterOf } from '../../src/agent/host/operations.ts';
+import { clusterOf } from '../../src/agent/features/hostOperations/operations.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { asBelayError, BelayError } from '../../src/base/error.ts';
 import type { Rng } from '../../src/base/rng.ts';

@@ -4,9 +4,9 @@
  */
 
 import type { Refusal } from '../../simulator/src/member/types.ts';
-import { isInstalled, termOf } from '../../src/agent/commands/members.ts';
-import { refused, whenStale } from '../../src/agent/commands/refusals.ts';
-import { sameRefs, sameRole } from '../../src/agent/commands/users.ts';
+import { refused, whenStale } from '../../src/agent/core/database/refusals.ts';
+import { isInstalled, termOf } from '../../src/agent/features/commands/members.ts';
+import { sameRefs, sameRole } from '../../src/agent/features/commands/users.ts';
 import { Secret } from '../../src/base/secret.ts';
 import type {
   CommandOutcome,

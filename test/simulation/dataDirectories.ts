@@ -1,5 +1,5 @@
 /** The data directories of a simulated volume, switched as src/agent/member/data.ts does. */
-import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
+import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
 import type { DataFacts, DataGoal } from '../../src/protocol/dataDirectory.ts';
 import { DataDirectory } from './data.ts';
 import type { Machine } from './machine.ts';

@@ -2,7 +2,7 @@
 
 import { compareConfigs, type ReplicaSetConfig, voters } from '../../simulator/src/member/config.ts';
 import { compareOpTimes } from '../../simulator/src/member/optime.ts';
-import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
+import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
 import type { StoredObject } from '../../src/engine/store.ts';
 import type { MongoDBSpec, MongoDBStatus } from '../../src/model/index.ts';
 import type { OwnerMarker } from '../../src/mongodb/plan/index.ts';

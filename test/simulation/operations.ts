@@ -1,5 +1,5 @@
 /** The disk and operating system of a simulated host, as the agent's operations use them. */
-import type { OperationsOptions } from '../../src/agent/host/operations.ts';
+import type { OperationsOptions } from '../../src/agent/features/hostOperations/operations.ts';
 import { BelayError } from '../../src/base/error.ts';
 import type { Millis } from '../../src/base/units.ts';
 import { DataDirectory } from './data.ts';

@@ -1,7 +1,7 @@
 /** A simulated mongod or mongos, as the agent's supervisor controls it. */
 import { X509Certificate } from 'node:crypto';
-import type { ServiceRecord } from '../../src/agent/host/inventory.ts';
-import type { ProcessControl } from '../../src/agent/process/supervisor.ts';
+import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
+import type { ProcessControl } from '../../src/agent/core/process/supervisor.ts';
 import { remembered } from '../../src/base/memo.ts';
 import type { Millis } from '../../src/base/units.ts';
 import type { MemberFacts, MemberGoalConfig } from '../../src/mongodb/plan/index.ts';

@@ -1,6 +1,6 @@
 /** Models of the agent's commands and observations on a mongos. */
 
-import { refused } from '../../src/agent/commands/refusals.ts';
+import { refused } from '../../src/agent/core/database/refusals.ts';
 import { type Millis, SECOND } from '../../src/base/units.ts';
 import {
   type CommandOutcome,

@@ -1,8 +1,8 @@
 /** An agent's diagnostics and the control plane's reports on one mongod, without the rest of Belay. */
 import path from 'node:path';
 import type { MongoClient } from 'mongodb';
-import { answerMonitor } from '../../src/agent/monitor/answer.ts';
-import { Diagnostics } from '../../src/agent/monitor/diagnostics.ts';
+import { Diagnostics } from '../../src/agent/features/monitor/diagnostics.ts';
+import { answerMonitor } from '../../src/agent/member/monitorQueries.ts';
 import { Secret } from '../../src/base/secret.ts';
 import type { MemberGoalConfig } from '../../src/protocol/goalConfig.ts';
 import { AgentMonitor } from '../../src/server/core/agentMonitor.ts';

@@ -1,8 +1,8 @@
 /** Runs a restore's check of documents against a server's own oplog. */
 import type { MongoClient } from 'mongodb';
-import { RawDocument } from '../../src/backup/oplog/rawDocument.ts';
-import { OplogSample } from '../../src/backup/oplog/sample.ts';
-import { type CollectionName, checkSample } from '../../src/backup/oplog/sampleCheck.ts';
+import { RawDocument } from '../../src/backup/rawDocument.ts';
+import { OplogSample } from '../../src/backup/replay/sample.ts';
+import { type CollectionName, checkSample } from '../../src/backup/replay/sampleCheck.ts';
 import { liveCollections } from '../../src/backup/settings/liveCatalog.ts';
 
 export async function sampleOf(client: MongoClient): Promise<OplogSample> {

@@ -1,10 +1,10 @@
 /** Reports the certificate that a member's process presents, and rotates it without a restart. */
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand, MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import { refusedHere } from '../commands/localRefusals.ts';
-import { clientCertificate } from '../database/mongo.ts';
-import { servedCertificate } from '../database/served.ts';
-import type { ServicePaths } from '../layout.ts';
+import { clientCertificate } from '../core/database/mongo.ts';
+import { servedCertificate } from '../core/database/served.ts';
+import type { ServicePaths } from '../core/layout.ts';
+import { refusedHere } from '../features/commands/localRefusals.ts';
 import { certificateOf, writeCertificates } from './files.ts';
 
 interface Options {

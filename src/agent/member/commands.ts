@@ -12,20 +12,20 @@ import type {
 } from '../../protocol/goalConfig.ts';
 import { isPbmCommand } from '../../protocol/pbm.ts';
 import { isRecoveryCommand } from '../../protocol/recovery.ts';
-import { done } from '../commands/context.ts';
-import { refusedHere } from '../commands/localRefusals.ts';
-import { CommandQueue } from '../commands/queue.ts';
-import { isRepairCommand, runRepair } from '../commands/repair.ts';
-import { runCommand } from '../commands/run.ts';
-import type { ClientPool } from '../database/mongo.ts';
-import type { Observer } from '../database/observer.ts';
-import type { MemberPbm } from '../pbm/memberPbm.ts';
-import { signal } from '../process/launch.ts';
-import type { MemberExpiry } from '../settings/memberExpiry.ts';
-import type { MemberSettings } from '../settings/memberSettings.ts';
-import type { Recoveries } from '../snapshotRestore/jobs.ts';
+import { done } from '../core/database/commandContext.ts';
+import type { ClientPool } from '../core/database/mongo.ts';
+import type { Observer } from '../core/database/observer.ts';
+import { signal } from '../core/process/launch.ts';
+import { refusedHere } from '../features/commands/localRefusals.ts';
+import { isRepairCommand, runRepair } from '../features/commands/repair.ts';
+import type { MemberExpiry } from '../features/settings/memberExpiry.ts';
+import type { MemberSettings } from '../features/settings/memberSettings.ts';
+import type { MemberPbm } from './backups.ts';
 import type { MemberCertificate } from './certificate.ts';
+import { CommandQueue } from './commandQueue.ts';
 import type { MemberData } from './data.ts';
+import { runCommand } from './databaseCommands.ts';
+import type { Recoveries } from './recoveries.ts';
 
 interface Parts {
   readonly clock: Clock;

@@ -9,19 +9,19 @@ import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig
 import { bounded } from '../../system/clock.ts';
 import { readText } from '../../system/files.ts';
 import { commandLine, identify, isAlive } from '../../system/procfs.ts';
-import { done } from '../commands/context.ts';
-import { dropClient, endpointOf, internalLogin, openClient } from '../database/mongo.ts';
-import { findNewerGeneration } from '../database/superseded.ts';
+import { done } from '../core/database/commandContext.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from '../core/database/mongo.ts';
+import { findNewerGeneration } from '../core/database/superseded.ts';
 import {
   discardDirectory,
   finishSwitch,
   readDataFacts,
   replacementMarker,
   switchDirectory,
-} from '../host/dataDirectories.ts';
-import { type Inventory, type ServiceRecord, sameOwner } from '../host/inventory.ts';
-import { STOP_POLL, STOP_TIMEOUT } from '../limits.ts';
-import { signal } from '../process/launch.ts';
+} from '../core/host/dataDirectories.ts';
+import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inventory.ts';
+import { STOP_POLL, STOP_TIMEOUT } from '../core/limits.ts';
+import { signal } from '../core/process/launch.ts';
 
 interface Options {
   readonly serviceId: string;

@@ -3,7 +3,7 @@ import type { Log } from '../../base/log.ts';
 import { seriesOf } from '../../model/index.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
-import type { Inventory, ServiceRecord } from '../host/inventory.ts';
+import type { Inventory, ServiceRecord } from '../core/host/inventory.ts';
 import type { MemberData } from './data.ts';
 
 interface Options {

@@ -5,13 +5,13 @@ import { BelayError } from '../../base/error.ts';
 import type { MemberFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { derivedWriteIfChanged, isEmpty, makeFolder, PRIVATE } from '../../system/files.ts';
-import { containerMemory, withContainerCache } from '../config/containerMemory.ts';
-import { renderConfig } from '../config/render.ts';
-import { keysOf, outgoingCertificate } from '../database/mongo.ts';
-import { printOf } from '../database/served.ts';
-import type { Inventory, ServiceRecord } from '../host/inventory.ts';
-import type { ServicePaths } from '../layout.ts';
-import { quiesceMillis } from '../process/quiesce.ts';
+import { containerMemory, withContainerCache } from '../core/config/containerMemory.ts';
+import { renderConfig } from '../core/config/render.ts';
+import { keysOf, outgoingCertificate } from '../core/database/mongo.ts';
+import { printOf } from '../core/database/served.ts';
+import type { Inventory, ServiceRecord } from '../core/host/inventory.ts';
+import type { ServicePaths } from '../core/layout.ts';
+import { quiesceMillis } from '../core/process/quiesce.ts';
 
 /**
  * S6: the marker in the volume decides whose data it is, not the path. And a voter whose data is gone would come back empty

@@ -4,10 +4,10 @@ import type { Log } from '../../base/log.ts';
 import type { MemberFacts, MemoryFacts } from '../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
 import { readMemory, steadyMemory } from '../../system/memory.ts';
-import { readStartupWarnings, type StartupWarning } from '../database/startupWarnings.ts';
-import type { ServicePaths } from '../layout.ts';
-import { hasLimits, readEnforced } from '../process/enforced.ts';
-import { serviceManager } from '../process/launch.ts';
+import { readStartupWarnings, type StartupWarning } from '../core/database/startupWarnings.ts';
+import type { ServicePaths } from '../core/layout.ts';
+import { hasLimits, readEnforced } from '../core/process/enforced.ts';
+import { serviceManager } from '../core/process/launch.ts';
 
 interface Options {
   readonly paths: ServicePaths;

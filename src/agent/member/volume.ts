@@ -3,10 +3,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
 import type { Bytes, Millis } from '../../base/units.ts';
 import type { VolumeFacts } from '../../protocol/facts.ts';
-import type { Inventory } from '../host/inventory.ts';
-import { readSpace, steadySpace, usedBytes } from '../host/space.ts';
-import { COUNT_EVERY, USED_STEP } from '../limits.ts';
-import { supportsReflinks } from '../snapshot/clone.ts';
+import type { Inventory } from '../core/host/inventory.ts';
+import { readSpace, steadySpace, usedBytes } from '../core/host/space.ts';
+import { COUNT_EVERY, USED_STEP } from '../core/limits.ts';
+import { supportsReflinks } from '../features/snapshot/clone.ts';
 
 interface Options {
   readonly serviceId: string;

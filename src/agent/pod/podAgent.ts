@@ -12,8 +12,8 @@ import { controlPlaneCas } from '../../channel/serverIdentity.ts';
 import { isLoopback } from '../../model/schema/network.ts';
 import { derivedWriteIfChanged } from '../../system/files.ts';
 import { type AgentOptions, type LocalAgent, startAgent } from '../agent.ts';
-import { loadMembership, saveMembership } from '../host/identity.ts';
-import { layoutOf } from '../layout.ts';
+import { loadMembership, saveMembership } from '../core/host/identity.ts';
+import { layoutOf } from '../core/layout.ts';
 import { readCertificateFile } from './certificateFiles.ts';
 import { healthStatus, unreadyReason } from './health.ts';
 

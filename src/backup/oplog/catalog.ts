@@ -1,6 +1,7 @@
 /** The application collections of one replica set, followed from a backup through its oplog. They are identified by UUID. */
+
+import { canonical, type Fields, type RawDocument } from '../rawDocument.ts';
 import { isApplicationDatabase, isDumped, type Operation, splitNamespace } from './operation.ts';
-import { canonical, type Fields, type RawDocument } from './rawDocument.ts';
 
 export interface Collection {
   db: string;

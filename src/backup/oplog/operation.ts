@@ -1,6 +1,6 @@
 /** The parts of an oplog entry that describe what it changes, and which entries no restore can replay. */
 import { type Bytes, MIB } from '../../base/units.ts';
-import type { RawDocument } from './rawDocument.ts';
+import type { RawDocument } from '../rawDocument.ts';
 
 export interface Operation {
   readonly entry: RawDocument;

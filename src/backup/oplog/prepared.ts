@@ -1,5 +1,5 @@
 /** A transaction of several shards is prepared on each of them, and a later oplog entry there commits or aborts it. */
-import type { RawDocument } from './rawDocument.ts';
+import type { RawDocument } from '../rawDocument.ts';
 
 interface Outcome {
   /** The timestamp of the transaction's previous entry, which is the one that prepared it. */

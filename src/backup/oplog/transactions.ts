@@ -1,6 +1,7 @@
 /** Holds back the operations of a transaction until its commit, as PBM's replay does. */
+
+import type { RawDocument } from '../rawDocument.ts';
 import { operationOf } from './operation.ts';
-import type { RawDocument } from './rawDocument.ts';
 
 /** PBM tells the other shards of this many commits. */
 const COMMITS_KEPT = 100;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { operationOf } from '../oplog/operation.ts';
-import { RawDocument } from '../oplog/rawDocument.ts';
+import { RawDocument } from '../rawDocument.ts';
 import { SettingsChanges } from './changes.ts';
 import { clusterSettingsOf, describeValue } from './cluster.ts';
 import { changedBy, contentDifferences } from './contents.ts';

@@ -1,7 +1,7 @@
 /** Follows the settings of a database through the oplog that a logical restore replays. */
 import { BSON, type Document } from 'mongodb';
 import type { Operation } from '../oplog/operation.ts';
-import type { RawDocument } from '../oplog/rawDocument.ts';
+import type { RawDocument } from '../rawDocument.ts';
 import { CLUSTER_COLLECTIONS, type ClusterDocuments } from './cluster.ts';
 import { changedBy } from './contents.ts';
 

@@ -14,7 +14,7 @@ import {
   publicName,
   splitNamespace,
 } from '../oplog/operation.ts';
-import { RawDocument } from '../oplog/rawDocument.ts';
+import { RawDocument } from '../rawDocument.ts';
 import { normalised } from './cluster.ts';
 import { liveIndexes } from './liveCatalog.ts';
 

@@ -4,7 +4,7 @@ import { MINUTE } from '../../base/units.ts';
 import { codeOf } from '../../driver/command.ts';
 import { indexesByName } from '../oplog/catalog.ts';
 import { isApplicationDatabase, isDumped } from '../oplog/operation.ts';
-import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
+import { type Fields, RawDocument } from '../rawDocument.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
 const NAMESPACE_NOT_FOUND = 26;

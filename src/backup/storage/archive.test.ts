@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
-import { runStorageCommand } from './run.ts';
+import { runStorageCommand } from '../stored/run.ts';
 
 const NAME = '1970-01-01T00:00:10Z';
 const METADATA = `${NAME}.pbm.json`;

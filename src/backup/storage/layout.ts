@@ -3,8 +3,8 @@
 import { Timestamp } from 'mongodb';
 import { DAY, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
-import { RawDocument } from '../oplog/rawDocument.ts';
 import { type BackupMetadata, backupMetadata, type Chunk, mergeChunks } from '../pbmMetadata.ts';
+import { RawDocument } from '../rawDocument.ts';
 import { DamagedFile } from './documents.ts';
 import type { StorageFiles, StoredFile } from './files.ts';
 

@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import { databaseSettingsSchema } from '../../model/kinds/databaseSettings.ts';
 import { backupOrigin } from '../../protocol/backupOrigin.ts';
-import { type Fields, RawDocument } from '../oplog/rawDocument.ts';
+import { type Fields, RawDocument } from '../rawDocument.ts';
 import type { StorageFiles } from './files.ts';
 import { readParsed } from './layout.ts';
 

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { servedCertificate } from '../../../src/agent/database/served.ts';
+import { servedCertificate } from '../../../src/agent/core/database/served.ts';
 import { secret } from '../../../src/base/secret.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../../src/protocol/goalConfig.ts';
 import {

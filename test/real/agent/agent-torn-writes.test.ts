@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { servicePaths } from '../../../src/agent/layout.ts';
+import { servicePaths } from '../../../src/agent/core/layout.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { encodeGoalConfig } from '../../../src/channel/index.ts';
 import { type Bench, makeMember, openBench, type TestMember, until } from '../../support/agent/bench.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { runStorageCommand } from '../../../src/backup/storage/run.ts';
+import { runStorageCommand } from '../../../src/backup/stored/run.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { applyKeys, applyS3Storage, Backups, documentOf } from '../../support/backups.ts';

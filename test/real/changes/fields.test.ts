@@ -6,7 +6,7 @@ import path from 'node:path';
 import { connect } from 'node:tls';
 import { type AuthMechanism, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { serviceManager } from '../../../src/agent/process/launch.ts';
+import { serviceManager } from '../../../src/agent/core/process/launch.ts';
 import { GIB } from '../../../src/base/units.ts';
 import { systemClock } from '../../../src/server/core/clock.ts';
 import { openStore } from '../../../src/store/open.ts';

@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { checkConfig } from '../../../src/agent/config/checkConfig.ts';
+import { checkConfig } from '../../../src/agent/core/config/checkConfig.ts';
 import { configInputs } from '../../../src/mongodb/plan/core/configInputs.ts';
 import type { MemberState } from '../../../src/mongodb/plan/core/types.ts';
 import type { ConfigInputs } from '../../../src/protocol/goalConfig.ts';

@@ -5,7 +5,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { BSON, type Db, type Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { shapeOf } from '../../../src/agent/monitor/queryShape.ts';
+import { shapeOf } from '../../../src/agent/features/monitor/queryShape.ts';
 import { makeRng } from '../../../src/base/rng.ts';
 import { HOUR } from '../../../src/base/units.ts';
 import { readActivity } from '../../../src/driver/statistics.ts';

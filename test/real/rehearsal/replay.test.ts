@@ -5,9 +5,9 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
-import { replaySamples } from '../../../src/agent/rehearsal/replay/replay.ts';
-import { buildReport } from '../../../src/agent/rehearsal/replay/report.ts';
-import { sampleWorkload } from '../../../src/agent/rehearsal/sampling/sample.ts';
+import { replaySamples } from '../../../src/agent/features/rehearsal/replay/replay.ts';
+import { buildReport } from '../../../src/agent/features/rehearsal/replay/report.ts';
+import { sampleWorkload } from '../../../src/agent/features/rehearsal/sampling/sample.ts';
 import {
   type RehearsalReport,
   rehearsalReport,

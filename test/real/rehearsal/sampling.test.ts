@@ -5,12 +5,15 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Document, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { withoutSamples } from '../../../src/agent/monitor/sampledEntries.ts';
-import { leaseOf } from '../../../src/agent/rehearsal/sampling/lease.ts';
-import { endSampling } from '../../../src/agent/rehearsal/sampling/profiler.ts';
-import { purgeResidue } from '../../../src/agent/rehearsal/sampling/residue.ts';
-import { type SamplingOptions, sampleWorkload } from '../../../src/agent/rehearsal/sampling/sample.ts';
-import { setProfilingMode } from '../../../src/agent/settings/serverSettings.ts';
+import { leaseOf } from '../../../src/agent/features/profiler/lease.ts';
+import { endSampling } from '../../../src/agent/features/profiler/profiler.ts';
+import { purgeResidue } from '../../../src/agent/features/profiler/residue.ts';
+import { withoutSamples } from '../../../src/agent/features/profiler/sampledEntries.ts';
+import {
+  type SamplingOptions,
+  sampleWorkload,
+} from '../../../src/agent/features/rehearsal/sampling/sample.ts';
+import { setProfilingMode } from '../../../src/agent/features/settings/serverSettings.ts';
 import { APP, ExternalSet } from '../../support/external/replicaSet.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { SamplerProcess } from '../../support/rehearsal/sampler.ts';

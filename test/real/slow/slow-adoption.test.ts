@@ -1,6 +1,6 @@
 /** `listDatabases` of a large catalog takes longer than a member gets to answer. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { ExternalSets } from '../../../src/agent/external/externalSets.ts';
+import { ExternalSets } from '../../../src/agent/features/external/externalSets.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import { systemClock } from '../../../src/system/clock.ts';

@@ -6,7 +6,7 @@
  */
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openStorage } from '../../../src/backup/storage/run.ts';
+import { openStorage } from '../../../src/backup/stored/run.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { Backups } from '../../support/backups.ts';
 import {

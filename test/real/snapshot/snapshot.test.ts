@@ -7,7 +7,7 @@ import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { readSnapshotMetadata } from '../../../src/backup/restic/metadata.ts';
 import { parseOplogFiles } from '../../../src/backup/storage/layout.ts';
-import { openStorage } from '../../../src/backup/storage/run.ts';
+import { openStorage } from '../../../src/backup/stored/run.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';

@@ -4,7 +4,7 @@
  * An effect that was planned just before the pause may still arrive within its timeout of 30 s.
  */
 
-import { clusterOf } from '../../../src/agent/host/operations.ts';
+import { clusterOf } from '../../../src/agent/features/hostOperations/operations.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { AgentEffect } from '../agent.ts';
 import { clusterByUid, objectsOf, specOf } from '../groundTruth.ts';

@@ -1,6 +1,7 @@
 /** A model of `applySettings`. Which options need a restart is the product's rule. */
-import { refusedHere } from '../../../src/agent/commands/localRefusals.ts';
-import type { Supervisor } from '../../../src/agent/process/supervisor.ts';
+
+import type { Supervisor } from '../../../src/agent/core/process/supervisor.ts';
+import { refusedHere } from '../../../src/agent/features/commands/localRefusals.ts';
 import { settingsChange } from '../../../src/model/mongodb/runtimeSettings.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../../src/mongodb/plan/index.ts';
 import {

@@ -1,6 +1,6 @@
 /** A model of the agent's `switchover`: it freezes the other candidates, steps the primary down and calls an election. */
 import type { Command } from '../../../simulator/src/member/index.ts';
-import { refusedHere } from '../../../src/agent/commands/localRefusals.ts';
+import { refusedHere } from '../../../src/agent/features/commands/localRefusals.ts';
 import type { CommandOutcome, MemberCommand } from '../../../src/mongodb/plan/index.ts';
 import { byServer, type CommandContext, done, noServer, unknown } from '../commands.ts';
 import type { Answer } from '../mongod.ts';

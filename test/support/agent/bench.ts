@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 import { type RunningAgent, runAgent } from '../../../src/agent/agent.ts';
-import { openLayout } from '../../../src/agent/layout.ts';
+import { openLayout } from '../../../src/agent/core/layout.ts';
 import { asBelayError } from '../../../src/base/error.ts';
 import type { Log } from '../../../src/base/log.ts';
 import { secret } from '../../../src/base/secret.ts';

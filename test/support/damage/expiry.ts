@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { layoutOf } from '../../../src/agent/layout.ts';
+import { layoutOf } from '../../../src/agent/core/layout.ts';
 import { makeSigningRequest } from '../../../src/channel/index.ts';
 import { memberCertificateSecret } from '../../../src/mongodb/effects/core/names.ts';
 import { withMember } from '../../../src/mongodb/plan/core/state.ts';

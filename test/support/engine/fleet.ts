@@ -3,8 +3,8 @@
  * after each request until they have settled. On the test's clock every request therefore takes effect at once.
  */
 
-import type { ServiceRecord } from '../../../src/agent/host/inventory.ts';
-import { clusterOf } from '../../../src/agent/host/operations.ts';
+import type { ServiceRecord } from '../../../src/agent/core/host/inventory.ts';
+import { clusterOf } from '../../../src/agent/features/hostOperations/operations.ts';
 import { BelayError } from '../../../src/base/error.ts';
 import { makeRng } from '../../../src/base/rng.ts';
 import { DAY, type Millis, SECOND } from '../../../src/base/units.ts';

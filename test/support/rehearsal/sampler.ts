@@ -5,8 +5,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { MongoClient } from 'mongodb';
-import { replaySamples } from '../../../src/agent/rehearsal/replay/replay.ts';
-import { sampleWorkload } from '../../../src/agent/rehearsal/sampling/sample.ts';
+import { replaySamples } from '../../../src/agent/features/rehearsal/replay/replay.ts';
+import { sampleWorkload } from '../../../src/agent/features/rehearsal/sampling/sample.ts';
 
 interface Request {
   readonly uri: string;

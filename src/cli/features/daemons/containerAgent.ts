@@ -1,7 +1,7 @@
 /** The main process of a runtime that a platform has created for one member. The deployment sets its variables. */
 import { writeFileSync } from 'node:fs';
 import { runAgent } from '../../../agent/agent.ts';
-import { takeOverVolume } from '../../../agent/host/container.ts';
+import { takeOverVolume } from '../../../agent/core/host/container.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';

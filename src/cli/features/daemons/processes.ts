@@ -2,8 +2,12 @@
 
 import os from 'node:os';
 import { setFlagsFromString } from 'node:v8';
+import {
+  type NetworkFlags,
+  networkOptions,
+  networkWarnings,
+} from '../../../agent/features/routes/settings.ts';
 import { runAgent } from '../../../agent/index.ts';
-import { type NetworkFlags, networkOptions, networkWarnings } from '../../../agent/routes/settings.ts';
 import { BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { openExecutables } from '../../../agent/host/executables.ts';
+import { openExecutables } from '../../../agent/core/host/executables.ts';
 import { CATALOG } from '../../../model/index.ts';
 import { simulatedBuilds } from './up.ts';
 

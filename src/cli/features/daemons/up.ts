@@ -3,9 +3,13 @@
 import { existsSync, globSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { openExecutables } from '../../../agent/host/executables.ts';
+import { openExecutables } from '../../../agent/core/host/executables.ts';
+import {
+  type NetworkFlags,
+  networkOptions,
+  networkWarnings,
+} from '../../../agent/features/routes/settings.ts';
 import { type RunningAgent, runAgent } from '../../../agent/index.ts';
-import { type NetworkFlags, networkOptions, networkWarnings } from '../../../agent/routes/settings.ts';
 import { BelayError, isDiskFull } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import type { Installer } from '../../../install/installer.ts';

@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, statfsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { openExecutables } from '../../../agent/host/executables.ts';
+import { openExecutables } from '../../../agent/core/host/executables.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../../base/units.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';

@@ -1,7 +1,7 @@
 /** `belay install`: puts MongoDB, PBM, restic or the MCP server into this machine's cache. It needs no control plane. */
 
 import path from 'node:path';
-import { openExecutables } from '../../../agent/host/executables.ts';
+import { openExecutables } from '../../../agent/core/host/executables.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';

@@ -1,9 +1,9 @@
 /** `belay setup`: installs the agent or the control plane as a systemd service. Settings that are not given again are kept. */
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { loadMembership, loadOrJoin } from '../../../agent/host/identity.ts';
-import { layoutOf } from '../../../agent/layout.ts';
-import { networkOptions, networkWarnings } from '../../../agent/routes/settings.ts';
+import { loadMembership, loadOrJoin } from '../../../agent/core/host/identity.ts';
+import { layoutOf } from '../../../agent/core/layout.ts';
+import { networkOptions, networkWarnings } from '../../../agent/features/routes/settings.ts';
 import { Secret } from '../../../base/secret.ts';
 import { SECOND } from '../../../base/units.ts';
 import { makeLog } from '../../../security/log.ts';

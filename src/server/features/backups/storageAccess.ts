@@ -10,5 +10,5 @@ export const LOCAL_ACCESS: LocalAccess = {
     storage.spec.type === 'S3' &&
     storage.spec.credentialsSecretRef !== undefined,
   run: async (command, timeoutMillis) =>
-    (await import('../../../backup/storage/run.ts')).runStorageCommand(command, timeoutMillis),
+    (await import('../../../backup/stored/run.ts')).runStorageCommand(command, timeoutMillis),
 };

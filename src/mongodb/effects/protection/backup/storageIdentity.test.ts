@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { runStorageCommand } from '../../../../backup/storage/run.ts';
+import { runStorageCommand } from '../../../../backup/stored/run.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import type { PbmStorage, StorageCommand, StorageResult } from '../../../../protocol/pbm.ts';
 import type { StorageIdentity } from '../../../plan/protection/backup/types.ts';

@@ -1,0 +1,38 @@
+/** What has been read from a member over one connection, and the facts that follow from it. */
+import { firstReading, type MemberReading, memberFacts, type Reachable } from '../../../driver/member.ts';
+import { type HelloReading, knownPrimary } from '../../../driver/replies.ts';
+import { type IndexBuild, ROUTER_UNREACHED, type RouterFacts } from '../../../protocol/facts.ts';
+import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+
+export interface Observation extends MemberReading {
+  router: RouterFacts | null;
+  indexBuilds?: readonly IndexBuild[];
+  clusterAuthMode?: string;
+}
+
+export const firstObservation = (
+  { product }: MemberGoalConfig,
+  binaryVersion: string,
+  hello: HelloReading,
+): Observation => ({
+  ...firstReading(binaryVersion, hello),
+  router: product === 'mongos' ? ROUTER_UNREACHED : null,
+});
+
+/** The replica set is uninitiated or fully healthy, so slow polling is enough. */
+export function isQuiet({ hello, status, router, authenticated }: Observation): boolean {
+  if (hello.initiated === false) return true;
+  if (router !== null) return router.configReachable && !router.balancing;
+  if (!authenticated || knownPrimary(hello, status) === null) return false;
+  return (status?.peers ?? []).every(
+    (peer) => peer.healthy && /^(PRIMARY|SECONDARY|ARBITER)$/.test(peer.state),
+  );
+}
+
+export const factsOf = (seen: Observation): Reachable => ({
+  ...memberFacts(seen),
+  ...(seen.clusterAuthMode ? { clusterAuthMode: seen.clusterAuthMode } : {}),
+  ...(seen.indexBuilds?.length ? { indexBuilds: seen.indexBuilds } : {}),
+  // A router reports isWritablePrimary too.
+  ...(seen.router === null ? {} : { router: seen.router, writablePrimary: false }),
+});

@@ -1,0 +1,36 @@
+/** Checks from this host whether a member's peers accept connections. */
+import { connect } from 'node:net';
+import type { MemberFacts, PeerFacts } from '../../../protocol/facts.ts';
+import { PEER_TIMEOUT } from '../limits.ts';
+
+/** Null when `host:port` accepts a TCP connection; otherwise the reason. */
+export function probe(address: string): Promise<string | null> {
+  const at = address.lastIndexOf(':');
+  const host = address.slice(0, at).replace(/^\[|\]$/g, '');
+  return new Promise((resolve) => {
+    const socket = connect({ host, port: Number(address.slice(at + 1)), timeout: PEER_TIMEOUT });
+    const end = (reason: string | null): void => {
+      socket.destroy();
+      resolve(reason === null ? null : `${address} cannot be reached from this host: ${reason}`);
+    };
+    socket.once('connect', () => end(null));
+    socket.once('timeout', () => end('no response'));
+    socket.once('error', (error) => end(error.message));
+  });
+}
+
+/**
+ * Marks the peers that accept no connection as down. `replSetGetStatus` lists a partitioned peer as healthy until its
+ * heartbeat times out, which takes 10 s.
+ */
+export async function withProbedPeers(facts: MemberFacts): Promise<MemberFacts> {
+  const { database } = facts;
+  if (database?.kind !== 'reachable') return facts;
+  const peers = await Promise.all(
+    database.peers.map(async (peer): Promise<PeerFacts> => {
+      const message = peer.state === 'DOWN' ? null : await probe(peer.host);
+      return message === null ? peer : { ...peer, state: 'DOWN', healthy: false, message };
+    }),
+  );
+  return { ...facts, database: { ...database, peers } };
+}

@@ -1,0 +1,149 @@
+/** The commands that read a member's status into an `Observation`. They throw if the server does not respond. */
+import type { MongoClient } from 'mongodb';
+import type { Clock } from '../../../base/clock.ts';
+import type { Millis } from '../../../base/units.ts';
+import { type Ask, codeOf } from '../../../driver/command.ts';
+import { readFcv, versionOf } from '../../../driver/member.ts';
+import { ReplicationMonitor } from '../../../driver/replication.ts';
+import { plainConfig, readStatus, replicaSetIdOf } from '../../../driver/replies.ts';
+import { seriesOf } from '../../../model/index.ts';
+import { ROUTER_UNREACHED } from '../../../protocol/facts.ts';
+import type { MemberRole } from '../../../protocol/goalConfig.ts';
+import { bounded } from '../../../system/clock.ts';
+import { FCV_EVERY, STATUS_CAP } from '../limits.ts';
+import { readIndexBuilds } from './indexBuilds.ts';
+import type { Observation } from './observation.ts';
+import { readRouter } from './router.ts';
+
+export interface ReaderOptions {
+  readonly clock: Clock;
+  /** The version of the executable that the process runs. */
+  readonly executableVersion: () => string | null;
+  /** Called with the replica set id once it is known. */
+  readonly identified: (replicaSetId: string) => void;
+}
+
+/** `rejected`: the monitor user was dropped, or its password has changed. */
+type LoginState = 'valid' | 'rejected';
+
+const UNAUTHORIZED = 13;
+export const AUTHENTICATION_FAILED = 18;
+const NO_REPLICATION_ENABLED = 76;
+const INVALID_REPLICA_SET_CONFIG = 93;
+const NOT_YET_INITIALIZED = 94;
+
+const hasNoStatus = (code: number): boolean =>
+  code === NOT_YET_INITIALIZED || code === INVALID_REPLICA_SET_CONFIG;
+
+export class StatusReader {
+  readonly #options: ReaderOptions;
+  #replication = new ReplicationMonitor();
+  #fcvAt: Millis = 0;
+
+  constructor(options: ReaderOptions) {
+    this.#options = options;
+  }
+
+  processChanged(): void {
+    this.#replication = new ReplicationMonitor();
+  }
+
+  /** The next read polls these values, however recent they are. */
+  invalidateReplication(): void {
+    this.#replication.invalidate();
+  }
+
+  invalidateFcv(): void {
+    this.#fcvAt = 0;
+  }
+
+  /** After 8.0, buildInfo needs authentication. */
+  async readVersion(client: MongoClient): Promise<string> {
+    try {
+      return versionOf(await this.#ask(client)('admin', { buildInfo: 1 }));
+    } catch (failure) {
+      if (codeOf(failure) !== UNAUTHORIZED) throw failure;
+      return this.#options.executableVersion() ?? '';
+    }
+  }
+
+  /** Detects users: the localhost exception allows replSetGetStatus only until a user or role exists. */
+  async readUnauthenticated(seen: Observation, client: MongoClient): Promise<void> {
+    try {
+      const reply = await this.#ask(client)('admin', { replSetGetStatus: 1 });
+      seen.usersExist = false;
+      seen.status = readStatus(reply);
+    } catch (failure) {
+      const code = codeOf(failure);
+      if (code === null) throw failure;
+      if (hasNoStatus(code) || code === NO_REPLICATION_ENABLED) seen.usersExist = false;
+      else if (code === UNAUTHORIZED) seen.usersExist = true;
+    }
+  }
+
+  async readMember(seen: Observation, client: MongoClient, role: MemberRole): Promise<LoginState> {
+    const { clock, identified } = this.#options;
+    const ask = this.#ask(client);
+    try {
+      const reply = await ask('admin', { replSetGetStatus: 1 });
+      const status = readStatus(reply);
+      const reconfigured = seen.config === null || status.configVersion !== seen.config.version;
+      if (reconfigured || status.term !== seen.status?.term) {
+        seen.config = plainConfig(await ask('admin', { replSetGetConfig: 1 }));
+        seen.fcv = await readFcv(ask);
+        const id = replicaSetIdOf(seen.config);
+        if (id !== null) identified(id);
+      }
+      seen.status = status;
+      seen.replication = await this.#replication.read(ask, {
+        status: reply,
+        config: seen.config,
+        isShard: role === 'shardServer',
+        now: clock.now(),
+      });
+      await this.#pollFcv(seen, ask);
+      seen.indexBuilds = await bounded(clock, readIndexBuilds(client)).catch(() => seen.indexBuilds ?? []);
+    } catch (failure) {
+      const code = codeOf(failure);
+      if (code === null) throw failure;
+      if (code === UNAUTHORIZED || code === AUTHENTICATION_FAILED) return 'rejected';
+      if (hasNoStatus(code)) seen.status = null;
+    }
+    return 'valid';
+  }
+
+  async readRouter(seen: Observation, client: MongoClient): Promise<LoginState> {
+    try {
+      seen.router = await readRouter(this.#ask(client));
+      return 'valid';
+    } catch (failure) {
+      if (codeOf(failure) === null) throw failure;
+      seen.router = ROUTER_UNREACHED;
+      return 'rejected';
+    }
+  }
+
+  /** Once for each connection, because Belay changes the mode only with a restart. */
+  async readClusterAuthMode(seen: Observation, client: MongoClient): Promise<void> {
+    if (seen.clusterAuthMode !== undefined) return;
+    try {
+      const reply = await this.#ask(client)('admin', { getParameter: 1, clusterAuthMode: 1 });
+      seen.clusterAuthMode = String(reply['clusterAuthMode'] ?? '');
+    } catch (failure) {
+      if (codeOf(failure) === null) throw failure;
+    }
+  }
+
+  /** Polls rarely once the FCV equals the binary's release series. */
+  async #pollFcv(seen: Observation, ask: Ask): Promise<void> {
+    const now = this.#options.clock.now();
+    const every = seen.fcv === seriesOf(seen.binaryVersion) ? FCV_EVERY : STATUS_CAP;
+    if (seen.fcv !== null && now - this.#fcvAt < every) return;
+    seen.fcv = await readFcv(ask);
+    this.#fcvAt = now;
+  }
+
+  #ask(client: MongoClient): Ask {
+    return (database, command) => bounded(this.#options.clock, client.db(database).command(command));
+  }
+}

@@ -1,0 +1,59 @@
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { readJson, writeJson } from '../../../system/files.ts';
+import { type Layout, layoutOf } from '../layout.ts';
+import { finishSwitch, readDataFacts, switchDirectory } from './dataDirectories.ts';
+import type { VolumeRecord } from './inventory.ts';
+
+const FORWARD = { epoch: 5, directory: 5, replaces: 0, generation: 5 };
+const BACK = { epoch: 6, directory: 0, replaces: 5, generation: 0, discard: true };
+let root: string;
+let paths: ReturnType<Layout['volume']>;
+
+const marker = () => readJson(paths.owner) as VolumeRecord;
+const kept = (directory: number) => join(paths.folder, 'kept', String(directory));
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'belay-directories-'));
+  paths = layoutOf(root).volume('vol');
+  mkdirSync(paths.data, { recursive: true });
+  writeFileSync(join(paths.data, 'original'), '');
+  writeJson(paths.owner, { id: 'vol', replicaSetId: 'first' });
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+const WRITES = [
+  () => mkdirSync(join(paths.folder, 'kept')),
+  () => renameSync(paths.data, kept(0)),
+  () => mkdirSync(kept(5)),
+  () => writeJson(paths.owner, { ...marker(), replicaSetId: null, inUse: FORWARD }),
+  () => renameSync(kept(5), paths.data),
+];
+const CRASHES = [0, 1, 2, 3, 4, 5];
+
+test.each(CRASHES)('a switch that crashed after %i writes is completed', async (count) => {
+  for (const write of WRITES.slice(0, count)) write();
+  if (marker().inUse === undefined) await switchDirectory(paths, marker(), FORWARD);
+  else finishSwitch(paths, 5);
+  expect([readdirSync(paths.data), readdirSync(kept(0))]).toEqual([[], ['original']]);
+  expect(readDataFacts(paths, marker())).toEqual({ epoch: 5, directory: 5, generation: 5, setAside: [0] });
+});
+
+test.each(CRASHES)('a switch that crashed after %i writes is rolled back', async (count) => {
+  for (const write of WRITES.slice(0, count)) write();
+  await switchDirectory(paths, marker(), BACK);
+  expect(readdirSync(paths.data)).toEqual(['original']);
+});
+
+test('a member that missed a switch does not discard the older data', async () => {
+  await switchDirectory(paths, marker(), {
+    epoch: 7,
+    directory: 7,
+    replaces: 5,
+    generation: 7,
+    discard: true,
+  });
+  expect(readdirSync(kept(0))).toEqual(['original']);
+});

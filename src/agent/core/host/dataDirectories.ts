@@ -1,0 +1,80 @@
+/**
+ * Switches a volume between its data directories. `data` is the one in use, and `kept/N` are set aside.
+ *
+ * A switch moves `data` to `kept`, writes the new number into the owner marker, and moves that directory to `data`.
+ * The marker is the commit point: after a crash, `finishSwitch` moves the directory that it names into place.
+ */
+import { existsSync, readdirSync, renameSync, rmdirSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Millis } from '../../../base/units.ts';
+import type { DataFacts, DataGoal } from '../../../protocol/dataDirectory.ts';
+import { makeFolder, syncFolder, writeJson } from '../../../system/files.ts';
+import type { Layout } from '../layout.ts';
+import type { ServiceRecord, VolumeRecord } from './inventory.ts';
+
+type Paths = ReturnType<Layout['volume']>;
+
+const keptPath = ({ folder }: Paths, directory: number | '' = ''): string =>
+  join(folder, 'kept', String(directory));
+
+export function readDataFacts(paths: Paths, volume: VolumeRecord | null): DataFacts {
+  const { epoch = 0, directory = 0, generation = 0, kept } = volume?.inUse ?? {};
+  const names = existsSync(keptPath(paths)) ? readdirSync(keptPath(paths)) : [];
+  const setAside = names.map(Number).filter((number) => Number.isInteger(number) && number !== directory);
+  return { epoch, directory, generation, setAside, ...(kept && { kept }) };
+}
+
+/** The marker for a volume that has lost its own. */
+export const replacementMarker = (service: ServiceRecord, goal: DataGoal, now: Millis): VolumeRecord => ({
+  id: service.volumeId,
+  owner: service.owner,
+  createdAt: now,
+  replicaSetId: null,
+  inUse: { epoch: 0, directory: goal.replaces, generation: 0 },
+});
+
+/** No process may be using the volume. */
+export async function switchDirectory(paths: Paths, volume: VolumeRecord, goal: DataGoal): Promise<void> {
+  const { epoch, directory, generation, existing = false, kept } = goal;
+  const current = volume.inUse?.directory ?? 0;
+  finishSwitch(paths, current);
+  if (current !== directory) {
+    // Deleting comes first, because a full disk has no room for the marker.
+    if (goal.discard && current === goal.replaces) await rm(paths.data, { recursive: true, force: true });
+    makeFolder(keptPath(paths));
+    if (existsSync(paths.data)) move(paths, paths.data, keptPath(paths, current));
+    makeFolder(keptPath(paths, directory));
+  }
+  const { newestRun: _, ...rest } = volume;
+  const marker = current === directory ? volume : { ...rest, replicaSetId: null };
+  makeFolder(paths.folder);
+  writeJson(paths.owner, {
+    ...marker,
+    inUse: { epoch, directory, generation, existing, ...(kept && { kept }) },
+  });
+  finishSwitch(paths, directory);
+}
+
+export function finishSwitch(paths: Paths, directory: number): void {
+  if (!existsSync(keptPath(paths, directory))) return;
+  // Fails unless the directory is empty.
+  if (existsSync(paths.data)) rmdirSync(paths.data);
+  move(paths, keptPath(paths, directory), paths.data);
+}
+
+/** Adds a directory that was prepared elsewhere on the volume. */
+export function setAsideDirectory(paths: Paths, prepared: string, directory: number): void {
+  makeFolder(keptPath(paths));
+  move(paths, prepared, keptPath(paths, directory));
+}
+
+function move(paths: Paths, from: string, to: string): void {
+  renameSync(from, to);
+  syncFolder(keptPath(paths));
+  syncFolder(paths.folder);
+}
+
+/** A directory stays listed until all of it is gone, so an interrupted deletion is requested again. */
+export const discardDirectory = (paths: Paths, directory: number): Promise<void> =>
+  rm(keptPath(paths, directory), { recursive: true, force: true });

@@ -1,0 +1,83 @@
+/** Compares this host with the production notes of the MongoDB manual. A setting that cannot be read is not reported. */
+import { statfsSync } from 'node:fs';
+import type { HostWarning } from '../../../protocol/facts.ts';
+import { readKernelFile } from '../../../system/procfs.ts';
+import type { StartupWarning } from '../database/startupWarnings.ts';
+
+const XFS = 0x58465342;
+const LIMIT = 64_000;
+
+/** `logId` is that of mongod's startup warning about the same setting. */
+type Deviation = HostWarning & { readonly logId?: number | undefined };
+type Read = typeof readKernelFile;
+
+const SYSCTLS = [
+  {
+    name: 'vm.max_map_count',
+    min: 2 * LIMIT,
+    set: 262_144,
+    effect: 'limits the number of connections',
+    logId: 5_123_300,
+  },
+  { name: 'vm.swappiness', max: 1, set: 1, effect: 'lets the kernel swap out the cache', logId: 8_386_700 },
+  { name: 'vm.zone_reclaim_mode', max: 0, set: 0, effect: 'evicts cached files on NUMA machines' },
+  {
+    name: 'net.ipv4.tcp_keepalive_time',
+    max: 300,
+    set: 120,
+    effect: 'lets load balancers drop idle connections',
+  },
+];
+
+const sysctls = (read: Read): readonly Deviation[] =>
+  SYSCTLS.flatMap(({ name, min = 0, max = Number.POSITIVE_INFINITY, set, effect, logId }) => {
+    const value = Number(read(`/proc/sys/${name.replaceAll('.', '/')}`) ?? set);
+    if (value >= min && value <= max) return [];
+    const fix = `set ${name}=${set} in /etc/sysctl.d and run sysctl --system`;
+    return { code: 'KernelSetting', message: `${name} is ${value}, which ${effect}`, fix, logId };
+  });
+
+/** Members inherit the agent's limits. */
+const ulimits = (read: Read): readonly Deviation[] =>
+  [...(read('/proc/self/limits') ?? '').matchAll(/^Max (open files|processes) +(\d+)/gm)]
+    .filter(([, , value]) => Number(value) < LIMIT)
+    .map(([, name, value]) => ({
+      code: 'ProcessLimit',
+      message: `the limit on ${name} is ${value}`,
+      fix: `raise the agent's limit to ${LIMIT}, as its systemd unit does, and restart the members`,
+      logId: name === 'open files' ? 22_184 : undefined,
+    }));
+
+function filesystem(directory: string): readonly Deviation[] {
+  try {
+    if (statfsSync(directory).type === XFS) return [];
+  } catch {
+    return [];
+  }
+  return [
+    {
+      code: 'Filesystem',
+      message: 'the volumes are not on XFS',
+      fix: "use XFS for the agent's data directory",
+      logId: 22_297,
+    },
+  ];
+}
+
+/** The host's deviations, and the members' startup warnings about anything else. */
+export function productionWarnings(
+  volumes: string,
+  startup: readonly StartupWarning[],
+  read: Read = readKernelFile,
+): readonly HostWarning[] {
+  const deviations = [...sysctls(read), ...ulimits(read), ...filesystem(volumes)];
+  const others = startup.filter(({ id }) => !deviations.some(({ logId }) => logId === id));
+  return [
+    ...deviations.map(({ code, message, fix }) => ({ code, message, fix })),
+    ...[...new Set(others.map(({ message }) => message))].map((message) => ({
+      code: 'StartupWarning',
+      message,
+      fix: 'change the setting; a member checks it again when it restarts',
+    })),
+  ];
+}

@@ -1,0 +1,581 @@
+/**
+ * Keeps one database process as it should be: started, adopted after this agent's own restart, restarted when it ends
+ * or its config changes, stopped. The process never depends on the agent's life (fail-static).
+ */
+import { backoff } from '../../../base/backoff.ts';
+import type { Clock } from '../../../base/clock.ts';
+import { asBelayError } from '../../../base/error.ts';
+import type { Log } from '../../../base/log.ts';
+import type { Bytes, Millis } from '../../../base/units.ts';
+import type { KillFacts, ProcessFacts } from '../../../protocol/facts.ts';
+import type { ProcessIdentity } from '../../../system/procfs.ts';
+import {
+  ADOPTED_POLL,
+  RAN_WELL,
+  RESTART_CAP,
+  RESTART_FIRST,
+  STOP_EXTENSION,
+  STOP_POLL,
+  STOP_TIMEOUT,
+} from '../limits.ts';
+import { EXIT_PORT, type Exit, type ExitCause, judgeExit, namesFullDisk } from './exits.ts';
+
+/** How a member is to be run. Equal `inputs` mean the same run: a changed one costs a restart. */
+export interface RunPlan {
+  readonly version: string;
+  readonly configVersion: number;
+  readonly inputs: string;
+  /** What its certificates come to; empty without TLS. */
+  readonly certificates: string;
+  /** The running process is told of other certificates (`tookCertificates` follows); otherwise they cost a restart. */
+  readonly certificatesOnline: boolean;
+  readonly limits: { readonly memoryBytes: Bytes | null; readonly cpus: number | null };
+  readonly environment: Readonly<Record<string, string>>;
+  /**
+   * Before every start: looks at the data it is to run on, and writes configuration, certificates and keyfile, while nothing
+   * runs with the old ones. Gives the executable's path; what it throws is why nothing is started now.
+   */
+  readonly prepare: () => Promise<string>;
+}
+
+export type Goal =
+  | { readonly kind: 'nothing' }
+  | { readonly kind: 'stopped'; readonly configVersion: number }
+  | { readonly kind: 'run'; readonly plan: RunPlan }
+  /** It must not run; the reason is for people. */
+  | {
+      readonly kind: 'refused';
+      readonly code: string;
+      readonly message: string;
+      readonly configVersion: number;
+    };
+
+/** What is remembered of a process across restarts of the agent; written before it is started, with number 0, and after. */
+export interface RunRecord extends ProcessIdentity {
+  readonly since: Millis;
+  readonly executable: string;
+  readonly version: string;
+  readonly configVersion: number;
+  readonly inputs: string;
+  /** Absent in the notes of earlier agents. */
+  readonly certificates?: string;
+  /** It answered once with this config. */
+  readonly confirmed: boolean;
+  /** Set when the shutdown of a working mongod begins, so that a restarted agent does not take it for frozen. */
+  readonly shutdownTimeout?: Millis;
+  /** How its predecessor ended. */
+  readonly killed?: KillFacts;
+}
+
+const UNKNOWN_RUN: Omit<RunRecord, 'since'> = {
+  pid: 0,
+  startTicks: '',
+  bootId: '',
+  executable: '',
+  version: '',
+  configVersion: 0,
+  inputs: '',
+  confirmed: false,
+};
+
+/** The operating system's side of one supervised process. */
+export interface ProcessControl {
+  readRecord(): RunRecord | null;
+  writeRecord(record: RunRecord): void;
+  removeRecord(): void;
+  /** Returns null if the process could not be spawned; `on.error` then follows. */
+  launch(
+    executable: string,
+    plan: RunPlan,
+    on: { readonly exit: (exit: Exit) => void; readonly error: (error: Error) => void },
+  ): ProcessIdentity | null;
+  isAlive(process: ProcessIdentity): boolean;
+  /** For an adopted process that has just ended, whose exit status is unknown. */
+  memoryRanOut?(): boolean;
+  /** Finds a process whose agent died between starting it and recording its pid. */
+  findStray(): ProcessIdentity | null;
+  signal(pid: number, name: 'SIGTERM' | 'SIGKILL'): void;
+  /** The end of the log file and of standard output. */
+  tail(): { readonly log: string; readonly output: string };
+}
+
+export interface SupervisorOptions {
+  readonly serviceId: string;
+  readonly control: ProcessControl;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly changed: () => void;
+  /** Takes secrets out of a message; the last words of a process are not ours to trust. */
+  readonly redact?: (message: string) => string;
+  /** Who has its port just now, in a sentence; null: nobody. */
+  readonly portHolder?: () => string | null;
+  /** Awaited before a process is stopped for a restart; must be bounded. */
+  readonly beforeRestart?: () => Promise<void>;
+  /** The same for a process whose config says that it is stopped. */
+  readonly beforeStop?: () => Promise<void>;
+  /** Awaited before every orderly stop; must be bounded. */
+  readonly beforeShutdown?: () => Promise<void> | undefined;
+  /** The time to allow for a shutdown that begins now; null unless the process is a working mongod. */
+  readonly shutdownTimeout?: () => Millis | null;
+  /** Asked after that time, until it returns false. */
+  readonly extendsShutdown?: () => boolean;
+}
+
+interface Ended {
+  readonly since: Millis;
+  readonly exit: Exit;
+  readonly message: string;
+  readonly nextStartAt: Millis | null;
+  readonly code?: string;
+  readonly cause?: ExitCause | undefined;
+}
+
+export class Supervisor {
+  readonly #options: SupervisorOptions;
+  #goal: Goal = { kind: 'nothing' };
+  #run: RunRecord | null = null;
+  #adopted = false;
+  #answering = false;
+  #ended: Ended | null = null;
+  #failures = 0;
+  #configError: string | null = null;
+  #takenOver = 0;
+  #stopping = false;
+  #killed: KillFacts | undefined;
+  #closed = false;
+  #busy: Promise<void> | null = null;
+  #turning = false;
+  #again = false;
+  #cancelTimer: () => void = () => {};
+  #cancelPoll: () => void = () => {};
+  #exitWaiters: (() => void)[] = [];
+
+  constructor(options: SupervisorOptions) {
+    this.#options = options;
+  }
+
+  // ── facts ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  get facts(): ProcessFacts {
+    if (this.#run) {
+      const { pid, since } = this.#run;
+      return this.#answering
+        ? {
+            kind: 'running',
+            pid,
+            since,
+            adopted: this.#adopted,
+            ...(this.#stopping ? { stopping: true } : {}),
+          }
+        : { kind: 'starting', pid, since, ...(this.#run.confirmed && { answered: true }) };
+    }
+    if (!this.#ended) return { kind: 'absent' };
+    const { since, exit, message, nextStartAt, code, cause } = this.#ended;
+    return {
+      kind: 'exited',
+      since,
+      exitCode: exit.code,
+      signal: exit.signal,
+      failures: this.#failures,
+      nextStartAt,
+      message,
+      ...(code === undefined ? {} : { code }),
+      ...(cause === undefined ? {} : { [cause]: true }),
+    };
+  }
+
+  /** Of the process that runs; null: none does. */
+  get version(): string | null {
+    return this.#run?.version ?? null;
+  }
+
+  /** Version of the config the process runs with (or was stopped for); 0: none yet. */
+  get configVersion(): number {
+    return this.#takenOver;
+  }
+
+  get configError(): string | null {
+    return this.#configError;
+  }
+
+  get killed(): { readonly killed?: KillFacts } {
+    return this.#killed ? { killed: this.#killed } : {};
+  }
+
+  get stopping(): boolean {
+    return this.#stopping;
+  }
+
+  get pid(): number | null {
+    return this.#run?.pid ?? null;
+  }
+
+  // ── orders ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Finds a process that an earlier agent started, without touching it. Call once, before the first goal. */
+  adopt(): void {
+    const { control } = this.#options;
+    const record = control.readRecord();
+    this.#killed = record?.killed;
+    if (record && control.isAlive(record)) {
+      this.#take(record);
+      return;
+    }
+    const stray = control.findStray();
+    if (stray) this.#take({ ...this.#recordOf(record), ...stray });
+    else if (record?.confirmed) this.#takenOver = record.configVersion;
+  }
+
+  /** A process that runs is not given up because a full disk takes no note of it: an agent that comes later finds it all the same. */
+  #noteRunning(record: RunRecord): void {
+    try {
+      this.#options.control.writeRecord(record);
+    } catch (failure) {
+      const { message } = asBelayError(failure);
+      this.#options.log.warn('failed to record process', {
+        service: this.#options.serviceId,
+        pid: record.pid,
+        message,
+      });
+    }
+  }
+
+  /** Without a record it is not known what a process runs with: empty inputs fit no goal. */
+  #recordOf(record: RunRecord | null): RunRecord {
+    const since = this.#options.clock.now();
+    return record ?? { ...UNKNOWN_RUN, since };
+  }
+
+  #take(record: RunRecord): void {
+    this.#run = record;
+    this.#adopted = true;
+    this.#takenOver = record.confirmed ? record.configVersion : 0;
+    this.#options.log.info('adopted', { service: this.#options.serviceId, pid: record.pid });
+    this.#pollAdopted();
+  }
+
+  /** A new goal; `fresh` (a new config, a person) tries at once whatever happened before. */
+  setGoal(goal: Goal, fresh: boolean): void {
+    if (this.#leaving) return;
+    this.#goal = goal;
+    if (fresh) {
+      this.#failures = 0;
+      this.#configError = null;
+      if (this.#ended) this.#ended = { ...this.#ended, nextStartAt: this.#options.clock.now() };
+    }
+    void this.converge();
+  }
+
+  /** The database answered: the process is up with its config. */
+  confirm(): void {
+    const run = this.#run;
+    if (!run || this.#answering) return;
+    this.#answering = true;
+    this.#configError = null;
+    if (!run.confirmed) {
+      this.#run = { ...run, confirmed: true };
+      this.#noteRunning(this.#run);
+    }
+    this.#takenOver = run.configVersion;
+    this.#options.changed();
+  }
+
+  /** Looks whether the process still lives; for one that gives no exit event. */
+  look(): void {
+    if (this.#run && this.#adopted && !this.#options.control.isAlive(this.#run))
+      this.#exited({
+        code: null,
+        signal: null,
+        outOfMemory: this.#options.control.memoryRanOut?.() === true,
+      });
+  }
+
+  /** Makes the process what the goal says; calls made meanwhile lead to one more round. */
+  converge(): Promise<void> {
+    if (this.#busy) {
+      this.#again = true;
+      return this.#busy;
+    }
+    const rounds = this.#rounds();
+    if (this.#turning) this.#busy = rounds;
+    return rounds;
+  }
+
+  async #rounds(): Promise<void> {
+    this.#turning = true;
+    do {
+      this.#again = false;
+      try {
+        await this.#round();
+      } catch (failure) {
+        const { code, message } = asBelayError(failure);
+        this.#failedStart(message, code);
+      }
+    } while (this.#again && !this.#closed);
+    // In the same breath as the last look at `again`: an order that comes later begins its own rounds.
+    this.#turning = false;
+    this.#busy = null;
+  }
+
+  async #round(): Promise<void> {
+    if (this.#closed) return;
+    const goal = this.#goal;
+    if (this.#run) {
+      if (goal.kind === 'run' && this.#sameRun(this.#run, goal.plan)) {
+        this.#keep(this.#run, goal.plan);
+        return;
+      }
+      await this.#stop();
+      this.#again = true;
+      return;
+    }
+    if (goal.kind === 'run') await this.#startWhenDue(goal.plan);
+    else this.#rest(goal);
+  }
+
+  /** An agent of another release may render differently: the version of the config decides, not the rendering. */
+  #sameRun(run: RunRecord, plan: RunPlan): boolean {
+    if (run.inputs === plan.inputs) return plan.certificatesOnline || hasCertificates(run, plan);
+    return run.configVersion === plan.configVersion && run.version === plan.version && run.confirmed;
+  }
+
+  /** The running process already is what the newer config wants: it is taken over without a restart. */
+  #keep(run: RunRecord, plan: RunPlan): void {
+    const { configVersion, inputs, certificates } = plan;
+    // Not what it should be until it took its certificates.
+    if (run.inputs === inputs && !hasCertificates(run, plan)) return;
+    if (run.configVersion === configVersion && run.inputs === inputs) return;
+    this.#run = { ...run, configVersion, inputs, certificates };
+    this.#noteRunning(this.#run);
+    if (this.#answering) this.#takenOver = plan.configVersion;
+    this.#options.changed();
+  }
+
+  /** The process runs its goal and responds. */
+  get isSettled(): boolean {
+    const [run, goal] = [this.#run, this.#goal];
+    if (!run || goal.kind !== 'run' || !this.#answering || this.#stopping) return false;
+    return run.inputs === goal.plan.inputs && hasCertificates(run, goal.plan);
+  }
+
+  /**
+   * Keeps the process for the config that `publish` stores. The version is recorded first, so that an agent that dies in
+   * between does not restart the process.
+   */
+  keepFor(configVersion: number, publish: () => void): void {
+    const run = this.#run;
+    if (!run) return;
+    this.#options.control.writeRecord({ ...run, configVersion });
+    this.#run = { ...run, configVersion };
+    try {
+      publish();
+    } catch (failure) {
+      this.#run = run;
+      this.#noteRunning(run);
+      throw failure;
+    }
+    this.#takenOver = configVersion;
+    this.#options.changed();
+  }
+
+  /** The running process was seen to present the certificates of the newest goal. */
+  tookCertificates(): void {
+    const goal = this.#goal;
+    if (!this.#run || goal.kind !== 'run') return;
+    this.#run = { ...this.#run, certificates: goal.plan.certificates };
+    this.#noteRunning(this.#run);
+    this.#keep(this.#run, goal.plan);
+  }
+
+  #rest(goal: Exclude<Goal, { kind: 'run' }>): void {
+    if (goal.kind === 'refused') {
+      this.#failures = Math.max(this.#failures, 1);
+      const since = this.#options.clock.now();
+      const { code, message } = goal;
+      this.#ended = { since, exit: { code: null, signal: null }, message, nextStartAt: null, code };
+    } else {
+      this.#ended = null;
+      this.#failures = 0;
+      if (goal.kind === 'stopped') this.#takenOver = goal.configVersion;
+    }
+    this.#options.changed();
+  }
+
+  // ── start ──────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  async #startWhenDue(plan: RunPlan): Promise<void> {
+    const { clock } = this.#options;
+    if (this.#ended?.nextStartAt === null) return;
+    const due = this.#ended?.nextStartAt ?? 0;
+    this.#cancelTimer();
+    if (due > clock.now()) this.#cancelTimer = clock.at(due, () => void this.converge());
+    else await this.#start(plan);
+  }
+
+  async #start(plan: RunPlan): Promise<void> {
+    const { control, clock, serviceId, log } = this.#options;
+    const stray = control.findStray();
+    if (stray) {
+      this.#take({ ...this.#recordOf(control.readRecord()), ...stray });
+      this.#again = true;
+      this.#options.changed();
+      return;
+    }
+    const executable = await plan.prepare();
+    if (this.#closed) return;
+    const { version, configVersion, inputs, certificates } = plan;
+    const what = { executable, version, configVersion, inputs, certificates };
+    const intent = { ...UNKNOWN_RUN, since: clock.now(), ...what, ...this.killed };
+    control.writeRecord(intent);
+    const child = control.launch(executable, plan, {
+      exit: (exit) => {
+        if (this.#run?.pid === child?.pid) this.#exited(exit);
+      },
+      error: (error) => this.#failedStart(`the process could not be started: ${error.message}`),
+    });
+    if (child === null) return;
+    this.#ended = null;
+    this.#adopted = false;
+    this.#answering = false;
+    this.#run = { ...intent, ...child };
+    this.#noteRunning(this.#run);
+    log.info('started', { service: serviceId, pid: child.pid, configVersion: plan.configVersion });
+    this.#options.changed();
+  }
+
+  #pollAdopted(): void {
+    const { clock } = this.#options;
+    this.#cancelPoll = clock.at(clock.now() + ADOPTED_POLL, () => {
+      this.look();
+      if (this.#run && this.#adopted && !this.#closed) this.#pollAdopted();
+    });
+  }
+
+  // ── end ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  #exited(exit: Exit): void {
+    const run = this.#run;
+    if (!run) return;
+    const { clock, control, log, serviceId } = this.#options;
+    const ranWell = this.#answering && clock.now() - run.since >= RAN_WELL;
+    this.#run = null;
+    this.#answering = false;
+    this.#cancelPoll();
+    control.removeRecord();
+    for (const waiter of this.#exitWaiters.splice(0)) waiter();
+    if (this.#stopping) return;
+    const holder = exit.code === EXIT_PORT ? (this.#options.portHolder?.() ?? null) : null;
+    const verdict = judgeExit(exit, control.tail(), run.confirmed, holder);
+    this.#failures = ranWell ? 1 : this.#failures + 1;
+    const message = this.#redact(verdict.message);
+    if (verdict.rejectsConfig) this.#configError = message;
+    this.#ended = {
+      since: clock.now(),
+      exit,
+      message,
+      cause: verdict.cause,
+      nextStartAt: verdict.retry ? clock.now() + this.#wait() : null,
+    };
+    log.warn('ended', { service: serviceId, pid: run.pid, ...exit, message });
+    this.#options.changed();
+    void this.converge();
+  }
+
+  /** Something of ours failed before there was a process (a full disk, for one). */
+  #failedStart(message: string, code?: string): void {
+    if (this.#run) this.#run = null;
+    this.#failures++;
+    const { clock } = this.#options;
+    this.#ended = {
+      since: clock.now(),
+      exit: { code: null, signal: null },
+      message: this.#redact(message),
+      nextStartAt: clock.now() + this.#wait(),
+      ...(code === undefined ? {} : { code }),
+      cause: code === 'DiskFull' || namesFullDisk(message) ? 'diskFull' : undefined,
+    };
+    this.#options.changed();
+    if (!this.#closed) {
+      this.#cancelTimer();
+      this.#cancelTimer = clock.at(this.#ended.nextStartAt as Millis, () => void this.converge());
+    }
+  }
+
+  #wait(): Millis {
+    return backoff(Math.max(1, this.#failures), RESTART_FIRST, RESTART_CAP);
+  }
+
+  #redact(message: string): string {
+    return this.#options.redact?.(message) ?? message;
+  }
+
+  async #stop(): Promise<void> {
+    const run = this.#run;
+    if (!run) return;
+    const shutdownTimeout = run.shutdownTimeout ?? this.#options.shutdownTimeout?.() ?? null;
+    if (shutdownTimeout !== null) this.#noteRunning({ ...run, shutdownTimeout });
+    this.#killed = undefined;
+    this.#stopping = true;
+    this.#options.changed();
+    const gone = new Promise<void>((resolve) => this.#exitWaiters.push(resolve));
+    const { beforeShutdown, beforeRestart, beforeStop } = this.#options;
+    const preparing = beforeShutdown?.();
+    if (preparing) await preparing;
+    if (beforeRestart && this.#goal.kind === 'run') await beforeRestart().catch(() => {});
+    else if (beforeStop && this.#goal.kind === 'stopped') await beforeStop().catch(() => {});
+    if (this.#closed) return;
+    const timers: (() => void)[] = [];
+    const { clock, control, log, serviceId } = this.#options;
+    let timeoutMillis = shutdownTimeout ?? STOP_TIMEOUT;
+    const kill = (): void => {
+      if (shutdownTimeout !== null && this.#options.extendsShutdown?.()) {
+        timeoutMillis += STOP_EXTENSION;
+        timers.push(clock.at(clock.now() + STOP_EXTENSION, kill));
+        return;
+      }
+      this.#killed = { at: clock.now(), timeoutMillis, responsive: shutdownTimeout !== null };
+      log.warn('killing a process that did not shut down in time', {
+        service: serviceId,
+        pid: run.pid,
+        timeoutMillis,
+      });
+      control.signal(run.pid, 'SIGKILL');
+    };
+    timers.push(clock.at(clock.now() + timeoutMillis, kill));
+    const poll = (): void => {
+      this.look();
+      if (this.#run) timers.push(clock.at(clock.now() + STOP_POLL, poll));
+    };
+    if (this.#run) control.signal(run.pid, 'SIGTERM');
+    if (this.#adopted) poll();
+    await gone;
+    for (const cancel of timers) cancel();
+    this.#stopping = false;
+    this.#ended = null;
+    this.#options.log.info('stopped', { service: this.#options.serviceId, pid: run.pid });
+    this.#options.changed();
+  }
+
+  /** It is being stopped for good. */
+  get leaving(): boolean {
+    return this.#leaving;
+  }
+  #leaving = false;
+
+  /** Stops the process for good and resolves when it is gone: whatever is wanted of it meanwhile, it is not started again. */
+  async stop(): Promise<void> {
+    this.#goal = { kind: 'nothing' };
+    this.#leaving = true;
+    await this.converge();
+  }
+
+  /** Lets go without touching the process. */
+  close(): void {
+    this.#closed = true;
+    this.#cancelTimer();
+    this.#cancelPoll();
+  }
+}
+
+const hasCertificates = (run: RunRecord, plan: RunPlan): boolean =>
+  run.certificates === undefined || run.certificates === plan.certificates;

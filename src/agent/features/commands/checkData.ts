@@ -1,0 +1,97 @@
+/** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
+
+import { BSON, type Document, type MongoClient, MongoError } from 'mongodb';
+import { withoutDocuments } from '../../../backup/redact.ts';
+import type { DataCheck } from '../../../protocol/dataCheck.ts';
+import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
+import { type CommandContext, done } from '../../core/database/commandContext.ts';
+import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '../../core/database/mongo.ts';
+
+type Command = Extract<DatabaseCommand, { kind: 'checkData' }>;
+
+const MAX_MESSAGE_LENGTH = 1_000;
+
+interface Job {
+  readonly requestId: string;
+  readonly result: DataCheck;
+  /** A transient error: it is reported once, and the next poll starts over. */
+  interruption?: CommandOutcome;
+}
+
+/** The latest job of each member. */
+const jobs = new WeakMap<ClientPool, Job>();
+
+export async function checkData(context: CommandContext, command: Command): Promise<CommandOutcome> {
+  const known = jobs.get(context.clients);
+  const job = known?.requestId === command.requestId ? known : start(context, command);
+  if (job.interruption === undefined) jobs.set(context.clients, job);
+  else jobs.delete(context.clients);
+  return job.interruption ?? done({ ...job.result });
+}
+
+function start({ config }: CommandContext, { as, requestId, query }: Command): Job {
+  const result: DataCheck = {
+    state: 'running',
+    message: 'validating the collections',
+    collections: 0,
+    documents: 0,
+  };
+  const job: Job = { requestId, result };
+  // A pooled client would be closed as idle during a long command.
+  const client = openClient(endpointOf(config), as);
+  void (query === undefined ? validateAll(client, result) : count(client, query, result))
+    .then(
+      () => {
+        result.state = 'succeeded';
+      },
+      (error: unknown) => {
+        const refused = refusal(error);
+        if (refused.class === 'transient') job.interruption = refused;
+        result.state = 'failed';
+        result.inconclusive = error instanceof MongoError;
+        result.message = `${result.message}: ${withoutDocuments(refused.message)}`.slice(
+          0,
+          MAX_MESSAGE_LENGTH,
+        );
+      },
+    )
+    .finally(() => dropClient(client));
+  return job;
+}
+
+async function validateAll(client: MongoClient, result: DataCheck): Promise<void> {
+  const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
+  for (const database of databases.filter(({ name }) => !['admin', 'config', 'local'].includes(name))) {
+    const db = client.db(database.name);
+    // Leaves out views and system collections. A time series collection is validated through its buckets.
+    for (const { name } of await db.listCollections({ type: 'collection' }, { nameOnly: true }).toArray()) {
+      if (name.startsWith('system.') && !name.startsWith('system.buckets.')) continue;
+      result.message = `validating ${database.name}.${name}`;
+      result.documents += validRecords(await db.command({ validate: name }));
+      result.collections++;
+    }
+  }
+}
+
+/** Throws unless the collection is valid. A router returns each shard's reply under `raw`. */
+export function validRecords(reply: Document): number {
+  const parts: readonly Document[] = Object.values(reply['raw'] ?? { reply });
+  if ([reply, ...parts].some((part) => part['valid'] !== true))
+    throw new Error(
+      parts.flatMap((part) => part['errors'] ?? []).join('; ') || 'the collection is not valid',
+    );
+  return parts.reduce<number>((sum, part) => sum + Number(part['nrecords']), 0);
+}
+
+async function count(
+  client: MongoClient,
+  { collection, filter }: NonNullable<Command['query']>,
+  result: DataCheck,
+): Promise<void> {
+  result.message = `querying ${collection}`;
+  const dot = collection.indexOf('.');
+  result.documents = await client
+    .db(collection.slice(0, dot))
+    .collection(collection.slice(dot + 1))
+    .countDocuments(BSON.EJSON.parse(filter, { relaxed: false }));
+}

@@ -1,0 +1,33 @@
+/** Requests that the agent itself refuses. */
+
+import type { Clock } from '../../../base/clock.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { bounded } from '../../../system/clock.ts';
+import type { ClientPool } from '../../core/database/mongo.ts';
+import { leads } from './members.ts';
+
+const NEVER_ABORTED = new AbortController().signal;
+
+/** `answered`: the member was reachable when it was last observed. */
+export async function refuseIfPrimary(
+  config: MemberGoalConfig,
+  clients: ClientPool,
+  clock: Clock,
+  answered: boolean,
+): Promise<void> {
+  const context = { config, clients, signal: NEVER_ABORTED };
+  const leading = await bounded(clock, leads(context)).catch(() => null);
+  if (leading === true)
+    throw new BelayError('MemberIsPrimary', `${config.member} has become primary and must step down first`);
+  if (leading === null && answered)
+    throw new BelayError('MemberIsPrimary', `cannot determine whether ${config.member} is primary`);
+}
+
+export function refusedHere(
+  codeName: string,
+  message: string,
+  kind: 'transient' | 'permanent',
+): Extract<CommandOutcome, { kind: 'refused' }> {
+  return { kind: 'refused', code: null, codeName, message, class: kind };
+}

@@ -1,0 +1,148 @@
+/** Commands before and after a restore. Afterwards, the member's own credentials are the only ones known to work. */
+
+import type { Db, Document } from 'mongodb';
+import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
+import { SECOND } from '../../../base/units.ts';
+import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goalConfig.ts';
+import {
+  admin,
+  type CommandContext,
+  type Connection,
+  done,
+  notPrimary,
+  unless,
+} from '../../core/database/commandContext.ts';
+import { internalLogin } from '../../core/database/mongo.ts';
+import { reconcileUsers } from './users.ts';
+
+type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
+
+const [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND] = [26, 27];
+const MAJORITY = { writeConcern: { w: 'majority' } } as const;
+
+/** Throws once the command has timed out, so that it sends nothing after its retry has finished. */
+const database = (context: CommandContext, as: Login, name: string): Db => admin(context, as).client.db(name);
+
+export async function checkSelection(
+  context: CommandContext,
+  { as, collections, since }: Of<'checkSelection'>,
+): Promise<CommandOutcome> {
+  for (const db of new Set(Object.keys(collections).map((name) => name.slice(0, name.indexOf('.'))))) {
+    const moved =
+      context.config.role === 'router' && (await mayHaveMoved(database(context, as, 'config'), db, since));
+    const conflict = moved
+      ? `database ${db} may have another primary shard than in the backup`
+      : await findRenamed(database(context, as, db), collections);
+    if (conflict !== null)
+      return done({
+        conflict: `${conflict}; restore ${db}.* as a whole, or clone the backup and copy the collection`,
+      });
+  }
+  return done();
+}
+
+/** With a collection, PBM restores its database's primary shard. That would hide the other unsharded collections. */
+async function mayHaveMoved(config: Db, _id: string, since: number): Promise<boolean> {
+  const entry = await config.collection<{ _id: string; version: Document }>('databases').findOne({ _id });
+  // movePrimary increments lastMod, and does not record when it ran.
+  return entry !== null && (entry.version['lastMod'] > 1 || entry.version['timestamp'].t * SECOND > since);
+}
+
+/** PBM recreates a collection with its old UUID, which a renamed collection still has. */
+async function findRenamed(db: Db, selected: Readonly<Record<string, string>>): Promise<string | null> {
+  for await (const { name, info } of db.listCollections({}, { nameOnly: false })) {
+    const current = `${db.databaseName}.${name}`;
+    const uuid = info?.uuid && Buffer.from(info.uuid.buffer).toString('hex');
+    const former = Object.keys(selected).find((namespace) => selected[namespace] === uuid);
+    if (former !== undefined && !(current in selected) && !name.startsWith('system.'))
+      return `${former} has been renamed to ${current}`;
+  }
+  return null;
+}
+
+export async function setWriteBlock(
+  context: CommandContext,
+  { as, blocked }: Of<'setWriteBlock'>,
+): Promise<CommandOutcome> {
+  await admin(context, as).command({ setUserWriteBlockMode: 1, global: blocked });
+  return done();
+}
+
+export async function setDefaultConcerns(
+  context: Connection,
+  { as, concerns }: Of<'setDefaultConcerns'>,
+): Promise<CommandOutcome> {
+  // Explicit, because the default may need a member that is down.
+  const writeConcern = { w: 'majority', wtimeout: 5 * SECOND };
+  await admin(context, as).command({ setDefaultRWConcern: 1, ...concerns, writeConcern });
+  return done();
+}
+
+export async function suspendUsers(
+  context: CommandContext,
+  { as, except }: Of<'suspendUsers'>,
+): Promise<CommandOutcome> {
+  const { users } = await admin(context, as).command({ usersInfo: { forAllDBs: true } });
+  // Dropping a user instead would leave its open connections unauthenticated after the restore.
+  for (const { user, db, roles } of users as readonly Document[])
+    if (roles.length > 0 && !(db === 'admin' && except.includes(user)))
+      await database(context, as, db).command({ updateUser: user, roles: [], ...MAJORITY });
+  return done();
+}
+
+export async function dropData(
+  context: CommandContext,
+  { as, namespaces }: Of<'dropData'>,
+): Promise<CommandOutcome> {
+  const refusal = await notPrimary(context);
+  if (refusal) return refusal;
+  for (const namespace of namespaces.length > 0 ? namespaces : await applicationDatabases(context, as)) {
+    const dot = namespace.indexOf('.');
+    const collection = namespace.slice(dot + 1);
+    const drop = collection === '*' ? { dropDatabase: 1 } : { drop: collection };
+    await unless(
+      [NAMESPACE_NOT_FOUND],
+      database(context, as, namespace.slice(0, dot)).command({ ...drop, ...MAJORITY }),
+    );
+  }
+  return done();
+}
+
+export async function dropIndexes(
+  context: CommandContext,
+  { as, indexes }: Of<'dropIndexes'>,
+): Promise<CommandOutcome> {
+  for (const { namespace, index } of indexes) {
+    const [db, collection] = splitNamespace(namespace);
+    await unless(
+      [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND],
+      database(context, as, db).command({ dropIndexes: publicName(collection), index, ...MAJORITY }),
+    );
+  }
+  return done();
+}
+
+async function applicationDatabases(context: CommandContext, as: Login): Promise<readonly string[]> {
+  const { databases } = await admin(context, as).admin().listDatabases({ nameOnly: true });
+  // A router does not list a database without collections, but shards still cache its version.
+  const registered =
+    context.config.role === 'router'
+      ? await database(context, as, 'config').collection<{ _id: string }>('databases').distinct('_id')
+      : [];
+  return [...new Set([...databases.map(({ name }) => name), ...registered])]
+    .filter((name) => !['admin', 'config', 'local'].includes(name))
+    .map((name) => `${name}.*`);
+}
+
+export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): Promise<CommandOutcome> {
+  // The server logs out the connections of users that were replaced.
+  context.clients.clear();
+  return reconcileUsers(context, { ...command, kind: 'reconcileUsers', as: internalLogin(context.config) });
+}
+
+/** PBM cannot unset its storage, and stores the keys in clear text in its config and its list of backups. */
+export async function clearPbmConfig(context: CommandContext): Promise<CommandOutcome> {
+  for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmLock', 'pbmLockOp'])
+    await admin(context, internalLogin(context.config)).collection(name).deleteMany({}, MAJORITY);
+  return done();
+}

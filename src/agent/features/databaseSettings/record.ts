@@ -1,0 +1,172 @@
+/** Reads the record of a database's settings, which every backup stores, and compares restored data with it. */
+import { BSON, type MongoClient, Timestamp } from 'mongodb';
+import { z } from 'zod';
+import {
+  type ClusterDocuments,
+  clusterSettingsOf,
+  readClusterDocuments,
+} from '../../../backup/settings/cluster.ts';
+import { changedSince, contentDifferences, readContents } from '../../../backup/settings/contents.ts';
+import { ask, readOptions, recordedValue } from '../../../backup/settings/options.ts';
+import { codeOf } from '../../../driver/command.ts';
+import {
+  databaseSettingsSchema,
+  LISTED_NAMES,
+  type ReplicaSetSettings,
+} from '../../../model/kinds/databaseSettings.ts';
+import { SYSTEM_USERNAMES } from '../../../model/kinds/user.ts';
+import { managedKey } from '../../../model/mongodb/managedKeys.ts';
+import { seriesOf } from '../../../model/mongodb/series.ts';
+import type { ReplSetConfig } from '../../../protocol/facts.ts';
+import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { refusal } from '../../core/database/mongo.ts';
+
+const contentsSchema = z.object({
+  /** The oplog timestamp, as a decimal number, at which the digests were true. */
+  at: z.string().regex(/^\d+$/),
+  series: z.string(),
+  digests: z.record(z.string(), z.string()),
+  /** The items that changed between `at` and the reading. */
+  changed: z.array(z.string()),
+});
+
+export const recordSchema = z.object({
+  settings: databaseSettingsSchema,
+  /** The `ClusterDocuments` behind `settings.cluster`, in Extended JSON. */
+  documents: z.string(),
+  /** By replica set. Absent if the oplog no longer had the time of the backup. */
+  contents: z.record(z.string(), contentsSchema),
+});
+
+export type SettingsRecord = z.output<typeof recordSchema>;
+
+export interface RecordSource {
+  /** The replica set, or the config servers and then the shards. */
+  readonly replicaSets: readonly string[];
+  readonly withMember: <T>(replicaSet: string, work: (client: MongoClient) => Promise<T>) => Promise<T>;
+  readonly systemUserPrefix: string;
+  /** An earlier time that the record should describe. Absent: the present. */
+  readonly at?: Timestamp;
+}
+
+export const systemUserPrefixOf = (config: MemberGoalConfig | null): string =>
+  config?.monitor.user.replace(/clusterMonitor$/, '') ?? '';
+
+/** These follow from the host, from the member's memory or from a restore, or only affect the log and the profiler. */
+const NOT_RECORDED =
+  /cacheSize|ShutdownTimeoutMillis|defaultStartupFCV|^systemLog\.|^operationProfiling\.|logLevel|logComponentVerbosity/i;
+
+async function recordedOptions(client: MongoClient): Promise<ReplicaSetSettings['options']> {
+  return Object.fromEntries(
+    [...(await readOptions(client)).options]
+      .filter(([name]) => managedKey(name) === undefined && !NOT_RECORDED.test(name))
+      .map(([name, value]) => [name, recordedValue(name, value)]),
+  );
+}
+
+async function readReplicaSet(client: MongoClient): Promise<ReplicaSetSettings> {
+  const config: ReplSetConfig = (await ask(client, { replSetGetConfig: 1 }))['config'];
+  const { replicaSetId: _, ...settings } = config.settings ?? {};
+  return {
+    name: config._id,
+    settings,
+    writeConcernMajorityJournalDefault: config['writeConcernMajorityJournalDefault'] !== false,
+    members: config.members
+      .filter(({ arbiterOnly }) => !arbiterOnly)
+      .map(({ votes, priority, hidden = false, secondaryDelaySecs = 0, tags = {} }) => ({
+        votes,
+        priority,
+        hidden,
+        secondaryDelaySecs,
+        tags,
+      })),
+    options: await recordedOptions(client),
+  };
+}
+
+const readSeries = async (client: MongoClient): Promise<string> =>
+  seriesOf((await ask(client, { buildInfo: 1 }))['version']) ?? '';
+
+/** The server keeps its history for five minutes. */
+const documentsAt = (client: MongoClient, at?: Timestamp): Promise<ClusterDocuments> =>
+  readClusterDocuments(client, at).catch((error: unknown) =>
+    at === undefined || codeOf(error) === null ? Promise.reject(error) : readClusterDocuments(client),
+  );
+
+export async function readRecord({
+  replicaSets,
+  withMember,
+  systemUserPrefix,
+  at,
+}: RecordSource): Promise<SettingsRecord> {
+  const documents = await withMember(replicaSets[0] ?? '', (client) => documentsAt(client, at));
+  const sets = [];
+  for (const name of replicaSets)
+    sets.push(
+      await withMember(name, async (client) => {
+        const since: Timestamp = at ?? (await ask(client, { hello: 1 }))['lastWrite'].opTime.ts;
+        const contents = await readContents(client);
+        const changed = await changedSince(client, since);
+        return {
+          ...contents,
+          since,
+          changed,
+          series: await readSeries(client),
+          own: await readReplicaSet(client),
+        };
+      }),
+    );
+  const system = SYSTEM_USERNAMES.map((user) => `admin.${systemUserPrefix}${user}`);
+  const users = (sets[0]?.users ?? []).filter((user) => !system.includes(user)).sort();
+  const reply = await withMember(replicaSets[0] ?? '', (client) =>
+    ask(client, { getParameter: 1, authenticationMechanisms: 1 }),
+  );
+  const hasExternalUsers = users.some((user) => user.startsWith('$external.'));
+  const authenticationMechanisms = (reply['authenticationMechanisms'] as readonly string[]).filter(
+    (name) => name === 'SCRAM-SHA-1' || (name !== 'SCRAM-SHA-256' && hasExternalUsers),
+  );
+  const ttlCollections = [...new Set(sets.flatMap((set) => set.ttlCollections))].sort();
+  return recordSchema.parse({
+    settings: {
+      replicaSets: sets.map(({ own }) => own),
+      cluster: clusterSettingsOf(documents),
+      authenticationMechanisms,
+      systemUserPrefix,
+      users: users.slice(0, LISTED_NAMES),
+      userCount: users.length,
+      ttlCollections: ttlCollections.slice(0, LISTED_NAMES),
+      ttlCollectionCount: ttlCollections.length,
+    },
+    documents: BSON.EJSON.stringify(documents, { relaxed: false }),
+    contents: Object.fromEntries(
+      sets.flatMap(({ own, since, series, digests, changed }) =>
+        changed === null
+          ? []
+          : [[own.name, { at: String(since.toBigInt()), series, digests, changed: [...changed] }]],
+      ),
+    ),
+  });
+}
+
+/** For `readRecord`. A backup without a record is better than none, as when an invalid view keeps the server from listing collections. */
+export const unlessRefused = (error: unknown): Promise<null> | null =>
+  codeOf(error) !== null && refusal(error).class === 'permanent' ? null : Promise.reject(error);
+
+export const recordedAt = ({ at }: SettingsRecord['contents'][string]): Timestamp =>
+  new Timestamp(BigInt(at));
+
+/** Describes the first differences between a replica set and its record; null if there are none. */
+export async function compareWithRecord(
+  client: MongoClient,
+  { digests, changed, series }: SettingsRecord['contents'][string],
+  replayed: ReadonlySet<string>,
+  includes: (key: string) => boolean = () => true,
+): Promise<string | null> {
+  const differences = contentDifferences(digests, (await readContents(client)).digests, {
+    changed: new Set([...changed, ...replayed]),
+    includes,
+    sameSeries: (await readSeries(client)) === series,
+  });
+  const more = differences.length > 3 ? `, and ${differences.length - 3} more differences` : '';
+  return differences.length === 0 ? null : `${differences.slice(0, 3).join('; ')}${more}`;
+}

@@ -1,0 +1,158 @@
+/** Answers questions about a member's queries, on connections of its own so that the observer never waits for them. */
+import { dirname, join } from 'node:path';
+import type { Clock } from '../../../base/clock.ts';
+import { BelayError } from '../../../base/error.ts';
+import type { Log } from '../../../base/log.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
+import { codeOf } from '../../../driver/command.ts';
+import type { Login, MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import type { CurrentOp } from '../../../protocol/queries.ts';
+import type { IndexPage, ShardKeys } from '../../../protocol/queryStatistics.ts';
+import { bounded, pause } from '../../../system/clock.ts';
+import { identify } from '../../../system/procfs.ts';
+import { ClientPool, endpointOf, internalLogin, refusal } from '../../core/database/mongo.ts';
+import { killCurrentOp, readCurrentOps, type Server } from './currentOps.ts';
+import { estimateBenefit, SAMPLE_TIME } from './indexBenefit.ts';
+import { IndexEstimates } from './indexEstimates.ts';
+import { IndexHistory } from './indexHistory.ts';
+import { readIndexes, readShardKeys } from './indexUsage.ts';
+import { SlowLog } from './slowLog.ts';
+
+/** Below the control plane's timeout, so that a hung member is not taken for a hung agent. */
+const ANSWER_WITHIN: Millis = 3.5 * SECOND;
+/** How long a kill waits for the operation to end. */
+const END_WITHIN: Millis = 2 * SECOND;
+/** How long a shutdown waits for the index counters. */
+const FINAL_READ: Millis = 2 * SECOND;
+const AUTHENTICATION_FAILED = 18;
+
+interface Options {
+  readonly logPath: string;
+  readonly config: () => MemberGoalConfig | null;
+  readonly pid: () => number | null;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const monitorLogins = ({ monitor, nextMonitor }: MemberGoalConfig): readonly Login[] =>
+  nextMonitor === null ? [monitor] : [monitor, nextMonitor];
+
+export class Diagnostics {
+  readonly slowLog: SlowLog;
+  readonly estimates: IndexEstimates;
+  readonly history: IndexHistory;
+  readonly #options: Options;
+  readonly #clients: ClientPool;
+  #process = '';
+  #closed = false;
+
+  constructor(options: Options) {
+    const { logPath, config, clock, log } = options;
+    this.#options = options;
+    this.#clients = new ClientPool(clock);
+    this.history = new IndexHistory({ path: join(dirname(logPath), 'index-use.json'), clock, log });
+    this.slowLog = new SlowLog({
+      path: logPath,
+      isEnabled: () => config()?.product === 'mongod',
+      hinted: (namespace, hint) => this.history.noteHint(namespace, hint),
+      clock,
+      log,
+    });
+    this.estimates = new IndexEstimates({
+      logPath,
+      clock,
+      shape: (id) => this.slowLog.shape(id),
+      estimate: (entries) =>
+        this.#run(monitorLogins, ({ client }) => estimateBenefit(client, entries), {
+          within: 2 * SAMPLE_TIME,
+        }),
+    });
+  }
+
+  /** Call when the member's process has started or ended. */
+  processChanged(): void {
+    const pid = this.#options.pid();
+    this.#clients.clear();
+    this.#process = pid === null ? '' : JSON.stringify(identify(pid));
+    if (pid !== null) this.history.noteProcess(this.#process);
+  }
+
+  /** Reads the index counters now, and then until the process ends, because it serves reads while it quiesces. */
+  async beforeShutdown(): Promise<void> {
+    const { clock } = this.#options;
+    const process = this.#process;
+    this.history.noteShutdown();
+    const read = async (after: string | null): Promise<void> => {
+      const page = await this.indexes(null, after).catch(() => null);
+      if (page?.next) await read(page.next);
+    };
+    const first = read(null);
+    void first.then(async () => {
+      for (await pause(clock, SECOND); process === this.#process && !this.#closed; await pause(clock, SECOND))
+        await read(null);
+    });
+    await bounded(clock, first, FINAL_READ).catch(() => {});
+  }
+
+  indexes(only: readonly string[] | null, after: string | null): Promise<IndexPage> {
+    return this.#run(monitorLogins, async ({ client, process }) => {
+      const page = await readIndexes(client, this.#options.clock, only, after);
+      if (only !== null || process !== this.#process || this.#closed) return page;
+      const indexes = this.history.record(page.indexes);
+      if (indexes.some(({ history }) => history)) this.history.save();
+      return { ...page, indexes };
+    });
+  }
+
+  shardKeys(): Promise<ShardKeys> {
+    return this.#run(monitorLogins, ({ client }) => readShardKeys(client));
+  }
+
+  currentOps(internal: boolean): Promise<readonly CurrentOp[]> {
+    return this.#run(monitorLogins, (server) => readCurrentOps(server, internal));
+  }
+
+  /** The monitoring user may not kill operations. A router needs `login`, because it refuses the keyfile's user. */
+  killOp(id: string, login: Login | null): Promise<CurrentOp> {
+    const { clock } = this.#options;
+    const deadline = clock.now() + END_WITHIN;
+    return this.#run(
+      (config) => [login ?? internalLogin(config)],
+      (server) => killCurrentOp(server, id, clock, deadline),
+      { unanswered: 'NoAnswer' },
+    );
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.slowLog.close();
+    this.#clients.clear();
+  }
+
+  async #run<T>(
+    logins: (config: MemberGoalConfig) => readonly Login[],
+    work: (server: Server) => Promise<T>,
+    { unanswered = 'NotReady', within = ANSWER_WITHIN } = {},
+  ): Promise<T> {
+    const [config, process] = [this.#options.config(), this.#process];
+    if (config === null || process === '' || this.#closed)
+      throw new BelayError('NotReady', 'the member is not running');
+    const isRouter = config.product === 'mongos';
+    const attempt = ([login, ...others]: readonly Login[]): Promise<T> =>
+      work({ client: this.#clients.get(endpointOf(config), login ?? null), process, isRouter }).catch(
+        (failure) =>
+          codeOf(failure) === AUTHENTICATION_FAILED && others.length > 0
+            ? attempt(others)
+            : Promise.reject(failure),
+      );
+    try {
+      return await bounded(this.#options.clock, attempt(logins(config)), within);
+    } catch (failure) {
+      if (failure instanceof BelayError) throw failure;
+      // A server's message may quote a value.
+      if (codeOf(failure) !== null)
+        throw new BelayError('NotReady', `the member refused: ${refusal(failure).codeName}`);
+      throw new BelayError(unanswered, 'the member did not respond');
+    }
+  }
+}

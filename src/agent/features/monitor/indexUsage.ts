@@ -1,0 +1,88 @@
+/** Reads the definitions and access counters of a member's indexes. */
+import type { Document, MongoClient } from 'mongodb';
+import type { Clock } from '../../../base/clock.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
+import { codeOf } from '../../../driver/command.ts';
+import { readDatabaseNames } from '../../../driver/statistics.ts';
+import type { IndexPage, IndexUsage, ShardKeys } from '../../../protocol/queryStatistics.ts';
+import { OBSERVE_TIMEOUT } from '../../../system/clock.ts';
+import { collationOf } from './queryShape.ts';
+
+const PAGE_TIME: Millis = SECOND;
+const PAGE_INDEXES = 2_000;
+const LIMIT = { maxTimeMS: OBSERVE_TIMEOUT };
+const SYSTEM_DATABASES = ['admin', 'config', 'local'];
+/** NamespaceNotFound, CommandNotSupportedOnView. */
+const NO_COLLECTION = [26, 166];
+
+/** The indexes of the collections after `after`: of those in `only`, or else of all. */
+export async function readIndexes(
+  client: MongoClient,
+  clock: Clock,
+  only: readonly string[] | null,
+  after: string | null,
+): Promise<IndexPage> {
+  const end = clock.now() + PAGE_TIME;
+  const indexes: IndexUsage[] = [];
+  let last: string | null = null;
+  for await (const namespace of only?.toSorted() ?? collections(client, after ?? '')) {
+    if (namespace <= (after ?? '')) continue;
+    if (last !== null && (clock.now() > end || indexes.length >= PAGE_INDEXES))
+      return { indexes, next: last };
+    indexes.push(...(await indexesOf(client, namespace)));
+    last = namespace;
+  }
+  return { indexes, next: null };
+}
+
+/** In ascending order, from the database of `after`. */
+async function* collections(client: MongoClient, after: string): AsyncGenerator<string> {
+  const prefixes = (await readDatabaseNames(client))
+    .filter((name) => !SYSTEM_DATABASES.includes(name))
+    .map((name) => `${name}.`)
+    .filter((prefix) => prefix > after || after.startsWith(prefix));
+  for (const prefix of prefixes.sort()) {
+    const listed = await client
+      .db(prefix.slice(0, -1))
+      .listCollections({ type: 'collection' }, { nameOnly: true, ...LIMIT })
+      .toArray();
+    yield* listed.flatMap(({ name }) => (name.startsWith('system.') ? [] : prefix + name)).sort();
+  }
+}
+
+async function indexesOf(client: MongoClient, namespace: string): Promise<readonly IndexUsage[]> {
+  const dot = namespace.indexOf('.');
+  // As an array, the key keeps the order of fields whose names are integers.
+  const pipeline = [{ $indexStats: {} }, { $set: { key: { $objectToArray: '$key' } } }];
+  const stats = await client
+    .db(namespace.slice(0, dot))
+    .collection(namespace.slice(dot + 1))
+    .aggregate(pipeline, LIMIT)
+    .toArray()
+    .catch((failure) => (NO_COLLECTION.includes(codeOf(failure) ?? 0) ? [] : Promise.reject(failure)));
+  // The expression of a partial index contains values, so it stays here.
+  return stats.map(({ name, key, spec = {}, accesses, building }) => ({
+    namespace,
+    name,
+    key: key.map(({ k, v }: Document) => [k, typeof v === 'string' ? v : Number(v) < 0 ? -1 : 1]),
+    collation: collationOf(spec.collation),
+    unique: Boolean(spec.unique || spec.prepareUnique) || name === '_id_',
+    expires: 'expireAfterSeconds' in spec,
+    partial: Boolean(spec.sparse || spec.partialFilterExpression),
+    hidden: Boolean(spec.hidden),
+    building: Boolean(building),
+    accesses: Number(accesses.ops),
+    since: accesses.since.getTime(),
+  }));
+}
+
+/** On a router or a config server. */
+export async function readShardKeys(client: MongoClient): Promise<ShardKeys> {
+  const $project = { key: { $objectToArray: '$key' } };
+  const sharded = await client
+    .db('config')
+    .collection('collections')
+    .aggregate([{ $project }], LIMIT)
+    .toArray();
+  return sharded.map(({ _id, key }) => ({ namespace: _id, fields: (key ?? []).map(({ k }: Document) => k) }));
+}

@@ -1,0 +1,131 @@
+/** Follows a physical restore. mongod is down, so its progress is read from the storage. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { entriesAfter } from '../../../backup/oplog/cursor.ts';
+import { operationOf } from '../../../backup/oplog/operation.ts';
+import { type BackupMetadata, stateOf } from '../../../backup/pbmMetadata.ts';
+import type { RawDocument } from '../../../backup/rawDocument.ts';
+import { endOf } from '../../../backup/replay/inspect.ts';
+import { SettingsChanges } from '../../../backup/settings/changes.ts';
+import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
+import { chunkSizes, parseOplogFiles, readMetadata } from '../../../backup/storage/layout.ts';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { PbmJob, PbmStorage } from '../../../protocol/pbm.ts';
+import { bounded, systemClock } from '../../../system/clock.ts';
+import { readStoredRecord, setsOf, settingsAfter } from '../databaseSettings/logical.ts';
+import type { JobContext, JobResult, Polled } from './context.ts';
+import { storageConfig } from './storageConfig.ts';
+
+const INTERVAL: Millis = 2 * SECOND;
+/** PBM writes a heartbeat every two minutes. */
+const HEARTBEAT_LIMIT: Millis = 5 * MINUTE;
+/** pbm-agent also exits after a success, shortly before or after the storage shows it. */
+const EXIT_GRACE: Millis = 30 * SECOND;
+
+/** PBM does not replay changes of the cluster's settings. The job reports their values, and the control plane sets them. */
+export async function recordTargetSettings(
+  context: JobContext,
+  { backup, time, skipChecks }: Extract<PbmJob, { kind: 'restore' }>,
+): Promise<void> {
+  if (time === undefined || skipChecks) return;
+  context.progress('reading the oplog');
+  await context.access.withStorage(async (files) => {
+    const [meta, record] = [
+      await readMetadata(files, `${backup}.pbm.json`),
+      await readStoredRecord(files, backup),
+    ];
+    if (meta === null || record === null) return;
+    const changes = await settingsChanges(files, meta, time);
+    context.save({
+      request: { ...context.entry().request, settings: await settingsAfter(files, meta, record, changes) },
+    });
+  });
+}
+
+/** The oplog was verified before the restore began. */
+async function settingsChanges(
+  files: StorageFiles,
+  meta: BackupMetadata,
+  time: Millis,
+): Promise<SettingsChanges> {
+  const changes = new SettingsChanges();
+  const add = (entry: RawDocument): void => {
+    const operation = operationOf(entry);
+    if (operation.command === 'applyOps') entry.document('o').documents('applyOps').forEach(add);
+    else if (operation.op !== 'n') changes.add(operation, false);
+  };
+  const [from, to] = [endOf({ meta }), endOf({ meta, time })];
+  const sizes = await chunkSizes(files, setsOf(meta)[0] ?? '', meta.last_write_ts, time);
+  const chunks = parseOplogFiles(sizes.keys()).filter(
+    ({ start_ts, end_ts }) => end_ts.toBigInt() > from && start_ts.toBigInt() < to,
+  );
+  const cursor = { ts: 0n, term: 0n };
+  for (const chunk of chunks)
+    for await (const entry of entriesAfter(files, chunk, cursor)) {
+      if (cursor.ts > to) return changes;
+      if (cursor.ts > from) add(entry);
+    }
+  return changes;
+}
+
+interface Description {
+  readonly status?: string;
+  readonly error?: string;
+  readonly replsets?: readonly { readonly nodes?: readonly { readonly error?: string }[] }[] | null;
+}
+
+/**
+ * After `partlyDone`, every replica set has the backup's files, and the members that failed need an initial sync. The oplog
+ * may be missing, because PBM can replay it on the primary alone.
+ */
+export function resultOf({ status = '', error, replsets }: Description, time: Millis | undefined): JobResult {
+  const failed = replsets?.flatMap(({ nodes = [] }) => nodes).find((node) => node.error);
+  return {
+    state: status === 'partlyDone' && time === undefined ? 'succeeded' : stateOf(status),
+    message: error || failed?.error || status,
+  };
+}
+
+/** `describe-restore` keeps reporting the last stage of a restore whose agents have died. */
+export function physicalRestoreCheck(
+  context: JobContext,
+  storage: PbmStorage,
+  time: Millis | undefined,
+): () => Promise<Polled<JobResult>> {
+  let lastBeat: string | null = null;
+  return async () => {
+    const {
+      opid = '',
+      request: { name = '' },
+    } = context.entry();
+    await sleep(INTERVAL);
+    const early = await context.collections.progress('restore', opid).catch(() => undefined);
+    if (early?.status === 'error') return { value: { state: 'failed', message: early.error ?? '' } };
+    const output = await context.process.cli(['describe-restore', name, '--config'], {
+      storage: storageConfig(storage, (await context.process.build()).version),
+    });
+    const description: Description = JSON.parse(output);
+    const { status } = description;
+    if (!status) throw new Error('the storage has no record of the restore');
+    const value = resultOf(description, time);
+    if (value.state !== 'running') return { value };
+    if (!context.process.alive) return { waiting: `pbm-agent ended at stage ${status}`, limit: EXIT_GRACE };
+    const previous = lastBeat;
+    lastBeat = await readHeartbeat(storage, name, context.signal);
+    // A wait without a limit restarts the timer.
+    return lastBeat === previous
+      ? { waiting: `at stage ${status} since PBM's last heartbeat`, limit: HEARTBEAT_LIMIT }
+      : { waiting: status };
+  };
+}
+
+async function readHeartbeat(storage: PbmStorage, name: string, signal: AbortSignal): Promise<string> {
+  const files =
+    storage.type === 's3'
+      ? (await import('../../../backup/storage/s3.ts')).s3Files(storage, signal)
+      : directoryFiles(storage.path, signal);
+  try {
+    return String(await bounded(systemClock, files.read(`.pbm.restore/${name}/cluster.hb`), MINUTE));
+  } finally {
+    files.close?.();
+  }
+}

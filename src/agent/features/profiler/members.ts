@@ -1,0 +1,73 @@
+/** The connections of a rehearsal to the live members. */
+import type { MongoClient } from 'mongodb';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import { bounded, systemClock } from '../../../system/clock.ts';
+import { dropClient, endpointOf, internalLogin, openClient } from '../../core/database/mongo.ts';
+import { endSampling } from './profiler.ts';
+import { purgeResidue } from './residue.ts';
+
+const END_LIMIT: Millis = 15 * SECOND;
+/** It takes several checkpoints for each sampled database. */
+const PURGE_LIMIT: Millis = 10 * MINUTE;
+
+export interface LiveMember {
+  readonly name: string;
+  readonly client: MongoClient;
+}
+
+/** Without an address, the agent's own member. */
+function connect(config: MemberGoalConfig, peer?: string): MongoClient {
+  const local = endpointOf(config);
+  // Peers may be one TLS mode behind.
+  const caPem = config.tlsMode === 'allowTLS' ? null : local.caPem;
+  return openClient(peer === undefined ? local : { ...local, peer, caPem }, internalLogin(config));
+}
+
+/** The agent's own member comes first. */
+export function openMembers(
+  config: MemberGoalConfig,
+  members: readonly { readonly name: string; readonly address: string }[],
+): readonly LiveMember[] {
+  const peers = members.filter(({ name }) => name !== config.member);
+  return [
+    { name: config.member, client: connect(config) },
+    ...peers.map(({ name, address }) => ({ name, client: connect(config, address) })),
+  ];
+}
+
+export function closeMembers(members: readonly LiveMember[]): void {
+  for (const { client } of members) dropClient(client);
+}
+
+/** Restores the profiler of a member that a rehearsal samples or has sampled, and removes the samples from its data files. */
+export async function endSamplingOn(
+  config: MemberGoalConfig | null,
+  { peer, log }: { readonly peer?: string; readonly log?: string },
+): Promise<void> {
+  if (config === null) return;
+  const client = connect(config, peer);
+  await bounded(systemClock, endSampling(client, log), END_LIMIT).finally(() => dropClient(client));
+}
+
+/** For a snapshot of the agent's own member: also removes the samples from the free space of its data files. */
+export async function removeSamples(
+  config: MemberGoalConfig | null,
+  { log, dataPath }: { readonly log: string; readonly dataPath: string },
+): Promise<void> {
+  if (config === null) return;
+  const client = connect(config);
+  const removal = endSampling(client, log).finally(() => purgeResidue(client, dataPath));
+  await bounded(systemClock, removal, PURGE_LIMIT).finally(() => dropClient(client));
+}
+
+/** For a physical backup, whose member PBM chooses. A member that does not answer cannot be that one. */
+export async function endSamplingEverywhere(config: MemberGoalConfig): Promise<void> {
+  const client = connect(config);
+  const reply = await client
+    .db('admin')
+    .command({ replSetGetConfig: 1 }, { timeoutMS: END_LIMIT })
+    .finally(() => dropClient(client));
+  const members: readonly { readonly host: string }[] = reply['config'].members;
+  await Promise.allSettled(members.map(({ host }) => endSamplingOn(config, { peer: host })));
+}

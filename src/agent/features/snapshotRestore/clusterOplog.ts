@@ -1,0 +1,56 @@
+/**
+ * Brings one replica set of a sharded cluster to a cluster time. The shards write their commit entries of a transaction at
+ * different times, so cutting each oplog at that time would apply the transaction on only some of them.
+ */
+
+import type { Cursor } from '../../../backup/oplog/cursor.ts';
+import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
+import { outcomeOf, trackPrepared } from '../../../backup/oplog/prepared.ts';
+import { RawDocument } from '../../../backup/rawDocument.ts';
+import { timeOf } from '../../../backup/storage/layout.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
+import { cannotRestore, timestampAt } from './savedOplog.ts';
+
+const ABORT = RawDocument.from({ abortTransaction: 1 });
+
+interface ClusterRange {
+  readonly replicaSet: string;
+  readonly last: Cursor;
+  readonly time: Millis;
+  readonly skipChecks: boolean;
+  /** The snapshot's own oplog, which has the outcome of every transaction that is prepared in its files. */
+  readonly own: (cursor: Cursor) => AsyncIterable<RawDocument>;
+  /** As `savedEntries`. */
+  readonly saved: (cursor: Cursor, needsMore: () => boolean) => AsyncIterable<RawDocument>;
+}
+
+/**
+ * Yields the entries after `last` and before `time`, and then the outcome of each transaction that is open at that time: a
+ * commit if its commit timestamp is earlier, and otherwise an abort. Advances `last`.
+ */
+export async function* clusterEntries(range: ClusterRange): AsyncGenerator<RawDocument> {
+  const { replicaSet, last, time, skipChecks } = range;
+  const limit = timestampAt(time);
+  const open = new Set<bigint>();
+  async function* history(): AsyncGenerator<RawDocument> {
+    const cursor = { ...last };
+    yield* range.own(cursor);
+    if (cursor.ts < limit || open.size > 0) yield* range.saved(cursor, () => open.size > 0);
+  }
+  for await (const entry of history()) {
+    const ts = entry.uint64('ts');
+    const outcome = ts < limit ? null : outcomeOf(entry);
+    if (ts >= limit && !(outcome !== null && outcome.prepared > 0n && outcome.prepared < limit)) continue;
+    const reason = skipChecks ? null : clusterBreakOf(entry);
+    if (reason !== null) throw cannotRestore(time, `at ${formatMoment(timeOf(ts))}, ${reason}`);
+    trackPrepared(open, entry);
+    Object.assign(last, { ts, term: entry.uint64('t') });
+    yield (outcome?.committed ?? 0n) < limit ? entry : entry.with('o', ABORT);
+  }
+  const [oldest] = open;
+  if (oldest !== undefined)
+    throw cannotRestore(
+      time,
+      `the saved oplog of ${replicaSet} lacks the outcome of a transaction; choose ${formatMoment(timeOf(oldest))} or an earlier time`,
+    );
+}

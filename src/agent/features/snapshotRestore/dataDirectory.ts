@@ -1,0 +1,161 @@
+/** Turns recovered data into a directory on which a member can start at once. Every member must reach the same result. */
+
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
+import type { Cursor } from '../../../backup/oplog/cursor.ts';
+import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../backup/settings/cluster.ts';
+import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
+import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
+import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';
+import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../../protocol/recovery.ts';
+import { readSpace } from '../../core/host/space.ts';
+import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
+import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
+import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
+import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';
+import { joinCluster } from './clusterIdentity.ts';
+import { withRecoveredData } from './replay.ts';
+
+/** These refer to oplog entries that no longer exist. A primary creates them again. */
+const STALE_CONFIG = ['transactions', 'image_collection'];
+
+/** Without the option, mongod's own default. */
+function oplogSize({ options, directory }: RecoveryContext): Bytes {
+  const share = Math.floor((readSpace(directory)?.freeBytes ?? 0) / 20);
+  return Number(options[OPLOG_SIZE]) * MIB || Math.min(Math.max(share, 990 * MIB), 50 * GIB);
+}
+
+/**
+ * Recovery does not update the counts and sizes that `count` and capped collections rely on. `validate` corrects them, but
+ * reads all documents and indexes, so a large collection keeps its estimate, as it does after a crash.
+ */
+async function correctCounts(
+  context: RecoveryContext,
+  client: MongoClient,
+  written: ReadonlySet<string>,
+): Promise<void> {
+  const estimated: string[] = [];
+  const catalog = await client
+    .db('admin')
+    .aggregate([
+      { $listCatalog: {} },
+      { $project: { ns: 1, uuid: '$md.options.uuid', capped: '$md.options.capped' } },
+    ])
+    .toArray();
+  for (const { ns, uuid, capped } of catalog) {
+    if (!written.has(uuid?.toHexString(false))) continue;
+    const [db, name] = splitNamespace(ns);
+    const { size, count } = await client.db(db).command({ collStats: name });
+    if (!capped && size > RECOUNTED_BYTES) estimated.push(ns);
+    else if (capped || count !== (await client.db(db).collection(name).countDocuments()))
+      await client.db(db).command({ validate: name });
+  }
+  if (estimated.length > 0)
+    context.warn(
+      `the estimated document counts of ${estimated.slice(0, 5).join(', ')}${estimated.length > 5 ? ' and others' : ''} omit the replayed writes until validate runs`,
+    );
+}
+
+export async function dropSourceState(client: MongoClient): Promise<void> {
+  const admin = client.db('admin');
+  // They would have PBM save this database's oplog among the source's.
+  for (const { name } of await admin.listCollections({ name: /^pbm/ }, { nameOnly: true }).toArray())
+    await admin.dropCollection(name);
+  for (const name of STALE_CONFIG) await client.db('config').dropCollection(name);
+  await client.db('config').collection('system.indexBuilds').deleteMany({});
+  await client.db('local').dropDatabase();
+}
+
+/** Another restore blocks user writes while it takes its safety backup. Nothing would lift that block on this data. */
+export async function removeWriteBlock(
+  context: Pick<RecoveryContext, 'warn'>,
+  client: MongoClient,
+): Promise<void> {
+  const config = client.db('config');
+  await config
+    .collection('sharding_configsvr_coordinators')
+    .deleteMany({ '_id.coordinatorType': 'setUserWriteBlockMode' });
+  const blocks = config.collection('user_writes_critical_sections');
+  if ((await blocks.findOne()) === null) return;
+  await blocks.drop();
+  context.warn('user writes were blocked at that time, and are allowed now');
+}
+
+/** The server refuses every write and every reconfiguration while the default write concern names a mode that it lacks. */
+async function resetUndefinedWriteConcern(
+  context: RecoveryContext,
+  client: MongoClient,
+  { config }: ReplicaSetSeed,
+): Promise<void> {
+  const modes = Object.keys(modesOf(config['settings'] as ConfigSettings['settings']));
+  const cluster = clusterSettingsOf(await readClusterDocuments(client));
+  const warning = writeConcernWarning(cluster, { members: Number.POSITIVE_INFINITY, modes });
+  if (warning === null) return;
+  await client
+    .db('config')
+    .collection<{ _id: string }>('settings')
+    .updateOne({ _id: CONCERNS_ID }, { $set: { 'defaultWriteConcern.w': 'majority' } });
+  context.warn(warning);
+}
+
+async function seedReplicaSet(
+  context: RecoveryContext,
+  client: MongoClient,
+  { config, term, at }: ReplicaSetSeed,
+  last: Cursor,
+): Promise<void> {
+  const local = client.db('local');
+  const seconds = Math.max(Math.floor(at / SECOND), Number(last.ts >> 32n) + 1);
+  await local.createCollection('oplog.rs', { capped: true, size: oplogSize(context) });
+  const entry = {
+    op: 'n',
+    ns: '',
+    o: { msg: 'restored from a snapshot' },
+    ts: new Timestamp({ t: seconds, i: 1 }),
+    t: Long.fromNumber(term),
+    v: Long.fromNumber(2),
+    wall: new Date(seconds * SECOND),
+  };
+  await local.collection('oplog.rs').insertOne(entry, { forceServerObjectId: true });
+  await local
+    .collection('system.replset')
+    .insertOne({ protocolVersion: 1, ...BSON.EJSON.deserialize(config), term });
+}
+
+/** Neither restic nor mongod flushes the files that mongod has not changed. */
+async function syncFiles(context: RecoveryContext): Promise<void> {
+  const root = dataPathOf(context);
+  const names = ['.', ...(await readdir(root, { recursive: true }))];
+  context.progress('finish', 0, 0, 'flushing the files');
+  context.measures.add(() => names.length);
+  for (let name = names.pop(); name !== undefined; name = names.pop()) {
+    context.signal.throwIfAborted();
+    const file = await open(join(root, name));
+    await file.sync().finally(() => file.close());
+  }
+}
+
+export async function prepareDirectory(
+  context: RecoveryContext,
+  job: Extract<RecoveryJob, { kind: 'directory' }>,
+): Promise<Pick<RecoveryReport, 'position' | 'unfinishedIndexes'>> {
+  const { last, unfinishedIndexes } = await withRecoveredData(context, job, async (client, recovered) => {
+    const difference = job.skipChecks ? null : await compareSnapshot(client, dataPathOf(context));
+    if (difference !== null)
+      throw new RecoveryFailure('source', `the restored data does not match the source: ${difference}`);
+    await removeRecordFile(dataPathOf(context));
+    await resetUndefinedWriteConcern(context, client, job.seed);
+    await removeWriteBlock(context, client);
+    await dropSourceState(client);
+    if (job.seed.cluster) await joinCluster(client, job.seed.cluster, job.source.replicaSet);
+    await correctCounts(context, client, recovered.written);
+    return recovered;
+  });
+  // This start also deletes the file of the old oplog, which would otherwise delay the member's.
+  await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
+  await syncFiles(context);
+  const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
+  return { position, ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }) };
+}

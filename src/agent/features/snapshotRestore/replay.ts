@@ -1,0 +1,293 @@
+/** Brings restored files to the target time. The saved entries are appended to their oplog, and startup recovery applies them. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
+import { type Cursor, entriesAfter } from '../../../backup/oplog/cursor.ts';
+import { splitNamespace } from '../../../backup/oplog/operation.ts';
+import { outcomeOf } from '../../../backup/oplog/prepared.ts';
+import { RawDocument } from '../../../backup/rawDocument.ts';
+import { OplogSample } from '../../../backup/replay/sample.ts';
+import { type CollectionName, checkSample } from '../../../backup/replay/sampleCheck.ts';
+import { liveCollections } from '../../../backup/settings/liveCatalog.ts';
+import { directoryFiles } from '../../../backup/storage/files.ts';
+import { openStorage } from '../../../backup/stored/run.ts';
+import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
+import { PART_OPLOG } from '../../../protocol/snapshot.ts';
+import { readTail } from '../../../system/files.ts';
+import { measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
+import { truncatesOplog } from '../../jobs/scratchConfig.ts';
+import { logPathOf, withMongod } from '../../jobs/scratchMongod.ts';
+import { replaySpace, withSpace } from '../../jobs/space.ts';
+import { clusterEntries } from './clusterOplog.ts';
+import { insertRaw } from './rawInsert.ts';
+import { savedEntries, savedSpace, timestampAt } from './savedOplog.ts';
+import { checkFiles, inspect, restoreFiles, restoreOplog } from './snapshotFiles.ts';
+
+/** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */
+const MARKER = 'belay.replayed';
+/** The largest size that mongod accepts, so that it truncates no entry. */
+const UNLIMITED_MB = 1024 ** 3;
+
+/**
+ * Recovery runs on a replica set member that is not in its own configuration, whose only host is a socket that does not
+ * exist. `recoverFromOplogAsStandalone` would give a replayed index without a collation the collation of its collection.
+ */
+const RECOVERY_CONFIG = {
+  _id: 'recovery',
+  version: 1,
+  protocolVersion: 1,
+  members: [{ _id: 0, host: './absent.sock' }],
+};
+
+const RECOVERY = {
+  replicaSet: RECOVERY_CONFIG._id,
+  parameters: {
+    takeUnstableCheckpointOnShutdown: true,
+    // Keeps no history of the replayed writes in the cache.
+    startupRecoveryForRestore: true,
+    // Logs each batch.
+    logComponentVerbosity: JSON.stringify({ storage: { recovery: 2 } }),
+  },
+};
+const APPLYING = /operations in batch".*?"firstOpTime":\D*(\d+)/g;
+const LOG_TAIL: Bytes = 64 * 1024;
+const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
+
+interface Target {
+  readonly source: RecoverySource;
+  readonly time?: Millis;
+  readonly skipChecks?: boolean;
+  /** Replaces the saved oplog. It yields the entries after `last`, and advances `last`. */
+  readonly entries?: (last: Cursor) => AsyncGenerator<RawDocument>;
+  /** The disk space for replaying `entries`. */
+  readonly replayBytes?: Bytes;
+}
+
+interface Recovered {
+  /** The last entry of the source that the data contains. */
+  readonly last: Cursor;
+  /** The UUIDs, in hex, of the collections that the saved entries wrote to. */
+  readonly written: ReadonlySet<string>;
+  readonly unfinishedIndexes: readonly IndexName[];
+}
+
+export async function* saved(
+  context: RecoveryContext,
+  { storage, replicaSet }: RecoverySource,
+  range: { readonly last: Cursor; readonly time: Millis; readonly needsMore?: () => boolean },
+): AsyncGenerator<RawDocument> {
+  const files = await openStorage(storage, context.signal);
+  try {
+    yield* savedEntries(files, { replicaSet, ...range }, context);
+  } finally {
+    files.close?.();
+  }
+}
+
+/** The estimated disk space for replaying the saved oplog. */
+export async function spaceToReplay(
+  context: RecoveryContext,
+  { source, time, skipChecks }: Target,
+): Promise<Bytes> {
+  if (time === undefined || skipChecks) return 0;
+  const files = await openStorage(source.storage, context.signal);
+  return savedSpace(files, source.replicaSet, source.restoreTo, time).finally(() => files.close?.());
+}
+
+/** A check, whose cursor has no term, has no room for it and has read it with the files. */
+async function* ownOplog(
+  context: RecoveryContext,
+  source: RecoverySource,
+  cursor: Cursor,
+): AsyncGenerator<RawDocument> {
+  if (cursor.term === 0n) return;
+  const path = join(context.directory, PART_OPLOG);
+  const oplog = await restoreOplog(context, source, path);
+  const files = { ...directoryFiles(context.directory, context.signal), stream: async () => oplog };
+  const file = { key: PART_OPLOG, suffix: '.zst', start_ts: new Timestamp(cursor.ts) };
+  yield* entriesAfter(files, file, cursor);
+  await rm(path);
+}
+
+async function* entries(
+  context: RecoveryContext,
+  { source, time, skipChecks = false }: Target,
+  last: Cursor,
+): AsyncGenerator<RawDocument> {
+  if (source.oplog === undefined)
+    return time === undefined ? undefined : yield* saved(context, source, { last, time });
+  const until = time ?? source.restoreTo;
+  yield* clusterEntries({
+    replicaSet: source.replicaSet,
+    last,
+    time: until,
+    skipChecks,
+    own: (cursor) => ownOplog(context, source, cursor),
+    saved: (cursor, needsMore) => saved(context, source, { last: cursor, time: until, needsMore }),
+  });
+}
+
+/** The entries of the transaction that ends with `ts`, as far as the snapshot's files have them. */
+async function* transactionUntil(client: MongoClient, ts: bigint): AsyncGenerator<RawDocument> {
+  const oplog = client.db('local').collection('oplog.rs');
+  for (let next = ts; next > 0n; ) {
+    const bytes = await oplog.findOne<Uint8Array>({ ts: new Timestamp(next) }, { raw: true });
+    if (bytes === null) return;
+    const entry = new RawDocument(Buffer.from(bytes));
+    yield entry;
+    next = entry.document('prevOpTime').uint64('ts');
+  }
+}
+
+const markerAfter = ({ ts, term }: Cursor): RawDocument =>
+  RawDocument.from({
+    op: 'c',
+    ns: 'admin.$cmd',
+    ui: new UUID(),
+    o: { create: MARKER, idIndex: { v: 2, key: { _id: 1 }, name: '_id_' } },
+    ts: new Timestamp(ts + 1n),
+    t: Long.fromBigInt(term),
+    v: Long.fromNumber(2),
+    wall: new Date(),
+  });
+
+async function appendOplog(
+  context: RecoveryContext,
+  target: Target,
+  client: MongoClient,
+  sample: OplogSample,
+): Promise<Omit<Recovered, 'unfinishedIndexes'>> {
+  const local = client.db('local');
+  const top = await local
+    .collection('oplog.rs')
+    .findOne({}, { sort: { $natural: -1 }, projection: { ts: 1, t: 1 } });
+  if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog');
+  const last = { ts: top['ts'].toBigInt(), term: BigInt(top['t']) };
+  const written = new Set<string>();
+  const inFiles = last.ts;
+  const noteWrites = (entry: RawDocument): void => {
+    const nested = entry.text('op') === 'c' ? entry.document('o').documents('applyOps') : [];
+    for (const each of [entry, ...nested]) if (each.text('op') !== 'c') written.add(each.uuid('ui'));
+  };
+  async function* appended(): AsyncGenerator<Buffer> {
+    for await (const entry of target.entries?.(last) ?? entries(context, target, last)) {
+      noteWrites(entry);
+      const { prepared = 0n } = outcomeOf(entry) ?? {};
+      if (prepared > 0n && prepared <= inFiles)
+        for await (const earlier of transactionUntil(client, prepared)) noteWrites(earlier);
+      sample.add(entry);
+      yield entry.bytes;
+    }
+    yield markerAfter(last).bytes;
+  }
+  if (truncatesOplog(context))
+    await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
+  await insertRaw(local, { insert: 'oplog.rs' }, appended());
+  await local
+    .collection('replset.oplogTruncateAfterPoint')
+    .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(last.ts + 1n) } });
+  await local.collection('system.replset').deleteMany({});
+  await local.collection<typeof RECOVERY_CONFIG>('system.replset').insertOne(RECOVERY_CONFIG);
+  return { last, written };
+}
+
+/** At the target time these indexes did not exist yet, and no member would finish them. */
+async function dropUnfinishedIndexes(
+  context: RecoveryContext,
+  client: MongoClient,
+): Promise<readonly IndexName[]> {
+  const unfinished = await client
+    .db('admin')
+    .aggregate([
+      { $listCatalog: {} },
+      { $unwind: '$md.indexes' },
+      { $match: { 'md.indexes.ready': false } },
+      { $project: { ns: 1, index: '$md.indexes.spec.name' } },
+    ])
+    .toArray();
+  for (const { ns, index } of unfinished) {
+    const [db, collection] = splitNamespace(ns);
+    await client.db(db).command({ dropIndexes: collection, index });
+    context.warn(`index ${index} of ${ns} was still being built, and is not restored`);
+  }
+  return unfinished.map(({ ns, index }) => ({ namespace: ns, index }));
+}
+
+async function checkDocuments(client: MongoClient, sample: OplogSample): Promise<void> {
+  const names = new Map<string, CollectionName>();
+  for await (const collection of liveCollections(client)) names.set(collection.uuid, collection);
+  const difference = await checkSample(client, sample, names);
+  if (difference !== null)
+    throw new RecoveryFailure('source', `the restored data does not match the saved oplog: ${difference}`);
+}
+
+/** mongod accepts no connection while it recovers, so its log tells how far it is. */
+function showReplay(context: RecoveryContext, last: Cursor): number {
+  const reached = Number([...readTail(logPathOf(context), LOG_TAIL).matchAll(APPLYING)].at(-1)?.[1] ?? 0);
+  const [at, end] = [reached, Number(last.ts >> 32n)].map((seconds) => formatMoment(seconds * SECOND));
+  if (reached > 0) context.progress('replay', 0, 0, `replaying the oplog, at ${at} of ${end}`);
+  return reached;
+}
+
+async function recover(
+  context: RecoveryContext,
+  target: Target,
+  sample: OplogSample,
+): ReturnType<typeof appendOplog> {
+  const contents = await inspect(context, target.source);
+  const replayBytes =
+    target.replayBytes ?? replaySpace(contents.oplogSize, '.zst') + (await spaceToReplay(context, target));
+  return withSpace(context.directory, { filesBytes: contents.size, replayBytes }, async () => {
+    await restoreFiles(context, target.source, contents);
+    context.progress('oplog', 0, 0, 'opening the restored files');
+    const recovered = await withMongod(context, APPEND, (client) =>
+      appendOplog(context, target, client, sample),
+    );
+    context.progress('replay');
+    // Also without a target time: the files hold the last checkpoint, and only their oplog has the later writes.
+    const reached = async (): Promise<number> => showReplay(context, recovered.last);
+    await measuring(context, reached, withMongod(context, RECOVERY, reached));
+    return recovered;
+  });
+}
+
+/** Runs `work` on a standalone mongod that has the data of the target time. */
+export async function withRecoveredData<T>(
+  context: RecoveryContext,
+  target: Target,
+  work: (client: MongoClient, recovered: Recovered) => Promise<T>,
+): Promise<T> {
+  const sample = new OplogSample();
+  const recovered = await recover(context, target, sample);
+  context.progress('finish');
+  return withMongod(context, {}, async (client) => {
+    if (!(await client.db('admin').listCollections({ name: MARKER }).hasNext()))
+      throw new RecoveryFailure('source', "mongod did not replay the snapshot's oplog");
+    await client.db('admin').dropCollection(MARKER);
+    if ((await client.db('config').collection('transactions').findOne({ state: 'prepared' })) !== null)
+      throw new RecoveryFailure('source', 'a transaction is still prepared after the oplog was replayed');
+    const unfinishedIndexes = await dropUnfinishedIndexes(context, client);
+    if (!target.skipChecks) await checkDocuments(client, sample);
+    return work(client, { ...recovered, unfinishedIndexes });
+  });
+}
+
+/**
+ * Reads all that a restore would, except that the snapshot's last entry is only known to the second. Returns the disk space
+ * for the replay. The current data is deleted on that estimate, so it is no less than the uncompressed entries.
+ */
+export async function checkSource(context: RecoveryContext, target: Target): Promise<Bytes> {
+  await checkFiles(context, target.source);
+  if (target.time === undefined) return 0;
+  let size = 0;
+  context.measures.add(() => size);
+  for await (const { bytes } of entries(context, target, {
+    ts: timestampAt(target.source.restoreTo),
+    term: 0n,
+  })) {
+    context.signal.throwIfAborted();
+    size += bytes.length;
+  }
+  return Math.max(size, await spaceToReplay(context, target));
+}

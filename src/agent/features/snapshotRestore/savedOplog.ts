@@ -1,0 +1,135 @@
+/** Reads the saved oplog between a snapshot and the target time, and refuses any range that is not one complete history. */
+
+import { Timestamp } from 'mongodb';
+import { readOplogCheck } from '../../../backup/oplog/breaks.ts';
+import { type Cursor, Discontinuity, entriesAfter } from '../../../backup/oplog/cursor.ts';
+import { RESTORED, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
+import type { RawDocument } from '../../../backup/rawDocument.ts';
+import { DamagedFile } from '../../../backup/storage/documents.ts';
+import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { chunkSizes, type OplogFile, parseOplogFiles, timeOf } from '../../../backup/storage/layout.ts';
+import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
+import { pause, systemClock } from '../../../system/clock.ts';
+import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
+import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
+import { replaySpace } from '../../jobs/space.ts';
+
+/** The first timestamp of the second. */
+export const timestampAt = (time: Millis): bigint => BigInt(Math.floor(time / SECOND)) << 32n;
+
+/** Every restore raises the term to its epoch. */
+const isAnotherHistory = (from: bigint, to: bigint): boolean => to < from || to - from >= EPOCH_STEP / 2;
+
+interface Range {
+  readonly replicaSet: string;
+  readonly last: Cursor;
+  readonly time: Millis;
+  /** While this is true, the entries after `time` are read too, as far as they are saved. */
+  readonly needsMore?: () => boolean;
+}
+
+export const cannotRestore = (time: Millis, reason: string): RecoveryFailure =>
+  new RecoveryFailure('source', `cannot restore to ${formatMoment(time)}: ${reason}`);
+
+type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
+
+/** The chunks that end after `ts`, at least until that time, with their sizes. */
+async function chunksAfter(
+  files: StorageFiles,
+  replicaSet: string,
+  ts: bigint,
+  until: Millis,
+): Promise<readonly (OplogFile & { readonly size: Bytes })[]> {
+  const sizes = await chunkSizes(files, replicaSet, new Timestamp(ts), until);
+  return parseOplogFiles(sizes.keys())
+    .filter(({ end_ts }) => end_ts.toBigInt() > ts)
+    .map((chunk) => ({ ...chunk, size: sizes.get(chunk.key) ?? 0 }));
+}
+
+/** The estimated disk space for replaying the saved oplog between two times. */
+export async function savedSpace(
+  files: StorageFiles,
+  replicaSet: string,
+  from: Millis,
+  to: Millis,
+): Promise<Bytes> {
+  return (await chunksAfter(files, replicaSet, timestampAt(from), to))
+    .filter(({ start_ts }) => start_ts.toBigInt() < timestampAt(to))
+    .reduce((sum, { size, suffix }) => sum + replaySpace(size, suffix), 0);
+}
+
+/** Refused keys end the job, because only its next attempt gets new ones. */
+function mayPass(error: unknown): boolean {
+  const { code, $metadata } = error as { code?: string; $metadata?: { httpStatusCode?: number } };
+  const refused = code === 'EACCES' || [401, 403].includes($metadata?.httpStatusCode ?? 0);
+  return !refused && !(error instanceof DamagedFile) && faultOf(error) === 'transient';
+}
+
+/** Calls `read` again after an error of the storage. It must continue after the last item that it has yielded. */
+async function* resuming<T>({ signal, retrying }: Reader, read: () => AsyncIterable<T>): AsyncGenerator<T> {
+  for (let failures = 0; ; failures++) {
+    try {
+      for await (const item of read()) {
+        if (failures > 0) retrying(null);
+        failures = 0;
+        yield item;
+      }
+      return retrying(null);
+    } catch (error) {
+      if (signal.aborted || !mayPass(error) || failures * READ_RETRY > STALL_LIMIT) throw error;
+      retrying((error as Error).message);
+      if (failures > 0) await pause(systemClock, READ_RETRY);
+    }
+  }
+}
+
+async function retried<T>(reader: Reader, read: () => Promise<T>): Promise<T> {
+  const results = resuming(reader, async function* () {
+    yield await read();
+  });
+  return (await results.next()).value;
+}
+
+/** Yields the entries after `last` and before `time`, and advances `last`. Without a term, `last` is only a lower bound. */
+export async function* savedEntries(
+  files: StorageFiles,
+  { replicaSet, last, time, needsMore }: Range,
+  reader: Reader,
+): AsyncGenerator<RawDocument> {
+  const limit = timestampAt(time);
+  const after = (reason: string): RecoveryFailure =>
+    cannotRestore(time, `after ${formatMoment(timeOf(last.ts))}, ${reason}`);
+  if (last.ts >= limit && !needsMore?.())
+    throw cannotRestore(time, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
+  const until = needsMore === undefined ? time : Number.POSITIVE_INFINITY;
+  const chunks = await retried(reader, () => chunksAfter(files, replicaSet, last.ts, until));
+  const recorded = new Map((await retried(reader, () => readOplogCheck(files))).sizes);
+  const isBefore = ({ start_ts }: OplogFile): boolean => start_ts.toBigInt() < limit;
+  const total = chunks.filter(isBefore).reduce((sum, { size }) => sum + size, 0);
+  const cursor = last.term === 0n ? { ts: 0n, term: 0n } : { ...last };
+  let covered = last.term === 0n ? last.ts | 0xffff_ffffn : last.ts;
+  let done = 0;
+  try {
+    for (const chunk of chunks) {
+      if (!isBefore(chunk) && !needsMore?.()) break;
+      const { size } = chunk;
+      if (chunk.start_ts.toBigInt() > covered) throw after('the saved oplog has a gap');
+      if ((recorded.get(chunk.key) ?? size) !== size) throw new DamagedFile(chunk.key);
+      reader.progress('oplog', Math.min(done, total), total);
+      for await (const entry of resuming(reader, () => entriesAfter(files, chunk, cursor))) {
+        if (cursor.ts >= limit && !needsMore?.()) return;
+        if (last.term === 0n && cursor.ts <= (last.ts | 0xffff_ffffn)) continue;
+        const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
+        if (replaced || startsRestore(entry) || reopensData(entry)) throw after(RESTORED);
+        Object.assign(last, cursor);
+        yield entry;
+      }
+      done += size;
+      if (chunk.end_ts.toBigInt() > covered) covered = chunk.end_ts.toBigInt();
+    }
+  } catch (error) {
+    throw error instanceof Discontinuity || error instanceof DamagedFile ? after(error.message) : error;
+  }
+  if (covered < limit) throw after('no oplog is saved');
+}

@@ -1,0 +1,59 @@
+/** Ends a job before it harms the running member, and when it makes no progress. */
+import { formatBytes } from '../../base/units.ts';
+import type { RecoveryReport } from '../../protocol/recovery.ts';
+import { watchMemory } from '../../system/memoryBudget.ts';
+import { whileProgressing } from '../../system/progress.ts';
+import { readSpace } from '../core/host/space.ts';
+import { MemoryShortage, type RecoveryContext, RecoveryFailure } from './context.ts';
+import { ABORT_GRACE, SPACE_RESERVE, STALL_LIMIT, WATCH_INTERVAL } from './limits.ts';
+
+interface Watched {
+  readonly report: () => RecoveryReport;
+  /** Undefined while the job writes no files. */
+  readonly directory: () => string | undefined;
+  readonly changed: () => void;
+  readonly abort: AbortController;
+}
+
+const watched = new Set<Watched>();
+
+/** Of all members of this agent. */
+export const runningJobs = (): number => watched.size;
+
+/** Returns the function that stops watching. */
+export function watchJob(job: Watched): () => void {
+  watched.add(job);
+  let reported = job.report();
+  const interval = setInterval(() => {
+    if (job.report() !== reported) job.changed();
+    reported = job.report();
+    const directory = job.directory();
+    const free = directory === undefined ? undefined : readSpace(directory)?.freeBytes;
+    if ((free ?? SPACE_RESERVE) < SPACE_RESERVE)
+      job.abort.abort(
+        new RecoveryFailure('member', `less than ${formatBytes(SPACE_RESERVE)} of disk space is left`),
+      );
+  }, WATCH_INTERVAL).unref();
+  const stopMemoryWatch = watchMemory((reason) => job.abort.abort(new MemoryShortage(reason)));
+  return () => {
+    watched.delete(job);
+    clearInterval(interval);
+    stopMemoryWatch();
+  };
+}
+
+export function untilStalled<T>(
+  context: RecoveryContext,
+  report: () => RecoveryReport,
+  work: (context: RecoveryContext) => Promise<T>,
+): Promise<T> {
+  const measure = async (): Promise<string> => {
+    const values = await Promise.all([...context.measures].map((each) => each()));
+    return [report().stage, report().doneBytes, ...values].join();
+  };
+  const cause = (): string => report().message;
+  return whileProgressing(
+    { what: 'the job', limit: STALL_LIMIT, measure, cause, signal: context.signal, grace: ABORT_GRACE },
+    ({ signal }) => work({ ...context, signal }),
+  );
+}

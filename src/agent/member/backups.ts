@@ -1,0 +1,179 @@
+/** A member's cached PBM goal and its PBM commands. A member that never had a goal has no files, timers or facts. */
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { asBelayError } from '../../base/error.ts';
+import { decode, reveal } from '../../channel/wire.ts';
+import type { CommandOutcome } from '../../protocol/goalConfig.ts';
+import type { PbmCommand, PbmFacts, PbmGoal } from '../../protocol/pbm.ts';
+import { pbmGoal } from '../../protocol/pbm.ts';
+import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
+import { done } from '../core/database/commandContext.ts';
+import type { SnapshotMember } from '../features/pbm/context.ts';
+import { KeptConfig } from '../features/pbm/keptConfig.ts';
+import { Sidecar, type SidecarOptions } from '../features/pbm/sidecar.ts';
+import { DataClone } from '../features/snapshot/clone.ts';
+import { FsyncLock } from '../features/snapshot/fsyncLock.ts';
+
+interface Options
+  extends SidecarOptions,
+    Pick<SnapshotMember, 'pid' | 'dataPath' | 'restic' | 'redirectSecondaries' | 'endSampling'> {
+  /** A snapshot has released its `fsyncLock`. */
+  readonly unlocked: () => void;
+  /** A physical restore has ended, so mongod may start. */
+  readonly released: () => void;
+}
+
+const refuse = (codeName: string, message: string): CommandOutcome => ({
+  kind: 'refused',
+  code: null,
+  codeName,
+  message,
+  class: 'transient',
+});
+
+export class MemberPbm {
+  readonly #options: Options;
+  readonly #path: string;
+  readonly #lock: FsyncLock;
+  readonly #clone: DataClone;
+  readonly #keptConfig: KeptConfig;
+  #puttingBack: { readonly abort: AbortController; readonly ended: Promise<void> } | null = null;
+  #goal: PbmGoal | null = null;
+  #sidecar: Sidecar | null = null;
+  #closed = false;
+  #resetting = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#path = join(options.directory, 'goal.json');
+    this.#lock = new FsyncLock({ ...options, path: join(options.directory, 'fsync-lock') });
+    this.#keptConfig = new KeptConfig(options.directory);
+    this.#clone = new DataClone(options.dataPath);
+  }
+
+  /** Damaged PBM files do not keep mongod from starting. */
+  open(): void {
+    void this.#lock.release();
+    void this.#discardClone();
+    if (!existsSync(this.#path)) return;
+    try {
+      this.#follow(decode(pbmGoal, readJson(this.#path), 'goal'));
+    } catch (error) {
+      this.#options.log.error('cannot load the PBM state', {
+        directory: this.#options.directory,
+        error: asBelayError(error).message,
+      });
+    }
+  }
+
+  get facts(): { readonly pbm?: PbmFacts } {
+    return this.#sidecar === null ? {} : { pbm: this.#sidecar.facts };
+  }
+
+  redact(text: string): string {
+    return this.#sidecar?.redact(text) ?? text;
+  }
+
+  get ownsMongod(): boolean {
+    return this.#goal?.physicalRestore === true || this.#puttingBack !== null;
+  }
+
+  run(command: PbmCommand): CommandOutcome {
+    if (this.#closed) return refuse('ServiceNotFound', 'the member is being removed');
+    if (this.#resetting) return refuse('PbmNotEnabled', 'the member is switching its data directory');
+    if (command.kind === 'pbmGoal') {
+      const { goal } = command;
+      if (this.#goal !== null && goal.version < this.#goal.version)
+        return refuse('StalePbmGoal', `PBM goal ${goal.version} is older than ${this.#goal.version}`);
+      makeFolder(this.#options.directory);
+      writeJson(this.#path, reveal(goal), PRIVATE);
+      this.#follow(goal);
+    } else if (this.#sidecar && command.kind === 'pbmCancel') this.#sidecar.queue.cancel(command.requestId);
+    else if (this.#sidecar && command.kind === 'pbmLock') this.#sidecar.queue.allowLock(command.requestId);
+    else if (this.#sidecar && command.kind === 'pbmStart' && this.#goal?.run)
+      this.#sidecar.queue.add(command.requestId, command.job);
+    else return refuse('PbmNotEnabled', 'PBM is not enabled on this member');
+    this.#sidecar?.wake();
+    this.#options.changed();
+    return done();
+  }
+
+  wake(): void {
+    this.#sidecar?.wake();
+  }
+
+  #follow(goal: PbmGoal): void {
+    const owned = this.ownsMongod;
+    this.#goal = goal;
+    if (!this.ownsMongod && this.#keptConfig.exists) {
+      const abort = new AbortController();
+      this.#puttingBack = { abort, ended: this.#putConfigBack(abort.signal) };
+    }
+    if (owned && !this.ownsMongod) this.#options.released();
+    this.#sidecar ??= new Sidecar(this.#options, goal, {
+      ...this.#options,
+      lock: this.#lock,
+      clone: this.#clone,
+      workDirectory: join(this.#options.directory, 'restic'),
+    });
+    this.#sidecar.setGoal(goal);
+  }
+
+  /** After a failure, the restore still sets the replica set's settings with a command. */
+  async #putConfigBack(signal: AbortSignal): Promise<void> {
+    const { config, database, mongod, dataPath, log, released } = this.#options;
+    try {
+      const [executable, member] = [await mongod(), config()];
+      if (member !== null && database()?.kind !== 'reachable')
+        await this.#keptConfig.putBack(member, executable, dataPath(), signal).finally(() => {
+          if (!signal.aborted) this.#keptConfig.discard();
+        });
+      else this.#keptConfig.discard();
+    } catch (error) {
+      log.warn('cannot put the replica set configuration back', { error: asBelayError(error).message });
+    }
+    this.#puttingBack = null;
+    if (!signal.aborted) released();
+  }
+
+  async #stopProcesses(): Promise<void> {
+    this.#puttingBack?.abort.abort();
+    await this.#puttingBack?.ended;
+    await this.#sidecar?.stop();
+    await this.#discardClone();
+  }
+
+  /** Stops pbm-agent and forgets its goal and jobs, which belong to the data that is being set aside. */
+  async reset(): Promise<void> {
+    this.#resetting = true;
+    try {
+      await this.#stopProcesses();
+      this.#keptConfig.discard();
+      this.#sidecar = null;
+      this.#goal = null;
+      for (const path of [this.#path, join(this.#options.directory, 'requests')])
+        rmSync(path, { recursive: true, force: true });
+    } finally {
+      this.#resetting = false;
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#closed = true;
+    await this.#stopProcesses();
+  }
+
+  #discardClone(): Promise<void> {
+    return this.#clone.discard().catch((error: unknown) => {
+      this.#options.log.warn("cannot delete a snapshot's clone", { error: asBelayError(error).message });
+    });
+  }
+
+  /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */
+  close(): Promise<void> {
+    this.#closed = true;
+    this.#puttingBack?.abort.abort();
+    this.#sidecar?.close();
+    return this.#lock.close();
+  }
+}

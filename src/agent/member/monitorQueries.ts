@@ -1,0 +1,43 @@
+import type { MonitorQuery, MonitorResult } from '../../protocol/monitor.ts';
+import type { Layout } from '../core/layout.ts';
+import { safeLogLine } from '../features/monitor/logLine.ts';
+import { readLog, readLogRange } from '../features/monitor/logReader.ts';
+import { withoutSamples } from '../features/profiler/sampledEntries.ts';
+import type { Member } from './member.ts';
+
+/** `find` throws for an unknown service. */
+export async function answerMonitor(
+  query: MonitorQuery,
+  layout: Layout,
+  members: Iterable<Member>,
+  find: (serviceId: string) => Member,
+): Promise<MonitorResult> {
+  if (query.kind === 'latest') return [...members].flatMap(({ sampler }) => sampler.latest ?? []);
+  const member = find(query.serviceId);
+  const { sampler, diagnostics } = member;
+  switch (query.kind) {
+    case 'databases':
+      return sampler.databaseNames();
+    case 'samples':
+      return sampler.since(query.since);
+    case 'slowQueries':
+      return diagnostics.slowLog.since(query.since);
+    case 'indexEstimates':
+      return diagnostics.estimates.of(query.ids);
+    case 'indexes':
+      return diagnostics.indexes(query.only, query.after);
+    case 'shardKeys':
+      return diagnostics.shardKeys();
+    case 'currentOps':
+      return diagnostics.currentOps(query.internal);
+    case 'killOp':
+      return diagnostics.killOp(query.id, query.login);
+    case 'log':
+    case 'logRange': {
+      const { log } = layout.service(query.serviceId);
+      const page = query.kind === 'log' ? readLog(log, query.tail, query.cursor) : readLogRange(log, query);
+      const lines = withoutSamples(log, page.lines);
+      return { ...page, lines: lines.map((line) => safeLogLine(line, (text) => member.redact(text))) };
+    }
+  }
+}

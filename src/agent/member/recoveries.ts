@@ -1,0 +1,408 @@
+/** A member's recovery jobs. Only their reports are stored: the control plane sends an interrupted job again. */
+
+import { createHash } from 'node:crypto';
+import { globSync } from 'node:fs';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { splitNamespace } from '../../backup/oplog/operation.ts';
+import { Redactor } from '../../backup/redact.ts';
+import type { Log } from '../../base/log.ts';
+import type { Bytes } from '../../base/units.ts';
+import type { ResticBuild } from '../../install/restic.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
+import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import type {
+  RecoveryCommand,
+  RecoveryJob,
+  RecoveryReport,
+  RecoveryStage,
+  RouterAccess,
+} from '../../protocol/recovery.ts';
+import { abortable, bounded, systemClock } from '../../system/clock.ts';
+import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
+import { readMemory } from '../../system/memory.ts';
+import { isSmall, memoryBudget } from '../../system/memoryBudget.ts';
+import { whileProgressing } from '../../system/progress.ts';
+import { done } from '../core/database/commandContext.ts';
+import { refusal } from '../core/database/mongo.ts';
+import { discardDirectory, setAsideDirectory } from '../core/host/dataDirectories.ts';
+import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inventory.ts';
+import { readSpace } from '../core/host/space.ts';
+import { refusedHere } from '../features/commands/localRefusals.ts';
+import { runRehearsal } from '../features/rehearsal/job.ts';
+import { restoreClusterCollection } from '../features/snapshotRestore/clusterCollection.ts';
+import {
+  type CopyRecord,
+  removeUnfinishedCopy,
+  restoreCollection,
+} from '../features/snapshotRestore/collectionCopy.ts';
+import { prepareDirectory } from '../features/snapshotRestore/dataDirectory.ts';
+import { checkSource } from '../features/snapshotRestore/replay.ts';
+import {
+  faultOf,
+  MemoryShortage,
+  type RecoveryContext,
+  RecoveryFailure,
+  withLayoutOf,
+} from '../jobs/context.ts';
+import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from '../jobs/limits.ts';
+import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
+import { SpaceShortage } from '../jobs/space.ts';
+import { runningJobs, untilStalled, watchJob } from '../jobs/watch.ts';
+import type { MemberData } from './data.ts';
+
+const STAGES: Readonly<Record<RecoveryStage, string>> = {
+  files: 'reading the snapshot',
+  oplog: 'reading the oplog',
+  replay: 'replaying the oplog',
+  finish: 'checking the restored data',
+  copy: 'copying the documents',
+  indexes: 'building the indexes',
+  sample: 'preparing to sample',
+  change: 'changing the copy',
+  run: 'running the samples',
+};
+
+interface RecoveryOptions {
+  readonly serviceId: string;
+  /** For the reports, in the service's directory. */
+  readonly directory: string;
+  readonly inventory: Inventory;
+  readonly data: MemberData;
+  readonly config: () => MemberGoalConfig | null;
+  readonly mongod: (version: string) => Promise<string>;
+  /** Like `mongod`, for a version that may have to be installed first. */
+  readonly installMongod: (version: string) => Promise<string>;
+  readonly restic: () => Promise<ResticBuild>;
+  readonly endSampling: () => Promise<void>;
+  readonly changed: () => void;
+  readonly log: Log;
+}
+
+interface Entry {
+  report: RecoveryReport;
+  copy?: CopyRecord;
+  /** How many attempts have run out of memory. Each one quarters the budget of the next. */
+  shortages?: number;
+  /** The memory budget of its latest process. */
+  budget?: Bytes;
+  run?: { readonly abort: AbortController; readonly ended: Promise<void> };
+}
+
+const keyOf = (requestId: string): string =>
+  createHash('sha256').update(requestId).digest('hex').slice(0, 16);
+const whileRemoving = (disk: string, removal: Promise<void>): Promise<void> =>
+  whileProgressing(
+    { what: 'deleting the files', limit: REMOVAL_LIMIT, measure: () => readSpace(disk)?.freeBytes ?? 0 },
+    () => removal,
+  );
+const remove = (path: string): Promise<void> =>
+  whileRemoving(dirname(path), rm(path, { recursive: true, force: true, maxRetries: 5 }));
+/** False if the job is still removing its files. */
+const hasEnded = ({ run }: Entry): Promise<boolean> =>
+  bounded(systemClock, run?.ended ?? Promise.resolve(), ABORT_GRACE + KILL_LIMIT).then(
+    () => true,
+    () => false,
+  );
+const interrupted = (report: RecoveryReport, message: string): RecoveryReport => ({
+  ...report,
+  state: 'failed',
+  fault: 'transient',
+  message,
+});
+
+export class Recoveries {
+  readonly #options: RecoveryOptions;
+  readonly #entries = new Map<string, Entry>();
+  #commands: Promise<unknown> = Promise.resolve();
+  #closed = false;
+
+  constructor(options: RecoveryOptions) {
+    this.#options = options;
+  }
+
+  /** Removes what the jobs of an earlier agent have left. */
+  open(): void {
+    const { directory } = this.#options;
+    for (const file of globSync('*.json', { cwd: directory })) {
+      const entry = readJson(join(directory, file)) as Entry | null;
+      if (!entry?.report) continue;
+      if (entry.report.state === 'running') {
+        entry.report = interrupted(entry.report, 'the agent was restarted');
+        // With cgroup v2, the kernel kills a whole container at its limit, and the next one cannot tell.
+        if (readMemory()?.limitBytes !== undefined) entry.shortages = (entry.shortages ?? 0) + 1;
+      }
+      this.#entries.set(basename(file, '.json'), entry);
+    }
+    if (this.#service === null) return;
+    const left = globSync('*', { cwd: this.#workPath('') }).map((name) => this.#workPath(name));
+    killOrphans(left);
+    this.#commands = Promise.allSettled(left.map(remove));
+  }
+
+  get reports(): readonly RecoveryReport[] {
+    return [...this.#entries.values()].map((entry) => this.#report(entry));
+  }
+
+  #report({ report }: Entry): RecoveryReport {
+    const { state, directory } = report;
+    return state === 'succeeded' && directory !== undefined && !this.#hasDirectory(directory)
+      ? interrupted(report, 'the prepared directory is gone')
+      : report;
+  }
+
+  #hasDirectory(directory: number): boolean {
+    const { facts } = this.#options.data;
+    return facts.directory === directory || facts.setAside.includes(directory);
+  }
+
+  get #service(): ServiceRecord | null {
+    return this.#options.inventory.service(this.#options.serviceId);
+  }
+
+  get #volume(): ReturnType<Inventory['volumePaths']> {
+    const service = this.#service;
+    if (service === null) throw new RecoveryFailure('member', 'the member has been removed');
+    return this.#options.inventory.volumePaths(service.volumeId);
+  }
+
+  #workPath(key: string): string {
+    return join(this.#volume.folder, 'recovery', key);
+  }
+
+  #save(key: string, { report, copy, shortages }: Entry): void {
+    // A check is for disks that may be full, and repeating it does no harm.
+    if (report.kind === 'check') return;
+    makeFolder(this.#options.directory);
+    writeJson(join(this.#options.directory, `${key}.json`), { report, copy, shortages }, PRIVATE);
+  }
+
+  #forget(key: string): void {
+    this.#entries.delete(key);
+    removeQuietly(join(this.#options.directory, `${key}.json`));
+  }
+
+  run(command: RecoveryCommand): Promise<CommandOutcome> {
+    const outcome = this.#commands.then(() => {
+      if (this.#closed) return refusedHere('ServiceNotFound', 'the member is being removed', 'transient');
+      if (command.kind === 'endSampling') return this.#endSampling();
+      return command.kind === 'startRecovery'
+        ? this.#start(command.requestId, command.job)
+        : this.#cancel(keyOf(command.requestId), command.router);
+    });
+    this.#commands = outcome.catch(() => {}).then(this.#options.changed);
+    return outcome;
+  }
+
+  #endSampling(): Promise<CommandOutcome> {
+    return this.#options.endSampling().then(
+      () => done(),
+      (error: unknown) => ({ ...refusal(error), class: 'transient' }),
+    );
+  }
+
+  #start(requestId: string, job: RecoveryJob): CommandOutcome {
+    const key = keyOf(requestId);
+    const known = this.#entries.get(key);
+    if (known !== undefined && (job.kind === 'rehearsal' || this.#report(known).fault !== 'transient'))
+      return done();
+    if (job.kind === 'directory' && this.#hasDirectory(job.directory))
+      return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
+    const stage = job.kind === 'rehearsal' ? 'sample' : 'files';
+    const entry: Entry = {
+      shortages: (known?.shortages ?? 0) + (known?.report.outOfMemory ? 1 : 0),
+      report: {
+        requestId,
+        kind: job.kind,
+        ...(job.kind === 'directory' && { directory: job.directory }),
+        state: 'running',
+        stage,
+        message: STAGES[stage],
+        doneBytes: 0,
+        totalBytes: 0,
+      },
+      ...(job.kind === 'collection' && {
+        copy: known?.copy ?? { temporary: `${splitNamespace(job.to)[0]}.belay.restoring.${key}` },
+      }),
+    };
+    this.#save(key, entry);
+    this.#entries.set(key, entry);
+    const abort = new AbortController();
+    entry.run = { abort, ended: this.#execute(key, entry, job, abort) };
+    return done();
+  }
+
+  async #cancel(key: string, router: RouterAccess | undefined): Promise<CommandOutcome> {
+    const { config, data } = this.#options;
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return done();
+    entry.run?.abort.abort(new Error('cancelled'));
+    if (!(await hasEnded(entry))) return refusedHere('JobStopping', 'the job is still stopping', 'transient');
+    const { state, directory } = entry.report;
+    if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), router, entry.copy)))
+      return refusedHere(
+        'NotWritablePrimary',
+        `cannot drop ${entry.copy.temporary} without a primary`,
+        'transient',
+      );
+    if (state === 'succeeded' && directory !== undefined && config()?.data?.directory !== directory) {
+      await whileRemoving(this.#volume.folder, discardDirectory(this.#volume, directory));
+      data.refresh();
+    }
+    this.#forget(key);
+    return done();
+  }
+
+  /** Never rejects. The final report appears after the cleanup, so that a repeated job starts on an empty directory. */
+  async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<void> {
+    const { changed, log, config, data } = this.#options;
+    let directory: string | undefined;
+    const stopWatching = watchJob({
+      report: () => entry.report,
+      directory: () => (job.kind === 'check' ? undefined : directory),
+      changed,
+      abort,
+    });
+    let report: RecoveryReport;
+    try {
+      const onVolume = this.#workPath(key);
+      directory =
+        job.kind === 'check' ? await mkdtemp(join(tmpdir(), 'belay-check-')).catch(() => onVolume) : onVolume;
+      const context = await abortable(this.#context(directory, entry, job, abort.signal), abort.signal);
+      const result = await untilStalled(
+        context,
+        () => entry.report,
+        (watched) => this.#perform(watched, key, entry, job),
+      );
+      report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
+      if (job.kind === 'directory') abort.signal.throwIfAborted();
+      // The report is saved first, so that after a crash no directory is without its job.
+      this.#save(key, { ...entry, report });
+      if (job.kind === 'directory') {
+        setAsideDirectory(this.#volume, dataPathOf(context), job.directory);
+        entry.report = report;
+        data.refresh();
+      }
+    } catch (error) {
+      const cause: unknown = abort.signal.aborted ? abort.signal.reason : error;
+      const text = cause instanceof Error ? cause.message : String(cause);
+      const message = new Redactor().add(job).add(config()).message(text);
+      report = { ...entry.report, state: 'failed', fault: faultOf(cause), message };
+      // The next attempt gets smaller buffers.
+      if (cause instanceof MemoryShortage)
+        report = { ...report, outOfMemory: true, fault: isSmall(entry.budget ?? 0) ? 'member' : 'transient' };
+      if (cause instanceof SpaceShortage) report = { ...report, replayBytes: cause.replayBytes };
+      log.warn('recovery failed', { request: report.requestId, stage: report.stage, error: message });
+      const { aborted } = abort.signal;
+      // Work that was given up may still be running.
+      abort.abort();
+      if (entry.copy && job.kind === 'collection' && !aborted)
+        await removeUnfinishedCopy(config(), job.cluster?.router, entry.copy);
+    }
+    stopWatching();
+    if (directory !== undefined) await remove(directory).catch(() => {});
+    entry.report = report;
+    try {
+      if (report.state === 'failed' && !this.#closed && this.#entries.get(key) === entry)
+        this.#save(key, entry);
+    } catch {
+      // After a restart, it is reported as interrupted.
+    }
+    changed();
+  }
+
+  async #context(
+    directory: string,
+    entry: Entry,
+    job: RecoveryJob,
+    signal: AbortSignal,
+  ): Promise<RecoveryContext> {
+    const { inventory, config, mongod, restic } = this.#options;
+    const service = this.#service;
+    if (!service?.version) throw new RecoveryFailure('transient', 'the member has not been deployed');
+    const owner = inventory.volume(service.volumeId)?.owner ?? service.owner;
+    if (!sameOwner(owner, service.owner))
+      throw new RecoveryFailure('member', 'the volume belongs to another member');
+    const tools = { restic: await restic(), mongod: await mongod(service.version) };
+    signal.throwIfAborted();
+    await remove(dataPathOf({ directory }));
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    let [activity, retried] = [entry.report.message, ''];
+    const show = (change: Partial<RecoveryReport> = {}): void => {
+      if (!signal.aborted) entry.report = { ...entry.report, ...change, message: activity + retried };
+    };
+    return {
+      directory,
+      ...tools,
+      version: service.version,
+      memory: () => {
+        entry.budget = memoryBudget(runningJobs() * 4 ** (entry.shortages ?? 0));
+        return entry.budget;
+      },
+      environment: service.environment,
+      options: withLayoutOf(Object.fromEntries(flattenConfig(config()?.userConfig ?? {})), job.source),
+      signal,
+      progress: (stage, doneBytes = 0, totalBytes = 0, message = STAGES[stage]) => {
+        activity = message;
+        show({ stage, doneBytes, totalBytes });
+      },
+      measures: new Set(),
+      retrying: (error) => {
+        retried = error === null ? '' : ` (retrying after: ${new Redactor().add(job).message(error)})`;
+        show();
+      },
+      warn: (message) => {
+        const warnings = [...new Set([...(entry.report.warnings ?? []), message])].slice(0, MAX_WARNINGS);
+        entry.report = { ...entry.report, warnings };
+      },
+    };
+  }
+
+  async #perform(
+    context: RecoveryContext,
+    key: string,
+    entry: Entry,
+    job: RecoveryJob,
+  ): Promise<
+    Pick<RecoveryReport, 'message' | 'position' | 'unfinishedIndexes' | 'rehearsal' | 'replayBytes'>
+  > {
+    if (job.kind === 'directory')
+      return { ...(await prepareDirectory(context, job)), message: 'the data directory is prepared' };
+    if (job.kind === 'check')
+      return { replayBytes: await checkSource(context, job), message: 'the snapshot is readable' };
+    if (job.kind === 'rehearsal') {
+      const { config, installMongod: install } = this.#options;
+      const rehearsal = await runRehearsal(context, job, { config, install });
+      return { message: rehearsal.report.message, rehearsal };
+    }
+    const message = await (job.cluster ? restoreClusterCollection : restoreCollection)(context, job, {
+      config: this.#options.config,
+      record: () => entry.copy as CopyRecord,
+      save: (copy) => {
+        context.signal.throwIfAborted();
+        entry.copy = copy;
+        this.#save(key, entry);
+      },
+    });
+    return { message };
+  }
+
+  /** Call before the member switches to this directory, which no cancellation may delete from then on. */
+  switching(directory: number | undefined): void {
+    for (const [key, { report, run }] of this.#entries) {
+      const prepared = report.kind === 'directory' && report.directory === directory;
+      if (prepared || report.kind === 'collection' || report.kind === 'rehearsal')
+        run?.abort.abort(new Error('the member switched its data directory'));
+      if (prepared) this.#forget(key);
+    }
+  }
+
+  /** Waits a limited time until the jobs' processes and files are gone. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    const entries = [...this.#entries.values()];
+    for (const { run } of entries) run?.abort.abort(new Error('the agent was stopped'));
+    await Promise.all(entries.map(hasEnded));
+  }
+}

@@ -1,0 +1,102 @@
+/** Compares a sample of the replayed oplog with the restored data of one replica set. */
+import { BSON, type Document, type MongoClient } from 'mongodb';
+import { formatMoment, MINUTE } from '../../base/units.ts';
+import { isBuckets, publicName } from '../oplog/operation.ts';
+import { RawDocument, type RawField } from '../rawDocument.ts';
+import { timeOf } from '../storage/layout.ts';
+import { type OplogSample, type SampledDocument, sameValue } from './sample.ts';
+
+const BOUNDED = { timeoutMS: MINUTE };
+const PARALLEL_READS = 16;
+
+export interface CollectionName {
+  readonly db: string;
+  readonly name: string;
+}
+
+/** The filter for a document. Null if the driver cannot send the value unchanged, such as a date in the far future. */
+function filterOf(id: RawField): Document | null {
+  try {
+    const $eq = RawDocument.decode(id);
+    return sameValue(RawDocument.from({ $eq }).rawField('$eq')!, id) ? { _id: { $eq } } : null;
+  } catch (error) {
+    if (BSON.BSONError.isBSONError(error)) return null;
+    throw error;
+  }
+}
+
+async function differenceOf(
+  client: MongoClient,
+  { db, name }: CollectionName,
+  { id, fields }: SampledDocument,
+  deletesItself: boolean,
+): Promise<string | null> {
+  const filter = filterOf(id);
+  if (filter === null) return null;
+  const reply = await client
+    .db(db)
+    .command(
+      { find: name, filter, limit: 1, singleBatch: true },
+      { fieldsAsRaw: { firstBatch: true }, ...BOUNDED },
+    );
+  const [bytes] = reply['cursor'].firstBatch as Uint8Array[];
+  if (bytes === undefined) return fields === null || deletesItself ? null : 'is missing';
+  const found = new RawDocument(Buffer.from(bytes));
+  // A collation or another numeric type made the filter match a successor of the document.
+  if (!sameValue(found.rawField('_id')!, id)) return null;
+  if (fields === null) return 'was deleted in the source, but exists';
+  return fields.matches(found) ? null : 'has other values than in the source';
+}
+
+/** Whether MongoDB removes documents from the collection by itself. Null if the collection cannot be checked. */
+async function removesDocuments(client: MongoClient, { db, name }: CollectionName): Promise<boolean | null> {
+  const [info] = await client
+    .db(db)
+    .listCollections({ name }, { nameOnly: false, ...BOUNDED })
+    .toArray();
+  // The oplog of a time series collection is about its buckets.
+  if (info === undefined || (info.options?.['timeseries'] && !isBuckets(name))) return null;
+  const indexes = await client.db(db).collection(name).listIndexes(BOUNDED).toArray();
+  return (
+    Boolean(info.options?.['capped']) ||
+    [info.options, ...indexes].some((options) => options?.expireAfterSeconds !== undefined)
+  );
+}
+
+/** Whether this shard has deleted orphaned documents since it started. */
+async function hasDeletedRanges(client: MongoClient): Promise<boolean> {
+  const { shardingStatistics: counts } = await client.db('admin').command({ serverStatus: 1 }, BOUNDED);
+  return Number(counts?.countDocsDeletedByRangeDeleter ?? counts?.countDocsDeletedOnDonor) > 0;
+}
+
+/**
+ * Describes the differences, without values, which may be private; null if there are none. `names` has the restored
+ * collections by their UUID in the source. Clients must not have written since the replay.
+ */
+export async function checkSample(
+  client: MongoClient,
+  sample: OplogSample,
+  names: ReadonlyMap<string, CollectionName>,
+): Promise<string | null> {
+  const found: { readonly ts: bigint; readonly namespace: string; readonly difference: string }[] = [];
+  for (const [uuid, documents] of Map.groupBy(sample.documents, (document) => document.uuid)) {
+    const collection = names.get(uuid);
+    const removes = collection ? await removesDocuments(client, collection) : null;
+    if (collection === undefined || removes === null) continue;
+    const namespace = `${collection.db}.${publicName(collection.name)}`;
+    const compare = async (document: SampledDocument): Promise<void> => {
+      const difference = await differenceOf(client, collection, document, removes);
+      if (difference === null) return;
+      if (difference === 'is missing' && sample.migrated.has(uuid) && (await hasDeletedRanges(client)))
+        return;
+      found.push({ ts: document.ts, namespace, difference });
+    };
+    for (let next = 0; next < documents.length; next += PARALLEL_READS)
+      await Promise.all(documents.slice(next, next + PARALLEL_READS).map(compare));
+  }
+  const [first] = found.sort((a, b) => Number(a.ts - b.ts));
+  if (first === undefined) return null;
+  const namespaces = new Set(found.map(({ namespace }) => namespace));
+  const others = namespaces.size > 1 ? `, and ${namespaces.size} collections differ in all` : '';
+  return `a document of ${first.namespace} that was last written at ${formatMoment(timeOf(first.ts))} ${first.difference}${others}`;
+}

@@ -1,0 +1,193 @@
+/** Lists and deletes the backups on a storage. */
+
+import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
+import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
+import {
+  checkChunk,
+  checkedRanges,
+  OPLOG_CHECK_FILE,
+  type OplogCheck,
+  readOplogCheck,
+  withChangedChunks,
+} from '../oplog/breaks.ts';
+import { type BackupMetadata, backupOf, rangesOf } from '../pbmMetadata.ts';
+import { Redactor } from '../redact.ts';
+import { REPOSITORY } from '../restic/cli.ts';
+import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
+import { describeSnapshot, type Verdict } from '../restic/stored.ts';
+import { archivedText } from '../storage/archive.ts';
+import { DamagedFile } from '../storage/documents.ts';
+import type { StorageFiles, StoredFile } from '../storage/files.ts';
+import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from '../storage/layout.ts';
+import { changedFiles, readManifest } from '../storage/manifest.ts';
+import { archivedBackup, ListingCache } from './listingCache.ts';
+
+const NAME = String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`;
+const METADATA = new RegExp(String.raw`^(?:(.*)/)?${NAME}\.pbm\.json$`);
+const CHUNK = /^(?:(.*)\/)?pbmPitr\/([^/]+)\/\d{8}\/(\d{14}-\d+)\.(\d{14}-\d+)\.oplog(?:\.(?!tmp)\w+)?$/;
+const OWNED_BY_PBM = new RegExp(
+  String.raw`^(?:${NAME}(?:/|\.pbm\.json$)|pbmPitr/|\.pbm\.restore/|\.pbm\.init$)`,
+);
+const OF_SNAPSHOTS =
+  /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
+const BACKUP_DIRECTORY = new RegExp(String.raw`(?:^|/)(?:${NAME}|\.pbm\.restore)/$`);
+/** One request for each subdirectory would cost more than it saves here, and below the directories of databases. */
+const LISTED_WHOLE = /(?:^|\/)(?:pbmPitr|restic)\/$|^(?:[^/]*\/){4}/;
+const PARALLEL = 16;
+/** A listing reads no more oplog than this. A restore checks its own in any case. */
+const UNREAD_LIMIT: Bytes = 256 * MIB;
+
+export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  for (let at = 0; at < keys.length; at += PARALLEL)
+    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
+  return results;
+}
+
+export const storedBackup = (meta: BackupMetadata): PbmBackup =>
+  backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
+
+/** The non-empty files, except those in the directories of PBM's backups. */
+async function* outline(files: StorageFiles, directory: string): AsyncGenerator<StoredFile> {
+  for await (const file of files.list(directory, { shallow: !LISTED_WHOLE.test(directory) }))
+    if (file.size > 0) yield file;
+    else if (file.key.endsWith('/') && !BACKUP_DIRECTORY.test(file.key)) yield* outline(files, file.key);
+}
+
+/** `check` examines the snapshots directly at the prefix. */
+export async function listBackups(
+  files: StorageFiles,
+  check?: (sizes: ReadonlyMap<string, number>) => Promise<Verdict>,
+  cache = new ListingCache(),
+): Promise<readonly StoredBackups[]> {
+  const listed = new Map<string, StoredFile>();
+  for await (const file of outline(files, '')) listed.set(file.key, file);
+  cache.begin(listed);
+  const sizes = sizesByKey([...listed.values()]);
+  const match = (key: string): RegExpExecArray | null =>
+    METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key);
+  const found: StoredBackups[] = [];
+  for (const [prefix, keys] of Map.groupBy(
+    [...sizes.keys()].filter(match).sort(),
+    (key) => match(key)?.[1] ?? '',
+  )) {
+    const matching = (pattern: RegExp): StoredFile[] =>
+      keys.flatMap((key) => (pattern.test(key) && listed.get(key)) || []);
+    const metadata = matching(METADATA).reverse();
+    const due = cache.dueAmong(metadata);
+    const described = await inBatches(metadata, (file) =>
+      cache.backup(files, file, due.has(file.key), (own) => describeBackup(files, file.key, own)),
+    );
+    const snapshots = await inBatches(matching(SNAPSHOT_FILE), (file) =>
+      describeSnapshot({ ...files, read: () => cache.read(files, file) }, file.key, sizes).catch(
+        archivedBackup(file.key),
+      ),
+    );
+    const verdict = prefix === '' && snapshots.length > 0 ? await check?.(sizes) : undefined;
+    const backups = [...described, ...snapshots]
+      .filter((backup) => backup !== null)
+      .map((backup) => {
+        const problem = backup.snapshot && verdict && resticIdsOf(backup.snapshot).map(verdict).find(Boolean);
+        return problem ? { ...backup, problem } : backup;
+      })
+      .sort((a, b) => b.startedAt - a.startedAt);
+    const directory = prefix && `${prefix}/`;
+    const chunks = parseOplogFiles(keys);
+    const sharded = backups.some(({ snapshot }) => snapshot?.cluster !== undefined);
+    const recorded = withChangedChunks(await readOplogCheck(files, directory), (key) =>
+      sizes.get(directory + key),
+    );
+    const oplog = sharded ? await withLastChunks(files, recorded, chunks, sizes) : recorded;
+    const succeeded = backups.filter(({ state }) => state === 'succeeded');
+    const ranges = rangesOf(chunks, succeeded[0], sharded ? addedShards(succeeded, oplog) : undefined);
+    found.push({
+      prefix,
+      backups,
+      ...checkedRanges(ranges, await withArchivedChunks(files, oplog, matching(CHUNK))),
+    });
+  }
+  return found;
+}
+
+/** Lifecycle rules select by age, so the newest cold chunk stands for the earlier ones. */
+async function withArchivedChunks(
+  files: StorageFiles,
+  check: OplogCheck,
+  chunks: readonly StoredFile[],
+): Promise<OplogCheck> {
+  const cold = parseOplogFiles(chunks.flatMap((file) => (file.cold ? file.key : [])));
+  const [first, last] = [cold[0], cold.at(-1)];
+  if (!first || !last || !(await files.isArchived?.(last.key))) return check;
+  const archived = {
+    from: first.start_ts.t * SECOND,
+    to: last.end_ts.t * SECOND,
+    reason: archivedText(last.key),
+  };
+  return { ...check, breaks: [...check.breaks, archived] };
+}
+
+/** A cluster that was lost has not checked its last chunks, which may end inside a transaction. */
+async function withLastChunks(
+  files: StorageFiles,
+  recorded: OplogCheck,
+  chunks: readonly OplogFile[],
+  sizes: ReadonlyMap<string, number>,
+): Promise<OplogCheck> {
+  const unread = chunks.filter(
+    ({ rs, end_ts }) => end_ts.toBigInt() > BigInt(recorded.checked[rs]?.end ?? 0),
+  );
+  if (unread.reduce((sum, { key }) => sum + (sizes.get(key) ?? 0), 0) > UNREAD_LIMIT) return recorded;
+  let check = recorded;
+  for (const chunk of unread) check = await checkChunk(files, check, chunk);
+  return check;
+}
+
+/**
+ * For each shard that earlier backups lack, the time at which their ranges end. That break may have another reason than the
+ * new shard, because a chunk records only its first. `backups` are newest first.
+ */
+function addedShards(backups: readonly PbmBackup[], { breaks }: OplogCheck): ReadonlyMap<string, Millis> {
+  const ends = breaks.flatMap(({ from, pbmOnly }) => (pbmOnly ? [] : from)).sort((a, b) => a - b);
+  return new Map(
+    (backups[0]?.replicaSets ?? []).flatMap(({ name }) => {
+      const index = backups.findLastIndex(({ replicaSets }) => replicaSets.some((set) => set.name === name));
+      const [first, earlier] = backups.slice(index);
+      const at =
+        first && earlier && ends.find((time) => time >= earlier.restoreTo && time <= first.startedAt);
+      return at === undefined ? [] : [[name, at] as const];
+    }),
+  );
+}
+
+async function describeBackup(
+  files: StorageFiles,
+  key: string,
+  sizes: ReadonlyMap<string, number>,
+): Promise<PbmBackup | null> {
+  const directory = key.replace(/\.pbm\.json$/, '');
+  const [meta, manifest] = await Promise.all([readMetadata(files, key), readManifest(files, directory)]);
+  const [changed] = changedFiles(manifest, directory, sizes);
+  const problem = changed === undefined ? manifest?.problem : new DamagedFile(changed).message;
+  return (
+    meta && {
+      ...storedBackup(meta),
+      ...(problem && { problem }),
+      ...(manifest?.origin && { origin: manifest.origin }),
+      ...(manifest?.settings && { settings: manifest.settings }),
+    }
+  );
+}
+
+/** Deletes one backup, or all backups, snapshots and oplog. Metadata goes first, so a partly deleted backup is never listed. */
+export async function deleteBackups(files: StorageFiles, name?: string): Promise<void> {
+  const keys = name === undefined ? [] : [`${name}.pbm.json`];
+  for await (const { key } of files.list(name === undefined ? '' : `${name}/`))
+    if (OWNED_BY_PBM.test(key) || OF_SNAPSHOTS.test(key) || key === OPLOG_CHECK_FILE) keys.push(key);
+  for (const metadata of [true, false])
+    await inBatches(
+      keys.filter((key) => (METADATA.test(key) || SNAPSHOT_FILE.test(key)) === metadata),
+      (key) => files.remove(key),
+    );
+  // restic creates its directories before it needs them.
+  if (name === undefined) await files.removeEmpty?.(`${REPOSITORY}/`);
+}

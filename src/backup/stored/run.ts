@@ -1,0 +1,145 @@
+/** Runs a storage command on this host. */
+
+import { randomUUID } from 'node:crypto';
+import { tmpdir } from 'node:os';
+import { HOUR, MINUTE, type Millis } from '../../base/units.ts';
+import { obtainRestic, resticInstaller } from '../../install/restic.ts';
+import {
+  type PbmStorage,
+  type StorageCommand,
+  type StorageResult,
+  storageLocation,
+} from '../../protocol/pbm.ts';
+import { isSnapshotName } from '../../protocol/snapshot.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { Redactor } from '../redact.ts';
+import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
+import { directoryFiles, type StorageFiles } from '../storage/files.ts';
+import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
+import { deleteBackups, listBackups } from './backups.ts';
+import { listingCacheOf } from './listingCache.ts';
+import { verifyBackup } from './verify.ts';
+
+const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
+
+const BACKGROUND_LIMIT: Millis = 12 * HOUR;
+/** How long a finished check waits to be collected. */
+const RESULT_KEPT: Millis = 10 * MINUTE;
+const background = new Map<string, Promise<StorageResult>>();
+
+export async function openStorage(storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> {
+  if (storage.type === 's3') return (await import('../storage/s3.ts')).s3Files(storage, signal);
+  await requireMarker(storage);
+  return directoryFiles(storage.path, signal);
+}
+
+/** For a process that is not an agent. */
+const OWN_TOOLS: ResticTools = {
+  restic: () => obtainRestic(resticInstaller({}, process.env), process.env['PATH'] ?? ''),
+  scratch: tmpdir(),
+};
+
+/**
+ * Verifying and pruning may take longer than a command can. They continue in the background, and the same command collects
+ * the result.
+ */
+export async function runStorageCommand(
+  command: StorageCommand,
+  timeoutMillis: Millis,
+  fenced?: AbortSignal,
+  tools = OWN_TOOLS,
+): Promise<StorageResult> {
+  const prunes = command.kind === 'deleteBackup' && isSnapshotName(command.backup);
+  if (command.kind !== 'verify' && !prunes) return run(command, tools, timeoutMillis, fenced);
+  const key = JSON.stringify(command);
+  const forget = (): unknown => background.get(key) === running && background.delete(key);
+  const running: Promise<StorageResult> =
+    background.get(key) ??
+    run(command, tools, BACKGROUND_LIMIT).finally(() => setTimeout(forget, RESULT_KEPT).unref());
+  background.set(key, running);
+  const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
+  if (result !== null) forget();
+  return (
+    result ?? {
+      ok: false,
+      code: 'StorageUnavailable',
+      pending: true,
+      message: prunes ? 'restic is still pruning' : `still reading backup ${command.backup} and its oplog`,
+    }
+  );
+}
+
+async function run(
+  command: StorageCommand,
+  tools: ResticTools,
+  timeoutMillis: Millis,
+  fenced?: AbortSignal,
+): Promise<StorageResult> {
+  const { storage } = command;
+  const ended = new AbortController();
+  const signal = AbortSignal.any([ended.signal, ...(fenced ? [fenced] : [])]);
+  let files: StorageFiles | undefined;
+  try {
+    const work = async (): Promise<StorageResult> => {
+      files = await openStorage(storage, signal);
+      // The mount may have gone meanwhile, and then the files only seemed to be absent.
+      return dispatch(files, command, tools, signal).finally(() => requireMarker(storage));
+    };
+    // A call to an unresponsive network mount cannot be aborted.
+    return await bounded(systemClock, work(), timeoutMillis);
+  } catch (error) {
+    if (error instanceof MarkerMissing)
+      return { ok: false, code: 'StorageNotMounted', message: error.message };
+    const { name, message, code, $metadata } = error as NodeJS.ErrnoException & {
+      $metadata?: { httpStatusCode?: number };
+    };
+    const status = $metadata?.httpStatusCode;
+    const reason = status === undefined ? message || code : `${name} (HTTP ${status}): ${message}`;
+    return {
+      ok: false,
+      code: DENIED.includes(status ?? code) ? 'StorageAccessDenied' : 'StorageUnavailable',
+      message: new Redactor().add(storage).message(`${storageLocation(storage)}: ${reason}`),
+    };
+  } finally {
+    ended.abort();
+    files?.close?.();
+  }
+}
+
+async function dispatch(
+  files: StorageFiles,
+  command: StorageCommand,
+  tools: ResticTools,
+  signal: AbortSignal,
+): Promise<StorageResult> {
+  const password = command.snapshots?.password;
+  const repository = password && { storage: command.storage, password };
+  if (command.kind === 'marker') return runMarkerCommand(files, command);
+  if (command.kind === 'verify') return verifyBackup(files, command);
+  if (command.kind === 'list')
+    return {
+      ok: true,
+      found: await listBackups(
+        files,
+        repository && ((sizes) => checkSnapshots(tools, repository, sizes)),
+        listingCacheOf(storageLocation(command.storage)),
+      ),
+    };
+  if (command.kind === 'check') await check(files);
+  else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))
+    await deleteSnapshot(tools, files, repository ?? null, command.backup, signal);
+  else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);
+  return { ok: true, found: [] };
+}
+
+async function check(files: StorageFiles): Promise<void> {
+  const key = `.belay-check-${randomUUID()}`;
+  // Listing comes first, because some services create a missing bucket on the first write.
+  await files.list(`${key}/`)[Symbol.asyncIterator]().next();
+  try {
+    await files.write(key, key);
+    if (String(await files.read(key)) !== key) throw new Error('a test file could not be read back');
+  } finally {
+    await files.remove(key);
+  }
+}
