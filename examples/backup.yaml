@@ -41,3 +41,4 @@ spec:
       enabled: true
     drill:
       cron: "0 4 * * sun"
+      timeLimit: auto

@@ -38,12 +38,13 @@ import {
   restoreRequest,
 } from '../src/mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, groupsOf, initialState } from '../src/mongodb/plan/index.ts';
+import { encryptionProblems } from '../src/mongodb/plan/protection/restore/cloneSpec.ts';
 import { placeAll } from '../src/platforms/hosts/placement/place.ts';
 import { scheduledDrill } from '../src/server/features/drills/schedule.ts';
 import { admit } from '../src/server/objects/admission.ts';
 import { restoreTarget } from '../src/server/objects/restores.ts';
 import { backupEffect } from './support/plan/backups.ts';
-import { drillEffect } from './support/plan/drills.ts';
+import { drillEffect, ENCRYPTED_BACKUP } from './support/plan/drills.ts';
 import { rehearsalEffect } from './support/plan/rehearsals.ts';
 import { type ApiRig, host, makeApi } from './support/server/rig.ts';
 
@@ -331,6 +332,7 @@ const SUBJECTS: readonly Subject[] = [
       ),
       keySecretsOf(storage),
       passwordSecretOf(storage),
+      encryptionProblems(storage, ENCRYPTED_BACKUP, {}),
     ],
   },
   {

@@ -18,6 +18,8 @@ export const dataCheckSchema = z.object({
   message: z.string().max(2_000),
   /** The check failed without finding anything wrong in the data, as when the disk is full. */
   inconclusive: z.boolean().optional(),
+  /** Grows while the server advances within a collection. */
+  progress: z.number().optional(),
   collections: z.int(),
   documents: z.number(),
 });

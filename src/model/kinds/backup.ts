@@ -54,6 +54,11 @@ const encryption = z
     'Encryption of snapshots, which require it. Other backups and the oplog are not encrypted with it.',
   );
 
+const requireEncryptedClones = z
+  .boolean()
+  .optional()
+  .describe('Refuse a clone without encryption at rest if the source of its backup had it.');
+
 const s3Schema = z.strictObject({
   type: z.literal('S3').describe(STORAGE_TYPE),
   bucket: bucket.describe('Name of the bucket.'),
@@ -97,11 +102,13 @@ const s3Schema = z.strictObject({
     .optional()
     .describe('Server-side encryption.'),
   encryption,
+  requireEncryptedClones,
 });
 const filesystemSchema = z.strictObject({
   type: z.literal('Filesystem').describe(STORAGE_TYPE),
   path: absolutePath.describe('Directory path, identical on every host.'),
   encryption,
+  requireEncryptedClones,
 });
 
 const storageStatus = z.strictObject({

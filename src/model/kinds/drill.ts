@@ -52,6 +52,9 @@ const querySchema = z.strictObject({
   minCount: wholeNumber(1, 1e12).default(1).describe('The drill fails if fewer documents match.'),
 });
 
+export const AUTO_LIMIT = 'auto';
+const deadline = durationWithin({ least: SECOND, most: 7 * DAY, text: 'must be from 1s to 7d, or auto' });
+
 const settings = {
   query: querySchema.optional().describe('A query that the restored data must satisfy.'),
   hosts: z
@@ -60,9 +63,13 @@ const settings = {
     .optional()
     .describe("Hosts that may run the scratch database. Defaults to the source's hosts."),
   memory: bytesText().default('2Gi').describe('Memory of the scratch replica set, or of each of its shards.'),
-  timeLimit: durationWithin({ least: SECOND, most: 7 * DAY, text: 'must be from 1s to 7d' })
+  timeLimit: checkedText('2h', (text) =>
+    text === AUTO_LIMIT ? undefined : deadline.safeParse(text).error?.issues[0]?.message,
+  )
     .default('6h')
-    .describe('The drill fails if its checks have not passed this long after it was created.'),
+    .describe(
+      'The drill fails if its checks have not passed this long after it was created. With auto, it fails after 6h without progress.',
+    ),
 } as const;
 
 export const drillPolicySchema = z.strictObject({
@@ -112,6 +119,8 @@ const drillStatus = z.strictObject({
     .describe('The restore or the validation failed, so the backup is marked.'),
   failure: z.string().optional().describe('Why the drill failed.'),
   startedAt: timestampText().optional().describe('When it started.'),
+  progressAt: timestampText().optional().describe('The minute in which it last made progress.'),
+  checkProgress: z.number().optional().describe('A counter of how far the current check has come.'),
   checkedAt: timestampText().optional().describe('When its result was known.'),
   finishedAt: timestampText().optional().describe('When it had cleaned up.'),
 });

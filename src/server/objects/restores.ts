@@ -18,8 +18,8 @@ import {
 } from '../../mongodb/effects/protection/restore/objects.ts';
 import { desiredFrom, initialState, views } from '../../mongodb/plan/index.ts';
 import { collectionProblems } from '../../mongodb/plan/protection/collectionRestore/checks.ts';
-import type { RestoreProblem } from '../../mongodb/plan/protection/restore/checks.ts';
-import { restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
+import { type RestoreProblem, restoreProblems } from '../../mongodb/plan/protection/restore/checks.ts';
+import { encryptionProblems } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { acceptRestore } from '../../mongodb/plan/protection/restore/method.ts';
 import { holdOf } from '../../mongodb/plan/protection/restore/planner.ts';
 import { PREPARING } from '../../mongodb/plan/protection/restore/preparation.ts';
@@ -98,9 +98,12 @@ async function cloneProblems(deps: ApiDeps, key: ObjectKey, spec: MongoDBSpec): 
       },
     ];
   const request = await requestOf(deps, key, restore);
+  const backup = await deps.store.get(backupKeyOf(key.namespace, restore));
+  const storage = backup && (await deps.store.get(storageKeyOf(backup)));
   return [
     ...restoreProblems(request, desired, initialState(desired)),
     ...(await passwordProblems(deps, request)),
+    ...(backup && storage ? encryptionProblems(storage, backup.status ?? {}, spec) : []),
   ].map(({ field, message }) => ({ path: `spec.dataSource.${field}`, message }));
 }
 

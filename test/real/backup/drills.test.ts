@@ -88,7 +88,7 @@ test('a new installation lists the bucket, imports it and clones to a point in t
   stack = await Stack.start({ env: await pbmEnvironment() });
   await applyS3Storage(stack, s3, 'old');
   const listed = await run('backup list --storage old -o name');
-  expect(listed).toMatch(/^backups\/first$/m);
+  expect(listed).toMatch(/^backups\/orders-\d{8}-/);
   expect(await run('backup list -o name')).toBe('');
   expect(await run('backup import old -o name')).toBe(listed);
   expect(await run('backup import old -o name')).toBe('');

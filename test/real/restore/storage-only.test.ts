@@ -78,6 +78,7 @@ test('the commands of the manual return the last saved write and the names of th
   for (const { text, output } of commandsOf(recipe)) {
     const { code, out, err } = await stack.belay(text.replace(EXAMPLE, file).split(' ').slice(1));
     expect(code, out + err).toBe(0);
+    expect(err).not.toContain('may be missing');
     expect.soft(missingLines(output, out + err), out + err).toEqual([]);
   }
   expect(await contents(new Database(stack, 'shop', {}))).toEqual({
@@ -97,7 +98,7 @@ test('the old documents apply unchanged, and users from before and after the bac
 
 test('a user that was never declared fails the wait, and the advice works', async () => {
   expect(await applyUser('manual')).toMatchObject({
-    code: 1,
+    code: 3,
     err: expect.stringContaining('a new password'),
   });
   expect((await stack.belay(['connect', 'shop', '--user', 'manual', '--print'])).err).toContain(

@@ -62,3 +62,16 @@ export function drillEffect(spec: unknown): unknown {
     withCheck(querying, { state: 'succeeded', message: '', collections: 0, documents: 1 }),
   ];
 }
+
+/** The status of a logical backup of a cluster that is encrypted at rest. */
+export const ENCRYPTED_BACKUP = {
+  source: {
+    replicaSets: [
+      { name: 'cfg', role: 'configServer' },
+      { name: 's0', role: 'shardServer', shardIndex: 0 },
+    ],
+  },
+  settings: {
+    replicaSets: ['cfg', 's0'].map((name) => ({ name, options: { 'security.enableEncryption': true } })),
+  },
+} as never;

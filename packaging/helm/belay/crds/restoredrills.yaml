@@ -46,7 +46,7 @@ spec:
                     filter: {description: Query filter as a string of Extended JSON. Operators that run JavaScript are refused., type: string}
                     minCount: {description: The drill fails if fewer documents match., type: integer, minimum: 1, maximum: 1000000000000}
                 memory: {description: "Memory of the scratch replica set, or of each of its shards.", type: string}
-                timeLimit: {description: The drill fails if its checks have not passed this long after it was created., type: string}
+                timeLimit: {description: "The drill fails if its checks have not passed this long after it was created. With auto, it fails after 6h without progress.", type: string}
             status:
               description: The state that the operator last observed.
               type: object

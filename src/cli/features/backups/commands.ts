@@ -6,6 +6,7 @@ import { BelayError } from '../../../base/error.ts';
 import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
+import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
 import { type Candidate, latestTimeOf } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { selectorFor } from '../../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
@@ -269,6 +270,12 @@ async function clone(
       : await declaredDatabase(context, file, name);
   const dataSource = { backup: backup.name, pointInTime, pauseExpiry: options['pauseExpiry'] };
   const spec = { ...mapAt(document, 'spec'), dataSource };
+  const unencrypted = file === undefined ? null : lostEncryption(backup.status, spec);
+  if (unencrypted !== null)
+    throw new BelayError('Refused', unencrypted, {
+      retry: 'never',
+      fix: `add the encryption options to ${file}; for an unencrypted copy, set spec.dataSource there and apply it`,
+    });
   const database = await create(context, { ...document, spec });
   if (!context.quiet)
     for (const warning of cloneWarnings(await listCandidates(context), backup, spec, options))
@@ -374,7 +381,10 @@ async function importBackups(
   await printJobs(
     context,
     'backups',
-    await scan(context, 'POST', storage, 'import', source === undefined ? {} : { source }),
+    await scan(context, 'POST', storage, 'import', {
+      ...(source !== undefined && { source }),
+      ...(flag(options, 'originalNames') && { originalNames: 'true' }),
+    }),
     false,
     `no new backups found on ${storage}`,
   );

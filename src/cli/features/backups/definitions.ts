@@ -69,12 +69,9 @@ export function backupCommands(program: Command, add: AddSubcommand): void {
   waiting(add(backup, 'delete <backups...>', 'delete backups and their files', remove), '5m')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
     .option('-y, --yes', 'skip the confirmation prompt');
-  add(
-    backup,
-    'import <storage>',
-    'create Backup objects for the backups on a storage',
-    run('importBackups'),
-  ).option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide');
+  add(backup, 'import <storage>', 'create Backup objects for the backups on a storage', run('importBackups'))
+    .option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide')
+    .option('--original-names', 'give the backups the names that they had, instead of generated ones');
   examples(
     waiting(
       add(backup, 'drill <database>', 'test a backup by restoring it into a scratch database', run('drill')),
@@ -92,7 +89,10 @@ export function backupCommands(program: Command, add: AddSubcommand): void {
         repeated,
       )
       .option('--memory <size>', 'memory of the scratch database, per shard (default: 2Gi)')
-      .option('--time-limit <duration>', 'fail the drill after this time (default: 6h)')
+      .option(
+        '--time-limit <duration>',
+        'fail the drill after this time; auto: after 6h without progress (default: 6h)',
+      )
       .addHelpText('after', "\nThe database's spec.backup.drill overrides these defaults."),
     `belay backup drill orders --collection shop.orders --filter '{"status": "paid"}' --min-count 1000`,
   );

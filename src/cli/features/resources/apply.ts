@@ -167,14 +167,15 @@ async function confirmLosses(
 }
 
 /** No retry resolves these. */
-const PERMANENT_USER_FAILURES = ['UserExists', 'ReservedName', 'SecretNotOurs'];
+const PERMANENT_USER_FAILURES = ['UserExists', 'ReservedName'];
 
 function refuseFailedUser({ terminal }: Context, user: ApiObject | null): void {
   if (user?.kind !== 'MongoDBUser' || !goalTest('phase=Failed')(user)) return;
   const failure = statusOf(user).conditions?.find(({ reason }) => PERMANENT_USER_FAILURES.includes(reason));
   if (failure === undefined) return;
   terminal.err(inLine(`mongodbusers/${user.metadata.name} ${failure.reason}: ${failure.message}`));
-  throw new Exit(EXIT.failed);
+  // Scripts expect the code that the end of the wait would give.
+  throw new Exit(EXIT.timedOut);
 }
 
 export async function untilReady(

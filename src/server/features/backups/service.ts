@@ -32,6 +32,7 @@ import { presentList, presentObject } from '../../objects/present.ts';
 import { LOCAL_ACCESS } from './storageAccess.ts';
 
 const LIST_LIMIT: Millis = 4 * MINUTE;
+const ORIGINAL_NAMES = query('originalNames', 'If true, a backup gets its original name where that is free.');
 const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
 
 export interface Entry extends DiscoveredBackup {
@@ -49,6 +50,7 @@ export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
     role: 'viewer',
     parameters: [
       query('source', 'Only this directory (status.prefix). Not found if it has neither backups nor oplog.'),
+      ORIGINAL_NAMES,
     ],
     answers: { 200: { description: 'Backups that are not imported have no uid', schema: ref('BackupList') } },
     handle: async (call) => presentList('Backup', (await scan(deps, call)).map(present), '', null),
@@ -60,7 +62,10 @@ export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
     tag: 'BackupStorage',
     summary: 'Create a Backup for each successful backup on the storage that has none',
     role: 'operator',
-    parameters: [query('source', 'Import only the backups in this directory (status.prefix).')],
+    parameters: [
+      query('source', 'Import only the backups in this directory (status.prefix).'),
+      ORIGINAL_NAMES,
+    ],
     answers: { 200: { description: 'The new Backups', schema: ref('BackupList') } },
     handle: async (call) => presentList('Backup', await importAll(deps, await scan(deps, call)), '', null),
   },
@@ -86,6 +91,7 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
     storage,
     found.filter(({ prefix }) => source === undefined || prefix === source),
   );
+  if (call.query['originalNames'] !== 'true') return entries;
   const backups = await listAll(deps.store, 'Backup', { namespace });
   return withOriginalNames(
     entries,

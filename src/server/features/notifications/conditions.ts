@@ -2,7 +2,7 @@
 
 import { belay } from '../../../base/commandLine.ts';
 import { remembered } from '../../../base/memo.ts';
-import { formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { isProblem } from '../../../model/display/summary.ts';
 import type { Condition, MongoDBSpec, MongoDBStatus } from '../../../model/index.ts';
@@ -382,8 +382,10 @@ const drills: Rule = (database) => {
   }
   if (cron === undefined || next === undefined) return [];
   const due = Math.min(Date.parse(next), lastProven === undefined ? now : runAfter(cron, lastProven.at));
-  const limit = parseDuration(spec.backup.drill?.timeLimit ?? '');
-  if (now < due + (limit.ok ? limit.value : 0) + OVERDUE_AFTER) return [];
+  const limit = parseDuration(spec.backup.drill?.timeLimit ?? '0s');
+  // A drill without a deadline has a day, or until the next one is due.
+  const end = limit.ok ? due + limit.value : Math.max(due + DAY, runAfter(cron, formatMoment(due)));
+  if (now < end + OVERDUE_AFTER) return [];
   const message = `a restore drill was due at ${formatMoment(due)} and has not finished`;
   return [{ type: 'DrillOverdue', cause: '', after: FIRE_AFTER, message, remedies: remedies() }];
 };

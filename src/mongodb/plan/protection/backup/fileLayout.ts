@@ -102,3 +102,22 @@ function withOptionsOfSpec(clone: Loose, source: unknown, keys: readonly string[
 /** For a logical backup, which any member could load without encryption. */
 export const withEncryption = (clone: Loose, source: unknown): Loose =>
   withOptionsOfSpec(clone, source, SHARED_ENCRYPTION);
+
+/** Says that a clone with this spec would lack the encryption at rest of the backup's source; null if it would not. */
+export function lostEncryption(
+  { source, settings }: Partial<NonNullable<Backup['status']>>,
+  clone: unknown,
+): string | null {
+  const sets = (source?.replicaSets ?? []).filter(({ name, role, shardIndex }) => {
+    const recorded = settings?.replicaSets.find((set) => set.name === name)?.options[ENCRYPTION];
+    const parts =
+      role === 'shardServer'
+        ? [overrideOf(clone, shardIndex), mapAt(clone, 'shard')]
+        : [mapAt(clone, 'configSrv')];
+    const [wanted] = [...parts, clone].flatMap((part) => optionsOf(part, [ENCRYPTION])[ENCRYPTION] ?? []);
+    return recorded === true && wanted !== true;
+  });
+  return sets.length === 0
+    ? null
+    : `the data of ${sets.map(({ name }) => name).join(', ')} was encrypted at rest, and the clone would not be`;
+}

@@ -146,3 +146,25 @@ test('discovery orders shards by number and skips what cannot be restored', () =
     ).toMatchObject({ problems: [], object: { spec: { shardCount: 2, version: '8.0' } } });
   }
 });
+
+test('with the time limit auto, a drill lasts while its restore runs and its check gets further', () => {
+  const spec = { ...restoring.spec, ...drillPolicySchema.parse({ timeLimit: 'auto' }) };
+  let input: DrillInput = { ...restoring, spec, restore: { state: 'Running', message: 'restoring' } };
+  const fiveHoursLater = (progress = 0): string | undefined => {
+    input = { ...input, now: input.now + 5 * HOUR };
+    const action = planDrill(input);
+    const check = {
+      state: 'running',
+      message: 'validating',
+      collections: 0,
+      documents: 0,
+      progress,
+    } as const;
+    input = { ...input, status: 'status' in action ? action.status : withCheck(input, check) };
+    return input.status.failure;
+  };
+  for (let round = 0; round < 50; round++) expect(fiveHoursLater()).toBeUndefined();
+  input = { ...input, status: { ...input.status, stage: 'Validating' } };
+  for (const progress of [1, 2, 3, 1]) expect(fiveHoursLater(progress)).toBeUndefined();
+  expect(fiveHoursLater(2)).toBe('made no progress for 6 h: validating');
+});

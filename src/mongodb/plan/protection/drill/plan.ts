@@ -6,6 +6,8 @@ import {
   formatCount,
   formatDuration,
   GIB,
+  HOUR,
+  MINUTE,
   type Millis,
 } from '../../../../base/units.ts';
 import {
@@ -17,10 +19,15 @@ import {
   type ShardedClusterSpec,
   seriesOf,
 } from '../../../../model/index.ts';
-import { type DrillStatus, type RestoreDrill, scratchNameInPods } from '../../../../model/kinds/drill.ts';
+import {
+  AUTO_LIMIT,
+  type DrillStatus,
+  type RestoreDrill,
+  scratchNameInPods,
+} from '../../../../model/kinds/drill.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
-import { timeText } from '../backup/catalog.ts';
+import { timeOf, timeText } from '../backup/catalog.ts';
 import { showsBadContents } from '../backup/failedRestores.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
@@ -31,6 +38,8 @@ const DISK_RESERVE: Bytes = 2 * GIB;
 const DISK_FACTOR = 3;
 /** Beside a snapshot's files: the replayed oplog, and the empty database that they replace. */
 const SNAPSHOT_MARGIN: Bytes = GIB;
+
+const IDLE_LIMIT: Millis = 6 * HOUR;
 
 interface Database {
   readonly uid: string;
@@ -100,12 +109,25 @@ export const concluded = ({ status, source, now }: DrillInput, result: DrillStat
 const fail = (input: DrillInput, failure: string): DrillAction =>
   report(input, concluded(input, { failure }));
 
-export function planDrill(input: DrillInput): DrillAction {
-  const { spec, status, scratch, now } = input;
-  if (input.deleting || status.stage === 'CleaningUp') return cleanUp(input);
+/** Rounded, so that the status does not change with every poll. */
+const progressed = ({ now }: DrillInput): DrillStatus => ({ progressAt: timeText(now - (now % MINUTE)) });
+
+function overdue({ spec, status, createdAt, now }: DrillInput): string | null {
+  const doing = status.message ?? 'not started';
+  const idle = now - Math.max(createdAt, timeOf(status.progressAt));
+  if (spec.timeLimit === AUTO_LIMIT)
+    return idle > IDLE_LIMIT ? `made no progress for ${formatDuration(IDLE_LIMIT)}: ${doing}` : null;
   const limit = parseDuration(spec.timeLimit);
-  if (limit.ok && now - input.createdAt > limit.value)
-    return fail(input, `exceeded the time limit of ${spec.timeLimit}: ${status.message ?? 'not started'}`);
+  return limit.ok && now - createdAt > limit.value
+    ? `exceeded the time limit of ${spec.timeLimit}: ${doing}; with timeLimit: auto, a drill continues while it makes progress`
+    : null;
+}
+
+export function planDrill(input: DrillInput): DrillAction {
+  const { status, scratch } = input;
+  if (input.deleting || status.stage === 'CleaningUp') return cleanUp(input);
+  const late = overdue(input);
+  if (late !== null) return fail(input, late);
   if (status.scratch === undefined) return begin(input);
   if (status.stage === 'Creating')
     return scratch === null ? create(input, status.scratch) : report(input, { stage: 'Restoring' });
@@ -122,7 +144,11 @@ export function planDrill(input: DrillInput): DrillAction {
 function begin(input: DrillInput): DrillAction {
   const { spec, source, ahead, uid, now } = input;
   if (ahead !== null)
-    return report(input, { state: 'Waiting', message: `drill ${ahead} is ahead in the queue` });
+    return report(input, {
+      ...progressed(input),
+      state: 'Waiting',
+      message: `drill ${ahead} is ahead in the queue`,
+    });
   const database = spec.mongodbResourceRef.name;
   const chosen = selectBackup(input.backups, {
     database,
@@ -225,6 +251,9 @@ function awaitRestore(input: DrillInput, { status, createdAt }: Database): Drill
   if (ready?.reason === 'RestoreFailed' || ready?.reason === 'RestoreOutcomeUnknown')
     return report(input, { message: 'waiting for the result of the restore' });
   if (status.phase === 'Failed') return fail(input, `the scratch database failed: ${status.message}`);
+  // A running restore has its own limits on the time without progress.
+  if (input.restore.state === 'Running')
+    return report(input, { ...progressed(input), message: input.restore.message });
   if (status.phase !== 'Ready' || ready?.status !== 'True')
     return report(input, { message: status.now ?? status.message ?? input.status.message });
   const recoveryMillis = Date.parse(ready.lastTransitionTime) - createdAt;
@@ -249,10 +278,15 @@ function check(input: DrillInput, scratch: Database): DrillAction {
 
 export function withCheck(
   input: DrillInput,
-  { state, message, collections, documents, inconclusive }: DataCheck,
+  { state, message, collections, documents, inconclusive, progress = 0 }: DataCheck,
 ): DrillStatus {
   const { query } = input.spec;
-  if (state === 'running') return { ...input.status, message };
+  if (state === 'running') {
+    // A check that keeps starting again makes no progress.
+    const checkProgress = collections + progress;
+    const further = checkProgress > (input.status.checkProgress ?? -1);
+    return { ...input.status, message, ...(further && { checkProgress, ...progressed(input) }) };
+  }
   if (state === 'failed')
     return concluded(input, {
       failure: message,
@@ -265,6 +299,7 @@ export function withCheck(
       collections,
       documents,
       stage: 'Querying',
+      checkProgress: undefined,
       message: `querying ${query.collection}`,
     };
   const failure = `the query matched ${formatCount(documents, 'document')} in ${query.collection}, expected at least ${query.minCount}`;

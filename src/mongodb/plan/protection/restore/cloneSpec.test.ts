@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { admitted } from '../../../../../test/support/effects/rig.ts';
-import { specForBackup } from './cloneSpec.ts';
+import { ENCRYPTED_BACKUP } from '../../../../../test/support/plan/drills.ts';
+import { encryptionProblems, specForBackup } from './cloneSpec.ts';
 
 const replicaSets = [
   { name: 'cfg', role: 'configServer' },
@@ -61,4 +62,21 @@ test("the clone of a logical backup does not write to the source's secret in Vau
   expect(() => cloneOf('logical', SET, encrypted({ vault: { secret: 'secret/data/orders' } }))).toThrow(
     'needs a key',
   );
+});
+
+test.each([
+  [{}, 'cfg, s0'],
+  [{ shard: KEY }, 'cfg'],
+  [{ ...KEY, shardOverrides: [{ shardIndexes: [0], ...encrypted({ enableEncryption: false }) }] }, 's0'],
+  [{ shard: KEY, configSrv: KEY }, undefined],
+  [{ additionalMongodConfig: { 'security.enableEncryption': true } }, undefined],
+])('a storage that requires encrypted clones refuses %j for %s', (clone, sets) => {
+  const refusal = (requireEncryptedClones: boolean) =>
+    encryptionProblems(
+      { spec: { type: 'Filesystem', path: '/b', requireEncryptedClones } },
+      ENCRYPTED_BACKUP,
+      clone,
+    )[0];
+  expect(refusal(true)?.message.match(/data of (.*) was/)?.[1]).toBe(sets);
+  expect(refusal(false)).toBeUndefined();
 });

@@ -1,11 +1,12 @@
 import { equalValues } from '../../../../base/equal.ts';
-import type { Backup } from '../../../../model/kinds/backup.ts';
+import type { Backup, BackupStorage } from '../../../../model/kinds/backup.ts';
 import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
 import { seriesOf } from '../../../../model/mongodb/series.ts';
 import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, mapAt, valueAt } from '../../../../model/schema/paths.ts';
-import { withEncryption, withFileLayout, withOptions } from '../backup/fileLayout.ts';
+import { lostEncryption, withEncryption, withFileLayout, withOptions } from '../backup/fileLayout.ts';
 import { cloneShape } from '../backup/selection.ts';
+import type { RestoreProblem } from './checks.ts';
 
 interface Source {
   readonly type: string | undefined;
@@ -106,4 +107,14 @@ export function specForBackup(
     backup.status,
     sourceSpec,
   );
+}
+
+export function encryptionProblems(
+  { spec }: Pick<BackupStorage, 'spec'>,
+  backup: Source['status'],
+  clone: unknown,
+): readonly RestoreProblem[] {
+  const lost = spec.requireEncryptedClones ? lostEncryption(backup, clone) : null;
+  const fix = `BackupStorage ${backup.storage} has requireEncryptedClones, so set security.enableEncryption and a key in additionalMongodConfig`;
+  return lost === null ? [] : [{ field: 'backup', message: `${lost}; ${fix}` }];
 }

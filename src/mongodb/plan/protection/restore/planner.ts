@@ -113,8 +113,12 @@ export const planQueuedRestore: Planner = (input) => {
   if (!accepted?.ok) return null;
   const request = accepted.value;
   const obstacle = restoreObstacle(input, request);
-  if (obstacle !== null)
-    return verdict([wait('RestoreQueued', soon(input), `restore ${request.name} waits: ${obstacle}`)], false);
+  if (obstacle !== null) {
+    const preparation = preparationOf(input.state, request.uid);
+    const progress = preparation && preparationProgress(input, preparation);
+    const detail = `restore ${request.name} waits: ${obstacle}${progress ? ` (${progress.message})` : ''}`;
+    return verdict([wait('RestoreQueued', soon(input), detail)], false);
+  }
   const detail =
     request.source === null
       ? `undo restore ${request.undo}`

@@ -1,7 +1,7 @@
 /** The order of the stages for each method of restoring. `stages.ts` defines what a stage does. */
 
 import { lacks, supports } from '../../../../protocol/features.ts';
-import { damageOf } from '../../core/activity/restore.ts';
+import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
@@ -340,6 +340,7 @@ function isSlicing(input: PlannerInput): boolean {
 /** Warns if point-in-time recovery is on, and the last writes cannot be saved before the switch. */
 export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore): string | null =>
   input.desired.backup?.pitr &&
+  !awaitsClone(input.state) &&
   restore.switches &&
   restore.failure === undefined &&
   !(canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))

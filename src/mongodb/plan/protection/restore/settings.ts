@@ -5,6 +5,7 @@ import { type ReplicaSetSettings, VALUE_NOT_RECORDED } from '../../../../model/k
 import { SYSTEM_USERNAMES } from '../../../../model/kinds/user.ts';
 import { flattenConfig } from '../../../../model/mongodb/managedKeys.ts';
 import { enforcedMechanisms } from '../../../../model/mongodb/mechanisms.ts';
+import { ENCRYPTION } from '../../../../model/mongodb/serverOptions.ts';
 import {
   type ClusterSettings,
   type ConfigSettings,
@@ -184,6 +185,7 @@ function replicaSetNotes(input: SettingsInput, request: Request, group: Group): 
   };
   const members = unmatchedMembers(recorded, group);
   return [
+    options[ENCRYPTION] === true ? `${group.name} is not encrypted at rest, although the source was` : '',
     listed(options) &&
       `${group.name} runs with the options of its spec, and the backup had ${listed(options)}; set them in additionalMongodConfig to keep them`,
     members.join() &&
