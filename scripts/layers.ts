@@ -9,7 +9,7 @@ interface Module {
   readonly pure?: true;
 }
 
-const PURE = ['base', 'model', 'protocol', 'mongodb/plan', 'maintenance/availability'];
+const PURE = ['base', 'model', 'protocol', 'api', 'mongodb/plan', 'maintenance/availability'];
 const CORE = [...PURE, 'engine'];
 const WITHOUT_PLANNERS = ['base', 'model', 'protocol', 'engine'];
 
@@ -23,9 +23,15 @@ export const MODULES: readonly Module[] = [
     pure: true,
   },
   {
+    name: 'api',
+    purpose: 'routes with their roles and schemas, and the typed client',
+    imports: ['base', 'model', 'protocol'],
+    pure: true,
+  },
+  {
     name: 'mongodb/plan',
     purpose: 'planners, guards, preview, status',
-    imports: ['base', 'model', 'protocol'],
+    imports: ['base', 'model', 'protocol', 'api'],
     pure: true,
   },
   {
@@ -105,7 +111,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'web',
     purpose: 'the web console, a client of the REST API',
-    imports: ['base', 'model', 'protocol', 'mongodb/plan'],
+    imports: ['base', 'model', 'protocol', 'api', 'mongodb/plan'],
     interfaces: ['engine/audit.ts'],
   },
   {
@@ -116,7 +122,7 @@ export const MODULES: readonly Module[] = [
   {
     name: 'operator',
     purpose: 'the Kubernetes operator',
-    imports: ['base', 'model', 'engine', 'security', 'net'],
+    imports: ['base', 'model', 'api', 'engine', 'security', 'net'],
   },
   {
     name: 'selftest',

@@ -1,7 +1,6 @@
 /** The audit log's part of the storage interface. */
+import type { AUDIT_TYPES } from '../base/access.ts';
 import type { Millis } from '../base/units.ts';
-
-export const AUDIT_TYPES = ['change', 'secret-read', 'sign-in', 'denial', 'data-access'] as const;
 
 export interface AuditRecord {
   readonly at: Millis;

@@ -1,13 +1,10 @@
 /** Roles, and the namespaces in which an identity holds them. */
 
+import { ROLES, type Role } from '../base/access.ts';
 import { tokenCommand } from '../base/commandLine.ts';
 import { BelayError } from '../base/error.ts';
-import type { Role } from '../protocol/responses.ts';
 
 export type { Role };
-
-/** Each role includes those after it. */
-export const ROLES: readonly Role[] = ['admin', 'operator', 'viewer'];
 
 /** The role per namespace. `*` covers every namespace, and also hosts, maintenance and tokens. */
 export type Grants = Readonly<Record<string, Role>>;

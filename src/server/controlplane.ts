@@ -1,6 +1,7 @@
 /** Assembles a control plane from the store, secrets, CA, agent channel, engine and provider. */
 
 import { randomUUID } from 'node:crypto';
+import type { Readiness } from '../api/health.ts';
 import type { Clock } from '../base/clock.ts';
 import { asBelayError } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
@@ -30,7 +31,7 @@ import { authenticateExpired, authenticateHost, forgetHost, renewHost } from './
 import { systemClock } from './core/clock.ts';
 import { type ClaimedFolder, claimFolder } from './core/instance.ts';
 import { trackReachability } from './core/reachability.ts';
-import { type Readiness, readinessOf } from './core/readiness.ts';
+import { readinessOf } from './core/readiness.ts';
 import { LOCAL_ACCESS } from './features/backups/storageAccess.ts';
 import { drillReconciler } from './features/drills/reconciler.ts';
 import { scheduleDrills } from './features/drills/schedule.ts';

@@ -1,3 +1,5 @@
+import type { JoinInvitation } from '../api/access.ts';
+import type { Readiness } from '../api/health.ts';
 import type { Clock } from '../base/clock.ts';
 import type { Log } from '../base/log.ts';
 import type { Agents } from '../channel/agents.ts';
@@ -12,7 +14,6 @@ import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
-import type { Readiness } from './core/readiness.ts';
 import type { McpInstallation } from './features/mcp/installation.ts';
 import type { Pods } from './features/pods/pods.ts';
 
@@ -64,11 +65,4 @@ export interface ApiDeps {
   readonly version: string;
   /** Records a completed request by its route pattern. */
   readonly counted?: (method: string, route: string, status: number, millis: number) => void;
-}
-
-export interface JoinInvitation {
-  readonly token: string;
-  readonly expiresAt: string;
-  readonly urls: readonly string[];
-  readonly caFingerprint: string;
 }

@@ -1,5 +1,7 @@
 /** Audit queries and retention. */
-import { AUDIT_TYPES, type AuditQuery, type AuditRecord, type StoredAuditRecord } from '../engine/audit.ts';
+
+import { AUDIT_TYPES } from '../base/access.ts';
+import type { AuditQuery, AuditRecord, StoredAuditRecord } from '../engine/audit.ts';
 import type { Db, Tx } from './dialect.ts';
 
 export const EQUALITY_FILTERS = ['type', 'actor', 'target'] as const;

@@ -2,7 +2,7 @@ import { Button, Menu, useComputedColorScheme, useMantineColorScheme } from '@ma
 import { useMutation } from '@tanstack/react-query';
 import { Component, lazy, type ReactNode, Suspense } from 'react';
 import { Link, Route, Switch, useLocation } from 'wouter';
-import type { Session } from '../protocol/responses.ts';
+import type { Session } from '../api/access.ts';
 import { useGet } from './api/client.ts';
 import { IdentityContext, signOut, useCan, useIdentity } from './api/session.ts';
 import { Hosts } from './hosts/Hosts.tsx';

@@ -1,8 +1,8 @@
 /** Plans a change, makes it, and compares the journal with the plan. */
 
 import { expect } from 'vitest';
+import type { PlanAnswer } from '../../src/api/preview.ts';
 import { objectPath } from '../../src/cli/core/connection/client.ts';
-import type { PlanAnswer } from '../../src/protocol/responses.ts';
 import type { Database, Fields, JournalEntry } from './database.ts';
 
 /** Members are provisioned and removed concurrently, so these steps may finish in any order. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { makeCli } from '../../../test/support/cli/rig.ts';
 import { TOPOLOGY } from '../../../test/support/cli/topology.ts';
-import type { PlanAnswer } from '../../protocol/responses.ts';
+import type { PlanAnswer } from '../../api/preview.ts';
 import { planText } from '../features/preview/commands.ts';
 import { asText, inBlock, inLine, table, terminalOf } from './output.ts';
 

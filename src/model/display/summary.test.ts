@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { MongoDB } from '../index.ts';
-import { fleetRow } from './fleet.ts';
+import { levelOf } from './fleet.ts';
 import { labelText, nextSteps, summarize } from './summary.ts';
 
 const database = (status: object): MongoDB =>
@@ -30,9 +30,10 @@ test.each([
   ['Degraded', 'unhealthy', { phase: 'Degraded', conditions }],
   ['Blocked', 'warning', { phase: 'Reconciling', conditions }],
   ['Pending', 'changing', {}],
-])('the label is %s and the fleet level %s for %j', (label, level, status) =>
-  expect(fleetRow(database(status))).toMatchObject({ label, health: level }),
-);
+])('the label is %s and the fleet level %s for %j', (label, level, status) => {
+  const summary = summarize(database(status));
+  expect([summary.label, levelOf(database(status), summary).health]).toEqual([label, level]);
+});
 
 test('warnings include failing conditions and a failed drill', () => {
   const summary = summarize(

@@ -29,7 +29,7 @@ export const LOCK_DURATION = { least: SECOND, most: 30 * DAY, text: 'must be fro
 export const lockDuration = (): z.ZodString => durationWithin(LOCK_DURATION);
 
 /** Component an action locks: exactly one of host, node and disk. */
-const scopeSchema = z.strictObject({
+export const scopeSchema = z.strictObject({
   host: someText().optional().describe('A host, including all of its nodes.'),
   address: someText()
     .optional()

@@ -4,19 +4,24 @@
  * plane can continue a rotation.
  */
 
+import type { CaStatus, SkippedDatabase } from '../../api/certificates.ts';
 import type { Clock } from '../../base/clock.ts';
 import { belay } from '../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
-import type { Millis } from '../../base/units.ts';
-import { DAY, SECOND } from '../../base/units.ts';
+import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectMetadata, Store } from '../../engine/store.ts';
 import { DATABASE_CAS } from '../../mongodb/effects/core/names.ts';
 import { watchSealed } from '../../mongodb/effects/core/sealedWatch.ts';
-import type { CaRotationPhase, CertificateHolder, State } from '../../mongodb/plan/index.ts';
-import { CERTIFICATE_RENEWAL, holdersOf, outdatedHolders } from '../../mongodb/plan/index.ts';
+import {
+  CERTIFICATE_RENEWAL,
+  type CertificateHolder,
+  holdersOf,
+  outdatedHolders,
+  type State,
+} from '../../mongodb/plan/index.ts';
 import type { ReplaceableAuthority } from '../../security/ca.ts';
 import type { StoredDatabaseCas } from './databaseCas.ts';
 
@@ -25,28 +30,6 @@ const POLL_INTERVAL: Millis = 5 * SECOND;
 export const CA_PHASE_MINIMUM: Millis = 40 * SECOND;
 /** Maximum number of names in a list of the status. */
 const LISTED = 20;
-
-export interface CaStatus {
-  readonly phase: CaRotationPhase;
-  /** Members and hosts that have not reached this phase. */
-  readonly waitsFor: readonly string[];
-  readonly waiting: number;
-  /** The next step may be taken: by a user in `introduced`, automatically in `switched`. */
-  readonly ready: boolean;
-  readonly notAfter: string;
-  /** `sha256:` fingerprint of the issuing CA. */
-  readonly fingerprint: string;
-  /** Databases that use the control-plane CA, as `namespace/name`. A database's status lists at most itself. */
-  readonly sharedWith: readonly string[];
-  /** For the control-plane CA: the databases that its rotation does not cover. */
-  readonly skipped?: readonly SkippedDatabase[];
-}
-
-interface SkippedDatabase {
-  readonly namespace: string;
-  readonly name: string;
-  readonly reason: 'OwnCA' | 'SuppliedCA';
-}
 
 export interface CaRotationDeps {
   /** The control-plane CA. */

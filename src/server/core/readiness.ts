@@ -1,17 +1,7 @@
+import type { Readiness } from '../../api/health.ts';
 import { asBelayError } from '../../base/error.ts';
 import type { LeaseKeeper } from '../../engine/leases.ts';
 import type { Store } from '../../engine/store.ts';
-
-/** The body of `/readyz`. It needs no token, so it has codes and counts only. */
-export interface Readiness {
-  /** `ok`, or the code of the error with which reads or heartbeats fail. */
-  readonly store: string;
-  readonly agents: 'ok' | 'Isolated';
-  /** Reconciliation waits for `belay state adopt`. The API stays ready, so that users can read why. */
-  readonly rolledBack: boolean;
-  readonly leases: number;
-  readonly controlPlanes: number;
-}
 
 export async function readinessOf(
   store: Store,

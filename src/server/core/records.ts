@@ -1,6 +1,5 @@
 /** Organisations, projects and keys are stored as objects of internal kinds, which the REST API does not serve. */
 import { createHash, randomBytes } from 'node:crypto';
-import { z } from 'zod';
 import { BelayError } from '../../base/error.ts';
 import type { ObjectKey } from '../../engine/store.ts';
 
@@ -18,8 +17,3 @@ export const derivedId = (...parts: readonly unknown[]): string =>
 
 export const hasCode = (error: unknown, code: string): error is BelayError =>
   error instanceof BelayError && error.code === code;
-
-/** A name or description. */
-export const shortText = z.string().refine((text) => /^[^\p{Cc}\p{Surrogate}]{1,200}$/u.test(text), {
-  error: 'must be 1 to 200 characters without control characters',
-});

@@ -1,5 +1,6 @@
 /** Validates a maintenance request's owner, topology and duplicate targets. */
 
+import type { TaskRequest } from '../../api/maintenance.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import {
@@ -12,7 +13,6 @@ import type { MaintenanceService, NodeView } from '../../maintenance/service/ind
 import { inFlightProblem, type MaintenanceTask, type Warning } from '../../model/index.ts';
 import { allows } from '../../security/grants.ts';
 import type { Identity } from '../deps.ts';
-import type { TaskRequest } from '../features/maintenance/present.ts';
 
 /** Throws `Invalid` with all problems. */
 export async function validateTaskRequest(

@@ -1,12 +1,13 @@
 /** The Ops-Manager-compatible API: authentication, authorization, auditing and errors. */
 import { randomBytes } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { ApiKey } from '../../api/projects.ts';
 import type { Secret } from '../../base/secret.ts';
 import { INPUT_LIMITS } from '../../model/input/limits.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';
 import { ApiError, errorBody, fromProblem, invalidRequest, notFound } from '../features/projects/errors.ts';
-import { type ApiKey, allowsProject, readKey } from '../features/projects/keys.ts';
+import { allowsProject, readKey } from '../features/projects/keys.ts';
 import { projectNotFound, readProject } from '../features/projects/projects.ts';
 import { fromFastify, problemDocument } from '../http/problem.ts';
 import { AGENT_ROUTES, VERSIONS_ROUTE } from './agentRoutes.ts';

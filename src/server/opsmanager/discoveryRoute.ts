@@ -1,6 +1,7 @@
 /** Discovery for the operator, before it creates the pods of a database with `spec.adoption`. */
+
+import { type DiscoveryReport, discoveryRequest } from '../../api/external.ts';
 import { warning } from '../../mongodb/plan/external/discovery/types.ts';
-import { type DiscoveryReport, discoveryRequest } from '../../protocol/discovery.ts';
 import { parse } from '../features/projects/errors.ts';
 import type { ProjectRoute } from './route.ts';
 

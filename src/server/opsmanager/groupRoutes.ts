@@ -1,10 +1,11 @@
 /** Organisations, projects, agent keys and feature policies. */
 import { z } from 'zod';
+import { shortText } from '../../api/projects.ts';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { isDnsLabel } from '../../model/index.ts';
 import { labelText } from '../../model/schema/fields.ts';
-import { derivedId, shortText } from '../core/records.ts';
+import { derivedId } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
 import {
   allowsOrganization,

@@ -1,9 +1,9 @@
 /** Route definitions and paging. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { ApiKey } from '../../api/projects.ts';
 import type { ApiDeps } from '../deps.ts';
 import { parse } from '../features/projects/errors.ts';
-import type { ApiKey } from '../features/projects/keys.ts';
 import type { Project } from '../features/projects/projects.ts';
 import type { Json } from '../http/route.ts';
 

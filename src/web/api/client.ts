@@ -10,8 +10,8 @@ import {
   useMutation,
   useQuery,
 } from '@tanstack/react-query';
+import type { Session } from '../../api/access.ts';
 import type { Problem } from '../../base/error.ts';
-import type { Session } from '../../protocol/responses.ts';
 import type { List, ObjectName } from './types.ts';
 
 export class ApiError extends Error {

@@ -1,5 +1,6 @@
 import { createContext, useContext } from 'react';
-import type { Role, Session } from '../../protocol/responses.ts';
+import type { Session } from '../../api/access.ts';
+import type { Role } from '../../base/access.ts';
 import { queries, request } from './client.ts';
 
 type Identity = NonNullable<Session['identity']>;

@@ -5,6 +5,7 @@ import { useDebouncedValue } from '@mantine/hooks';
 import { type ReactNode, useEffect, useMemo, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { stringify } from 'yaml';
+import type { Plan } from '../../api/preview.ts';
 import { equalValues } from '../../base/equal.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { parseDocuments } from '../../model/input/yaml.ts';
@@ -12,7 +13,6 @@ import { isWatched } from '../../model/kinds/watch.ts';
 import { DEFAULT_SERIES } from '../../model/mongodb/series.ts';
 import { editable, sameDocument } from '../../model/schema/editable.ts';
 import { textAt } from '../../model/schema/paths.ts';
-import type { Plan } from '../../protocol/responses.ts';
 import {
   ApiError,
   collectionPath,

@@ -1,8 +1,8 @@
 import { Group, Loader } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { stringify } from 'yaml';
+import type { Plan, PlanStep, VotesRow } from '../../api/preview.ts';
 import { formatDuration } from '../../base/units.ts';
-import type { Plan, PlanStep, VotesRow } from '../../protocol/responses.ts';
 import { words } from '../ui/format.ts';
 import { Notice, Pill, Stat } from '../ui/parts.tsx';
 import { isDestructive, isDisruptive, isRestart, type StepProgress, stepTitle } from './steps.ts';

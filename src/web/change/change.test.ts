@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import type { Plan, PlanStep } from '../../protocol/responses.ts';
+import type { Plan, PlanStep } from '../../api/preview.ts';
 import type { JournalEntry } from '../api/types.ts';
 import { rebase, withFields } from './draft.ts';
 import { isRestart, journalLabel, matchJournal, needsNewReview } from './steps.ts';

@@ -1,9 +1,9 @@
 /** The document being edited. Its YAML text is the only state; the form reads and rewrites that text. */
 
 import { isCollection, parseDocument } from 'yaml';
+import type { Plan } from '../../api/preview.ts';
 import { equalValues } from '../../base/equal.ts';
 import { isMap, type Loose, mapAt } from '../../model/schema/paths.ts';
-import type { Plan } from '../../protocol/responses.ts';
 
 /** The server's plan lists only changes of the spec. */
 export const metadataChanges = (before: unknown, after: unknown): Plan['changes'] =>

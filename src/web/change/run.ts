@@ -1,8 +1,8 @@
 /** An applied plan. The tab remembers it across reloads; the work itself never depends on the browser. */
 
 import { useSyncExternalStore } from 'react';
+import type { Plan } from '../../api/preview.ts';
 import type { MongoDB, Operation, Restore } from '../../model/index.ts';
-import type { Plan } from '../../protocol/responses.ts';
 import { get, objectPath } from '../api/client.ts';
 import type { JournalEntry, List, ObjectName } from '../api/types.ts';
 import { matchJournal, type StepProgress } from './steps.ts';

@@ -1,8 +1,8 @@
 /** Interprets a plan, and matches it with the journal of steps that really ran. */
 
+import type { Plan, PlanStep } from '../../api/preview.ts';
 import { equalValues } from '../../base/equal.ts';
 import { stepName } from '../../mongodb/plan/core/stepNames.ts';
-import type { Plan, PlanStep } from '../../protocol/responses.ts';
 import type { JournalEntry } from '../api/types.ts';
 
 export const stepTitle = (kind: string): string =>

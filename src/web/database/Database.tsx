@@ -2,7 +2,7 @@ import { Group } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { stringify } from 'yaml';
-import { fleetRow } from '../../model/display/fleet.ts';
+import { summarize } from '../../model/display/summary.ts';
 import type { MongoDB } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { editable } from '../../model/schema/editable.ts';
@@ -62,8 +62,8 @@ export function Database({ tab = 'overview', ...key }: ObjectName & { tab?: stri
 }
 
 function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
-  const { metadata } = database;
-  const { type, version, label, warnings } = fleetRow(database);
+  const { metadata, spec, status } = database;
+  const { label, warnings } = summarize(database);
   const { operate } = useRights(database);
   const watched = isWatched(database);
   const tabs = watched ? WATCHED_TABS : [...TABS.keys()].filter((name) => operate || name !== 'logs');
@@ -73,13 +73,13 @@ function Page({ database, tab }: DatabaseProps & { tab: string }): ReactNode {
     <>
       <PageHeader
         title={metadata.name}
-        badge={<StatusBadge label={label} warnings={warnings} />}
+        badge={<StatusBadge label={label} warnings={warnings.length} />}
         actions={
           operate && (watched ? <WatchActions database={database} /> : <Actions database={database} />)
         }
       >
         <Group gap="4px 8px">
-          {metadata.namespace} · {TYPE_NAMES[type]} · MongoDB {version}
+          {metadata.namespace} · {TYPE_NAMES[spec.type]} · MongoDB {status?.version ?? spec.version}
           {database.status?.newerVersion && (
             <Pill tone="info">{database.status.newerVersion} can be installed</Pill>
           )}

@@ -1,8 +1,8 @@
 import { Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
+import type { ActionRow, TaskRow } from '../../api/maintenance.ts';
 import { belay } from '../../base/commandLine.ts';
-import type { ActionRow, TaskRow } from '../../protocol/responses.ts';
 import { get, hasStatus, request, uniqueName, useGet } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import type { List } from '../api/types.ts';

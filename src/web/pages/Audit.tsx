@@ -1,6 +1,6 @@
 import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
-import type { AUDIT_TYPES } from '../../engine/audit.ts';
+import type { AUDIT_TYPES } from '../../base/access.ts';
 import { useGet, withQuery } from '../api/client.ts';
 import { useIdentity } from '../api/session.ts';
 import { type Tone, utc } from '../ui/format.ts';

@@ -1,7 +1,7 @@
 import { Button, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import type { Role } from '../../base/access.ts';
 import { DAY, SECOND } from '../../base/units.ts';
-import type { Role } from '../../protocol/responses.ts';
 import { request, useGet } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { List } from '../api/types.ts';

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { TaskRow } from '../../../src/protocol/responses.ts';
+import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { Database } from '../../support/database.ts';
 import { CONTROL, createNetwork, HOSTS, isolated, onHost } from '../../support/namespaces.ts';
 import { LONG, type Server, Stack } from '../../support/stack.ts';

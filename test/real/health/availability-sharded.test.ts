@@ -1,6 +1,6 @@
 // @module-tag sharding
 import { expect, onTestFinished, test } from 'vitest';
-import type { TaskRow } from '../../../src/protocol/responses.ts';
+import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_8_3 } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';

@@ -5,8 +5,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { ActionRow, TaskRow } from '../../../src/api/maintenance.ts';
 import { MEMBER_SETTLE } from '../../../src/maintenance/availability/index.ts';
-import type { ActionRow, TaskRow } from '../../../src/protocol/responses.ts';
 import { Database } from '../../support/database.ts';
 import { type OracleCase, oracleCases } from '../../support/maintenance/oracleCases.ts';
 import { ELECTION_MILLIS, type Member, OracleSet, run } from '../../support/maintenance/oracleSet.ts';

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { TaskRow } from '../../../src/protocol/responses.ts';
+import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { FIRE_AFTER, GROUP_WAIT } from '../../../src/server/features/notifications/limits.ts';
 import { Database } from '../../support/database.ts';
 import { killChild, killHost, startHost } from '../../support/hosts.ts';

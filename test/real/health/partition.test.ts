@@ -3,8 +3,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { TaskRow } from '../../../src/api/maintenance.ts';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
-import type { TaskRow } from '../../../src/protocol/responses.ts';
 import { ActionState_ActionStatus, AvailabilityMode } from '../../../src/server/grpc/gen/maintenance_pb.js';
 import { Database } from '../../support/database.ts';
 import { MaintenanceClient } from '../../support/grpc/client.ts';

@@ -1,5 +1,7 @@
 /** Audit queries and retention of the in-memory store. */
-import { AUDIT_TYPES, type AuditQuery, type StoredAuditRecord } from '../../../src/engine/audit.ts';
+
+import { AUDIT_TYPES } from '../../../src/base/access.ts';
+import type { AuditQuery, StoredAuditRecord } from '../../../src/engine/audit.ts';
 import { EQUALITY_FILTERS } from '../../../src/store/audit.ts';
 
 export const filterAudit = (

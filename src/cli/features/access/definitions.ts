@@ -1,6 +1,6 @@
 /** Definitions of the sign-in flags, `belay console` and `belay audit`. */
 import { type Command, Option } from 'commander';
-import { AUDIT_TYPES } from '../../../engine/audit.ts';
+import { AUDIT_TYPES } from '../../../base/access.ts';
 import { type AddSubcommand, examples, parseCount } from '../../core/options.ts';
 
 export const signInFlags = (command: Command): Command =>

@@ -2,10 +2,11 @@
 
 import { isIP } from 'node:net';
 import { z } from 'zod';
+import { ROLES } from '../../../base/access.ts';
 import { BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { isDnsLabel } from '../../../model/index.ts';
-import { grantsFor, ROLES } from '../../../security/grants.ts';
+import { grantsFor } from '../../../security/grants.ts';
 import type { OidcOptions } from '../../../server/auth/oidc.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import type { SignInOptions } from '../../../server/deps.ts';

@@ -1,8 +1,8 @@
 /** The findings of `belay doctor` about maintenance tasks. */
 
+import type { TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatDuration, HOUR, type Millis } from '../../../base/units.ts';
-import type { TaskRow } from '../../../protocol/responses.ts';
 import { actionNames, staleText, waiting } from '../maintenance/display.ts';
 
 export interface Finding {

@@ -2,12 +2,12 @@
 import { readFileSync, statSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
+import type { DiscoveryReport } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatCount, KIB } from '../../../base/units.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { textAt } from '../../../model/schema/paths.ts';
-import type { DiscoveryReport } from '../../../protocol/discovery.ts';
 import type { Context } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { asText, inLine, table } from '../../core/output.ts';

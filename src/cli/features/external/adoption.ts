@@ -1,8 +1,8 @@
 /** Ends or resumes an adoption. */
 
+import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import type { PlanAnswer } from '../../../protocol/responses.ts';
 import { getObject, objectPath } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { inLine, table } from '../../core/output.ts';

@@ -1,9 +1,9 @@
 /** `belay host drain`. Its only state is the Host's `unschedulable` and the Move operations, so it can be repeated. */
 
+import type { PlanAnswer } from '../../../api/preview.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import type { OperationSpec } from '../../../model/index.ts';
-import type { PlanAnswer } from '../../../protocol/responses.ts';
 import { type ApiObject, getObject, listAll, objectPath } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';

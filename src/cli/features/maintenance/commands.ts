@@ -1,8 +1,8 @@
 /** The `belay maintenance` subcommands, except `run`. */
 
+import type { ActionRow, SwitchRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { ActionRow, SwitchRow, TaskRow } from '../../../protocol/responses.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { asText, inLine } from '../../core/output.ts';

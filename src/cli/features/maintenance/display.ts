@@ -1,8 +1,8 @@
 /** Text output of the maintenance API's responses. */
 
+import type { ActionRow, SwitchRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount } from '../../../base/units.ts';
-import type { ActionRow, SwitchRow, TaskRow } from '../../../protocol/responses.ts';
 import { table } from '../../core/output.ts';
 
 export interface HolderRow {

@@ -1,8 +1,8 @@
 /** Runs the user's command for one host or node of a rolling task. */
 
 import { spawn } from 'node:child_process';
+import type { ActionRow } from '../../../api/maintenance.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { ActionRow } from '../../../protocol/responses.ts';
 import type { Context } from '../../core/context.ts';
 import type { NodeRow } from './display.ts';
 

@@ -4,10 +4,10 @@
  * members of a replica set.
  */
 
+import type { ActionRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../../base/units.ts';
-import type { ActionRow, TaskRow } from '../../../protocol/responses.ts';
 import type { Context } from '../../core/context.ts';
 import { makePainter } from '../../core/display/progress.ts';
 import { EXIT, Exit } from '../../core/exit.ts';

@@ -1,10 +1,10 @@
 /** Requests, follows, lists and cancels operations. */
 
+import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../../model/index.ts';
-import type { PlanAnswer } from '../../../protocol/responses.ts';
 import { type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
 import { type Context, kindOf, structured } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';

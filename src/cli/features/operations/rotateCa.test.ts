@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { makeCli } from '../../../../test/support/cli/rig.ts';
 import { orders } from '../../../../test/support/server/rig.ts';
+import type { CaStatus } from '../../../api/certificates.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { CaStatus } from '../../../server/auth/caRotation.ts';
 
 test('with --all, a rotation that cannot start fails the command but not the other rotations', async () => {
   const names = ['first', 'second'];

@@ -1,9 +1,9 @@
 /** `belay rotate ca [NAME | --all]`: rotates the CA of a database, of the control plane, or all of them. */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { CaStatus } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import type { CaStatus } from '../../../server/auth/caRotation.ts';
 import { objectPath } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { asText } from '../../core/output.ts';

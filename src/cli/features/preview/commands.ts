@@ -1,8 +1,8 @@
+import type { PlanAnswer, StepEffect } from '../../../api/preview.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatCount, formatDuration } from '../../../base/units.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { stepName } from '../../../mongodb/plan/core/stepNames.ts';
-import type { PlanAnswer, StepEffect } from '../../../protocol/responses.ts';
 import { type Context, kindOf, structured } from '../../core/context.ts';
 import {
   atSource,

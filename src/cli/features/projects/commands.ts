@@ -1,5 +1,5 @@
 /** `belay api-key`: keys for the Ops Manager API. */
-import type { ApiKey } from '../../../server/features/projects/keys.ts';
+import type { ApiKey } from '../../../api/projects.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { age, asText, table } from '../../core/output.ts';
 

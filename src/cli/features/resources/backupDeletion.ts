@@ -1,8 +1,8 @@
 /** The questions before a restore, and before backups are deleted. */
 
+import type { PlanAnswer } from '../../../api/preview.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
-import type { PlanAnswer } from '../../../protocol/responses.ts';
 import { type ApiObject, hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';

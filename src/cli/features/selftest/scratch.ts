@@ -1,11 +1,11 @@
 /** The scratch database of one run, driven through the API and read through the driver. */
 import { type Document, MongoClient, type MongoClientOptions } from 'mongodb';
+import type { MemberBuilds } from '../../../api/queries.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { nextStepText } from '../../../model/display/summary.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
-import type { MemberBuilds } from '../../../protocol/builds.ts';
 import {
   type ApiClient,
   type ApiObject,

@@ -1,7 +1,7 @@
 /** The parts that define a step kind. Each feature fills them in its `steps.ts`; the effects are in `mongodb/effects`. */
 
+import type { StepEffect } from '../../../api/preview.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
-import type { StepEffect } from '../../../protocol/responses.ts';
 import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';
 import type { GuardInput, Refusal } from './guard.ts';

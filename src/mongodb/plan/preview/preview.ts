@@ -1,8 +1,8 @@
 /** `belay plan`: runs the production planner against a model in which every step succeeds, until it converges. */
 
+import type { StepEffect } from '../../../api/preview.ts';
 import { check } from '../../../base/error.ts';
 import type { Bytes, Millis } from '../../../base/units.ts';
-import type { StepEffect } from '../../../protocol/responses.ts';
 import type { BlockReason, Plan, Step, WaitReason } from '../core/decisions.ts';
 import { views } from '../core/interpret.ts';
 import { RETRY_CAP } from '../core/limits.ts';

@@ -1,9 +1,10 @@
 /** Routes for connection strings, secrets, API tokens and join tokens. */
 import { z } from 'zod';
+import { ROLES } from '../../../base/access.ts';
 import { BelayError } from '../../../base/error.ts';
 import { DAY, HOUR, SECOND } from '../../../base/units.ts';
 import { isDnsLabel, isDnsName } from '../../../model/index.ts';
-import { namespacesWith, parseGrants, ROLES, strongestRole } from '../../../security/grants.ts';
+import { namespacesWith, parseGrants, strongestRole } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { type Call, flag, jsonBody, query, type Route } from '../../http/route.ts';

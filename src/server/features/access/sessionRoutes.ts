@@ -1,9 +1,9 @@
 /** Browser sessions, which begin with an API token, a sign-in link or OIDC. */
 
 import { z } from 'zod';
+import type { Session } from '../../../api/access.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
-import type { Session } from '../../../protocol/responses.ts';
 import type { Grants } from '../../../security/grants.ts';
 import type { Credential } from '../../../security/tokens.ts';
 import { OidcClient } from '../../auth/oidc.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { AUDIT_TYPES } from '../../../base/access.ts';
 import { BelayError } from '../../../base/error.ts';
-import { AUDIT_TYPES } from '../../../engine/audit.ts';
 import { namespacesWith, requireRole } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Call, limitOf, query, type Route } from '../../http/route.ts';

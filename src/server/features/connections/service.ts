@@ -1,5 +1,6 @@
 /** Connection strings: the only API response that contains a database password. */
 
+import type { Connection } from '../../../api/connections.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
@@ -9,25 +10,15 @@ import { suppliedCaPem } from '../../../mongodb/effects/changes/tls/supplied.ts'
 import { clusterKeyOf, passwordSecret } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import { userConnectionString, withCredentials } from '../../../mongodb/effects/core/connection.ts';
 import { systemPasswordSecret, userPrefixSecret } from '../../../mongodb/effects/core/names.ts';
-import type { State } from '../../../mongodb/plan/index.ts';
-import { connectionString, desiredFrom, knownStatus, migrateState } from '../../../mongodb/plan/index.ts';
+import {
+  connectionString,
+  desiredFrom,
+  knownStatus,
+  migrateState,
+  type State,
+} from '../../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { refuseWatched } from '../../objects/watched.ts';
-
-export interface Connection {
-  readonly connectionString: string;
-  /** Present when the database has public routes or horizons. */
-  readonly publicConnectionString?: string;
-  readonly tls: boolean;
-  readonly caPem: string;
-  /** With supplied certificates: the CA that Belay would issue from without them. */
-  readonly belayCaPem?: string;
-  /** Present when a user was asked for. */
-  readonly username?: string;
-  readonly password?: string;
-  /** Why the login may not work. */
-  readonly warning?: string;
-}
 
 /** Includes the password if `user` is given. Throws `NotReady` until every member has an address. */
 export async function connectionOf(

@@ -1,5 +1,6 @@
 /** Discovers an external replica set, and stores the Secrets that its document refers to. The set is not changed. */
 import { X509Certificate } from 'node:crypto';
+import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../api/external.ts';
 import { hostPort } from '../../../base/address.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
@@ -14,10 +15,8 @@ import { namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { secretNames } from '../../../mongodb/plan/external/discovery/document.ts';
 import { discoveryReport } from '../../../mongodb/plan/external/discovery/report.ts';
 import { forKubernetes } from '../../../mongodb/plan/external/discovery/resource.ts';
-import type { DiscoveryInput } from '../../../mongodb/plan/external/discovery/types.ts';
-import { blocker } from '../../../mongodb/plan/external/discovery/types.ts';
+import { blocker, type DiscoveryInput } from '../../../mongodb/plan/external/discovery/types.ts';
 import { knownStatus } from '../../../mongodb/plan/index.ts';
-import type { DiscoveryReport, DiscoveryRequest, Finding } from '../../../protocol/discovery.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { applySecret } from '../../objects/secretDocuments.ts';
 import { parseAccess } from './access.ts';

@@ -1,6 +1,6 @@
+import { type DiscoveryRequest, discoveryRequest } from '../../../api/external.ts';
 import { BelayError } from '../../../base/error.ts';
 import { isDnsLabel } from '../../../model/index.ts';
-import { type DiscoveryRequest, discoveryRequest } from '../../../protocol/discovery.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { jsonBody, type Route } from '../../http/route.ts';
 

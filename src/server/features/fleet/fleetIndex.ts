@@ -1,24 +1,11 @@
 /** Answers fleet queries from the informer's cache. An event updates one entry, and a query reads no stored object. */
+import { type FleetPage, type FleetRow, RELATED_KINDS } from '../../../api/fleet.ts';
 import type { Informer, ObjectChanged } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import {
-  type FleetPage,
-  type FleetRow,
-  fleetRow,
-  HEALTH_LEVELS,
-  type HealthLevel,
-} from '../../../model/display/fleet.ts';
+import { HEALTH_LEVELS, type HealthLevel, levelOf } from '../../../model/display/fleet.ts';
+import { summarize } from '../../../model/display/summary.ts';
 import type { MongoDB } from '../../../model/index.ts';
 import { knownStatus } from '../../../mongodb/plan/index.ts';
-
-export const RELATED_KINDS = [
-  'MongoDBUser',
-  'Operation',
-  'Backup',
-  'Restore',
-  'RestoreDrill',
-  'Rehearsal',
-] as const;
 
 type Related = StoredObject<(typeof RELATED_KINDS)[number]>;
 
@@ -127,4 +114,23 @@ function entryOf(object: StoredObject): Entry {
     ...(status?.members ?? []).map((member) => member.hostName),
   ];
   return { key: `${row.name} ${row.namespace}`, row, searchText: words.join(' ').toLowerCase() };
+}
+
+function fleetRow(database: MongoDB): FleetRow {
+  const { metadata, spec, status } = database;
+  const summary = summarize(database);
+  return {
+    namespace: metadata.namespace,
+    name: metadata.name,
+    type: spec.type,
+    platform: spec.platform,
+    version: status?.version ?? spec.version,
+    phase: status?.phase ?? 'Pending',
+    label: summary.label,
+    warnings: summary.warnings.length,
+    ...levelOf(database, summary),
+    readyMembers: status?.readyMembers ?? 0,
+    totalMembers: status?.totalMembers ?? 0,
+    lastBackup: status?.backup?.lastSuccessful?.restoreTo ?? null,
+  };
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { RELATED_KINDS } from '../../../api/fleet.ts';
 import { BelayError } from '../../../base/error.ts';
 import { HEALTH_LEVELS } from '../../../model/display/fleet.ts';
 import { MONGODB_TYPES } from '../../../model/index.ts';
@@ -6,7 +7,7 @@ import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Call, limitOf, type Parameter, query, type Route } from '../../http/route.ts';
 import { presentObject } from '../../objects/present.ts';
-import { FleetIndex, RELATED_KINDS } from './fleetIndex.ts';
+import { FleetIndex } from './fleetIndex.ts';
 
 const oneOf = <T extends string>(values: readonly T[]) =>
   z

@@ -1,6 +1,6 @@
 /** Request schemas and response bodies of the maintenance routes. */
 
-import { z } from 'zod';
+import type { ActionRow, TaskRequest, TaskRow } from '../../../api/maintenance.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import {
@@ -17,60 +17,9 @@ import {
 } from '../../../maintenance/availability/index.ts';
 import type { HostView, NodeView } from '../../../maintenance/service/index.ts';
 import type { Holder as Held } from '../../../maintenance/service/ports.ts';
-import {
-  AVAILABILITY_MODES,
-  isDnsName,
-  lineText,
-  lockDuration,
-  maintenanceTaskSchema,
-} from '../../../model/index.ts';
-import type { ActionRow, TaskRow } from '../../../protocol/responses.ts';
+import { maintenanceTaskSchema } from '../../../model/index.ts';
 import type { Json } from '../../http/route.ts';
 import type { AffectedMembers } from './affectedMembers.ts';
-
-/** Maximum number of hosts or nodes in the short form. */
-const NAMES_LIMIT = 10_000;
-
-const names = (what: string) =>
-  z.array(z.string().min(1)).max(NAMES_LIMIT).optional().describe(`${what}, one action each.`);
-
-/** A task in the short form (hosts, nodes) or in groups as a MaintenanceTask document has them. */
-export const TASK = z.strictObject({
-  name: z
-    .string()
-    .refine(isDnsName, { error: 'must be a DNS name' })
-    .optional()
-    .describe('Task id; generated if omitted.'),
-  hosts: names('Hosts'),
-  nodes: names('Members or nodes'),
-  together: z.boolean().default(false).describe('Grant all actions together.'),
-  duration: lockDuration().default('5m').describe('Lock duration, from 1s to 30d.'),
-  mode: z.enum(AVAILABILITY_MODES).default('strong').describe('How much unavailability is allowed.'),
-  priority: z.int().min(-100).max(100).default(0).describe('A smaller number is more urgent.'),
-  reason: lineText().max(128).default('').describe('Free-text reason.'),
-  owner: lineText().optional().describe('Defaults to the token’s name. Only admins can set another owner.'),
-  maxInFlight: z.int().min(0).default(0).describe('Maximum concurrent locks; 0 is unlimited.'),
-  stepDown: z.boolean().default(false).describe('Step down primaries before granting their locks.'),
-  topology: z.string().optional().describe('Topology the nodes belong to.'),
-  compat: z.boolean().optional().describe('Match YDB CMS behaviour.'),
-  groups: z.array(z.unknown()).optional().describe('Groups of actions, as in a MaintenanceTask.'),
-});
-export type TaskRequest = z.infer<typeof TASK>;
-
-export const COMPLETE = z.strictObject({
-  ids: z.array(z.string()).optional().describe('Ids of granted actions.'),
-  hosts: z.array(z.string()).optional().describe('Select actions by host.'),
-  all: z.boolean().default(false).describe('Select all granted actions.'),
-});
-export const EXTEND = z.strictObject({
-  ...COMPLETE.shape,
-  duration: lockDuration().describe('New duration from now, from 1s to 30d.'),
-});
-export const PROGRESS = z.strictObject({
-  id: z.string().describe('Drain id.'),
-  percent: z.number().min(0).max(100).nullable().describe('Drain progress; null when finished.'),
-});
-export const SWITCH = z.strictObject({ disabled: z.boolean().describe('Whether new grants are off.') });
 
 /** Converts a request body for the maintenance service. Throws `Invalid`. */
 export function taskFrom(request: TaskRequest, caller: string, dryRun: boolean): TaskSpec {

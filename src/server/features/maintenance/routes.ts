@@ -1,6 +1,7 @@
 /** Routes for maintenance tasks, nodes, hosts and topology health. */
 
 import type { z } from 'zod';
+import { COMPLETE, EXTEND, PROGRESS, SWITCH, TASK, type TaskRequest } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { memberIds, type TaskReply, YDB_BEHAVIOUR } from '../../../maintenance/availability/index.ts';
@@ -14,19 +15,7 @@ import { type Call, type Json, jsonBody, query, type Route } from '../../http/ro
 import { validateTaskRequest } from '../../objects/maintenanceRequest.ts';
 import { affectedMembers } from './affectedMembers.ts';
 import { withTaskOutcome } from './endedTask.ts';
-import {
-  COMPLETE,
-  EXTEND,
-  hostJson,
-  nodeJson,
-  PROGRESS,
-  SWITCH,
-  TASK,
-  type TaskRequest,
-  taskFrom,
-  taskJson,
-  throwUnlessDone,
-} from './present.ts';
+import { hostJson, nodeJson, taskFrom, taskJson, throwUnlessDone } from './present.ts';
 import { recordHealth } from './topologyHealth.ts';
 
 const TASKS = '/api/v1/maintenance/tasks';

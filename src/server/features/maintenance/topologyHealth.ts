@@ -2,6 +2,7 @@
  * Merges health reports into a Topology's status. Omitted nodes keep their state and timestamp.
  * A counter detects concurrent writes by other control planes.
  */
+import type { HealthReceipt } from '../../../api/maintenance.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import {
@@ -15,12 +16,6 @@ import { getObject } from '../../objects/objects.ts';
 
 /** Every conflict means that another writer succeeded. */
 const ATTEMPTS = 20;
-
-export interface HealthReceipt {
-  readonly observedAt: string;
-  /** Number of nodes with health data. */
-  readonly nodes: number;
-}
 
 /** Throws `NotFound`, or `Invalid` for unknown nodes or disks; nothing is stored then. */
 export async function recordHealth(

@@ -1,20 +1,5 @@
 /** JSON-RPC messages. */
-import { z } from 'zod';
-
-export const messageSchema = z
-  .strictObject({
-    jsonrpc: z.literal('2.0'),
-    id: z.union([z.string().max(200), z.int()]).optional(),
-    method: z.string().max(200).optional(),
-    params: z.looseObject({ _meta: z.looseObject({}).optional() }).optional(),
-    result: z.looseObject({}).optional(),
-    error: z.looseObject({}).optional(),
-  })
-  .refine(
-    ({ method, result, error }) => [method, result, error].filter((part) => part !== undefined).length === 1,
-    'must have one of method, result and error',
-  );
-export type Message = z.output<typeof messageSchema>;
+import type { Message } from '../../../api/mcp.ts';
 
 export const METHOD_NOT_FOUND = -32601;
 const INTERNAL_ERROR = -32603;

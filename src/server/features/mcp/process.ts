@@ -4,13 +4,14 @@ import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Message } from '../../../api/mcp.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { withCredentials } from '../../../mongodb/effects/core/connection.ts';
 import type { ApiDeps } from '../../deps.ts';
 import type { Access } from './access.ts';
 import { Bridge } from './bridge.ts';
 import { MAX_RESULT, QUERY_TIMEOUT, REQUEST_TIMEOUT } from './limits.ts';
-import { errorReply, type Message } from './messages.ts';
+import { errorReply } from './messages.ts';
 import { DISABLED_TOOLS } from './policy.ts';
 
 const NODE_FLAGS = [

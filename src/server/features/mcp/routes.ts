@@ -1,5 +1,6 @@
 /** MCP's Streamable HTTP transport. Every message is authorized on its own. */
 import { PassThrough } from 'node:stream';
+import { type Message, messageSchema } from '../../../api/mcp.ts';
 import { BelayError, check } from '../../../base/error.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -7,7 +8,7 @@ import { problemDocument } from '../../http/problem.ts';
 import { type Call, jsonBody, type Route } from '../../http/route.ts';
 import { type Access, type Caller, resolveAccess } from './access.ts';
 import { MAX_INITIALIZE_LENGTH } from './limits.ts';
-import { errorReply, METHOD_NOT_FOUND, type Message, messageSchema, toolError } from './messages.ts';
+import { errorReply, METHOD_NOT_FOUND, toolError } from './messages.ts';
 import { toolRefusal } from './policy.ts';
 import type { Relay } from './process.ts';
 import type { McpSessions, Session } from './sessions.ts';

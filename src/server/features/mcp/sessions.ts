@@ -1,5 +1,6 @@
 /** MCP sessions. A session outlives its process, which is stopped when idle and started again by the next request. */
 import { randomUUID } from 'node:crypto';
+import type { Message } from '../../../api/mcp.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -14,7 +15,6 @@ import {
   SESSION_IDLE,
   SWEEP_INTERVAL,
 } from './limits.ts';
-import type { Message } from './messages.ts';
 import { McpProcess } from './process.ts';
 
 export interface Session {

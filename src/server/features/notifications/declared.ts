@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
+import { SETTINGS } from '../../../api/notifications.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { listAll } from '../../../engine/listAll.ts';
@@ -22,7 +23,6 @@ import {
   fieldProblems,
   formatOf,
   routingKeyProblem,
-  SETTINGS,
   type Settings,
   settingsOf,
   urlProblem,

@@ -1,6 +1,7 @@
 /** A heartbeat has no queue: a late one would claim that the control plane was working when it was not. Pure. */
+
+import type { Readiness } from '../../../api/health.ts';
 import { formatMoment, type Millis } from '../../../base/units.ts';
-import type { Readiness } from '../../core/readiness.ts';
 import { FIRST_RETRY } from './limits.ts';
 import { EMPTY_OUTBOX, type Outbox, withFailure } from './outbox.ts';
 import type { SendFailure } from './webhook.ts';

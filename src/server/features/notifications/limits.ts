@@ -3,10 +3,6 @@ import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 /** Each may occupy a reconcile slot for a request's duration. */
 export const MAX_DESTINATIONS = 20;
 
-export const MAX_RECIPIENTS = 50;
-/** Of a threshold, and between reminders or heartbeats. */
-export const MIN_DURATION: Millis = 10 * SECOND;
-
 /** Outlasts an election, and the reconnection of agents to a restarted control plane. */
 export const FIRE_AFTER: Millis = MINUTE;
 /** A member that keeps crashing is one problem. */

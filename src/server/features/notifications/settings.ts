@@ -1,7 +1,8 @@
 /** What a destination can be given, through the API or a file, and the defaults of its settings. Pure. */
-import { z } from 'zod';
+
+import type { z } from 'zod';
+import { destinationFields, MIN_DURATION, type SETTINGS } from '../../../api/notifications.ts';
 import type { Millis } from '../../../base/units.ts';
-import { isDnsLabel } from '../../../model/index.ts';
 import { parseDuration } from '../../../model/schema/quantity.ts';
 import {
   DEFAULT_INTERVAL,
@@ -10,86 +11,12 @@ import {
   type Destination,
   type DestinationFormat,
   defaultReminder,
-  NEVER,
   type Thresholds,
 } from '../../../protocol/notifications.ts';
-import { MAX_RECIPIENTS, MIN_DURATION } from './limits.ts';
 import { parseSmtpUrl } from './smtpUrl.ts';
 
 export type Settings = Omit<Destination, 'name' | 'domain' | 'status'>;
 
-function isDuration(text: string): boolean {
-  const parsed = parseDuration(text);
-  return parsed.ok && parsed.value >= MIN_DURATION;
-}
-
-const DURATION = 'must be a duration of at least 10s, such as 5m or 2h';
-const duration = z.string({ error: DURATION }).max(20).refine(isDuration, { error: DURATION });
-const durationOrNever = z
-  .string({ error: `${DURATION}, or ${NEVER}` })
-  .max(20)
-  .refine((text) => text === NEVER || isDuration(text), { error: `${DURATION}, or ${NEVER}` });
-
-const ADDRESS = 'must be an e-mail address without a display name, such as dba@example.com';
-const address = z
-  .string({ error: ADDRESS })
-  .max(254, { error: 'must have at most 254 characters' })
-  .regex(/^[\w.+'-]+@[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$/, { error: ADDRESS });
-
-const PERCENTAGE = 'must be a percentage from 10% to 99%';
-const byDefault = (name: keyof Thresholds, text: string): string =>
-  `${text} Default: ${DEFAULT_THRESHOLDS[name]}.`;
-
-/** The fields that are not secret. */
-export const SETTINGS = z.strictObject({
-  format: z
-    .enum(DESTINATION_FORMATS, { error: `must be one of ${DESTINATION_FORMATS.join(', ')}` })
-    .optional()
-    .describe(
-      'Defaults to pagerduty with a routing key, email with an SMTP URL, slack for hooks.slack.com, and otherwise generic.',
-    ),
-  namespaces: z
-    .array(z.string().refine((text) => isDnsLabel(text), { error: 'must be the name of a namespace' }))
-    .min(1, { error: 'must not be empty; omit it for the whole installation' })
-    .max(100, { error: 'must have at most 100 entries' })
-    .optional()
-    .describe('Report only the databases of these namespaces.'),
-  from: address.optional().describe('Sender of e-mail.'),
-  to: z
-    .array(address, { error: 'must be a list of e-mail addresses' })
-    .min(1, { error: 'must not be empty' })
-    .max(MAX_RECIPIENTS, { error: `must have at most ${MAX_RECIPIENTS} entries` })
-    .optional()
-    .describe('Recipients of e-mail.'),
-  interval: duration.optional().describe(`Time between heartbeats. Default: ${DEFAULT_INTERVAL}.`),
-  remindEvery: durationOrNever
-    .optional()
-    .describe(
-      'How often a critical problem is repeated. Default: 1h for email and pagerduty, otherwise never.',
-    ),
-  thresholds: z
-    .strictObject({
-      replicationLag: durationOrNever
-        .optional()
-        .describe(byDefault('replicationLag', 'Lag, beyond the configured delay, for ReplicationLag.')),
-      oplogWindow: durationOrNever
-        .optional()
-        .describe(byDefault('oplogWindow', 'A full oplog that covers less causes OplogWindowShort.')),
-      diskFree: z
-        .string({ error: PERCENTAGE })
-        .regex(/^[1-9]\d%$/, { error: PERCENTAGE })
-        .optional()
-        .describe(byDefault('diskFree', "Less free space on a member's volume causes DiskSpaceLow.")),
-      degradedFor: duration
-        .optional()
-        .describe(byDefault('degradedFor', 'How long a member must be unhealthy for Degraded.')),
-      backupOverdue: duration
-        .optional()
-        .describe(byDefault('backupOverdue', 'Time that a scheduled backup has before BackupOverdue.')),
-    })
-    .optional()
-    .describe('When problems are reported to this destination.'),
-});
 type GivenSettings = z.output<typeof SETTINGS>;
 
 interface Given extends GivenSettings {
@@ -147,18 +74,7 @@ export function urlProblem(url: string, format: DestinationFormat): string | nul
 export const routingKeyProblem = (key: string): string | null =>
   /^[A-Za-z0-9]{32}$/.test(key) ? null : 'an integration key of 32 letters and digits';
 
-export const DESTINATION_REQUEST = SETTINGS.extend({
-  url: z
-    .string()
-    .optional()
-    .describe(
-      'Required, except for pagerduty. For email, smtp:// or smtps://. Stored encrypted, and never returned.',
-    ),
-  routingKey: z
-    .string()
-    .optional()
-    .describe("PagerDuty's integration key. Stored encrypted, and never returned."),
-}).superRefine((given, context) => {
+export const DESTINATION_REQUEST = destinationFields.superRefine((given, context) => {
   const add = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });
   for (const { field, message } of fieldProblems(given)) add(field, message);

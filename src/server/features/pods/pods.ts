@@ -1,12 +1,13 @@
 /** The Hosts of pods: created when an agent registers, and deleted when its pod is gone and no longer listed. */
-import { z } from 'zod';
+
+import type { z } from 'zod';
+import type { registrationRequest } from '../../../api/pods.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { podHostName } from '../../../channel/dedicatedHosts.ts';
 import type { Registration } from '../../../channel/registration.ts';
 import { type Informer, keyOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import { podHostnameText } from '../../../model/kinds/kubernetes.ts';
 import { podHosts } from '../../../platforms/kubernetes/platform.ts';
 import type { CertificateAuthority } from '../../../security/types.ts';
 import { enrollHost } from '../../auth/hostKeys.ts';
@@ -18,13 +19,6 @@ import { HOSTNAME_ANNOTATION, PodIndex, PROJECT_LABEL } from './podIndex.ts';
 const SWEEP_INTERVAL: Millis = MINUTE;
 /** More than the processes of the largest sharded cluster. */
 const MAX_AGENTS = 1000;
-
-export const registrationRequest = z.object({
-  project: z.string().max(63),
-  key: z.string().max(1000),
-  hostname: podHostnameText(),
-  csrPem: z.string().max(10_000).includes('-----BEGIN CERTIFICATE REQUEST-----'),
-});
 
 interface Deps extends DisruptionDeps {
   readonly informer: Informer;

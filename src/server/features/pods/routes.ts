@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { registrationRequest } from '../../../api/pods.ts';
 import { BelayError } from '../../../base/error.ts';
 import { MAX_JOIN_BODY } from '../../../channel/limits.ts';
 import { REGISTER_PATH } from '../../../channel/registration.ts';
@@ -6,7 +7,6 @@ import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { jsonBody, type Route } from '../../http/route.ts';
 import { readProject } from '../projects/projects.ts';
-import { registrationRequest } from './pods.ts';
 
 export const registerRoute = ({ pods, store }: ApiDeps): Route => ({
   method: 'POST',

@@ -1,7 +1,7 @@
 /** `?dryRun=plan`: runs the planner on a current observation without writing. */
 
-import type { StoredObject } from '../../../engine/store.ts';
-import { isKind } from '../../../engine/store.ts';
+import type { PlanAnswer, PlannedSteps } from '../../../api/preview.ts';
+import { isKind, type StoredObject } from '../../../engine/store.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { isMap } from '../../../model/schema/paths.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
@@ -14,7 +14,6 @@ import {
   views,
 } from '../../../mongodb/plan/index.ts';
 import { withBackupPreview } from '../../../mongodb/plan/preview/backup.ts';
-import type { PlanAnswer, PlannedSteps } from '../../../protocol/responses.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { asAdoptionWarning } from '../../objects/adoption.ts';
 import type { Applied } from '../../objects/objects.ts';

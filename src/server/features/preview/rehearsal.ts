@@ -1,5 +1,6 @@
 /** `?dryRun=plan` of a new Rehearsal, and what the plan of an upgrade says about rehearsing it. */
 
+import type { Plan } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
@@ -7,7 +8,6 @@ import { changeText } from '../../../model/display/rehearsalText.ts';
 import { seriesOf, upgradeStep } from '../../../model/mongodb/series.ts';
 import { isRehearsalOf } from '../../../mongodb/effects/protection/backup/objects.ts';
 import { previewRehearsal } from '../../../mongodb/plan/protection/rehearsal/status.ts';
-import type { Plan } from '../../../protocol/responses.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
 import { rehearsalInput } from '../../objects/rehearsals.ts';

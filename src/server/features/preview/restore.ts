@@ -1,5 +1,6 @@
 /** `?dryRun=plan` of a new Restore: its stages, what they destroy, and what it would wait for. */
 
+import type { PlannedSteps } from '../../../api/preview.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
@@ -9,7 +10,6 @@ import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/p
 import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
 import { acceptRestore } from '../../../mongodb/plan/protection/restore/method.ts';
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
-import type { PlannedSteps } from '../../../protocol/responses.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
 import { sceneOf } from '../../objects/operationDocuments.ts';

@@ -1,6 +1,7 @@
 /** Organisations and programmatic API keys. */
 
 import { randomInt, randomUUID } from 'node:crypto';
+import type { ApiKey } from '../../../api/projects.ts';
 import { type Secret, secret } from '../../../base/secret.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { Store } from '../../../engine/store.ts';
@@ -17,17 +18,6 @@ type KeyDeps = Pick<ApiDeps, 'store' | 'secrets'>;
 export interface Organization {
   readonly id: string;
   readonly name: string;
-}
-
-export interface ApiKey {
-  readonly publicKey: string;
-  readonly description: string;
-  /** Null for a global key. */
-  readonly orgId: string | null;
-  /** Null for all namespaces. */
-  readonly namespaces: readonly string[] | null;
-  readonly readOnly: boolean;
-  readonly bootstrap?: true;
 }
 
 declare module '../../../base/objectTypes.ts' {

@@ -1,8 +1,8 @@
 /** The REST routes that manage programmatic API keys. */
 import { z } from 'zod';
+import { shortText } from '../../../api/projects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { labelText } from '../../../model/schema/fields.ts';
-import { shortText } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { jsonBody, type Route } from '../../http/route.ts';

@@ -1,7 +1,7 @@
 /** The programs that serve a database, as the connected agents report them. */
 import { z } from 'zod';
+import { buildsSchema, type MemberBuilds } from '../../../api/queries.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { buildsSchema, type MemberBuilds } from '../../../protocol/builds.ts';
 import type { ApiDeps } from '../../deps.ts';
 import type { Json, Route } from '../../http/route.ts';
 import { DATABASE, topologyOf } from './routes.ts';

@@ -1,7 +1,8 @@
 /** What a takeover means for the applications of a surveyed replica set. */
+
+import type { Finding } from '../../../../api/external.ts';
 import { formatLimit, HOUR, MINUTE } from '../../../../base/units.ts';
 import { directClients } from '../../../../protocol/clients.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import { directClientsText, FOLLOW_THE_SET } from './clients.ts';
 import { type Survey, warning } from './types.ts';
 

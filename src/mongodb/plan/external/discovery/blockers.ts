@@ -1,11 +1,12 @@
 /** What prevents watching or taking over an external deployment, each with its fix. */
+
+import type { Finding } from '../../../../api/external.ts';
 import { splitHostPort } from '../../../../base/address.ts';
 import { equalValues } from '../../../../base/equal.ts';
 import { formatBytes, formatDuration, SECOND } from '../../../../base/units.ts';
 import { resolveVersion } from '../../../../model/mongodb/catalog.ts';
 import { SUPPORTED_SERIES, seriesOf } from '../../../../model/mongodb/series.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import { majority } from '../../core/availability/check.ts';
 import { certifiedHosts, memberCount, secretNames, tlsModeOf, usesX509 } from './document.ts';
 import {

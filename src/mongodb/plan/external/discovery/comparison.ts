@@ -1,11 +1,12 @@
 /** Compares an adopted database with the record of its old primary: its spec until the votes have moved, then its members. */
+
+import type { Finding } from '../../../../api/external.ts';
 import { formatBytes, formatList } from '../../../../base/units.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { cacheGb } from '../../../../model/mongodb/cacheSize.ts';
 import { flattenConfig } from '../../../../model/mongodb/managedKeys.ts';
 import { MIN_OPLOG_RESIZE_MB, OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import { isAdoptionAt, isTakingOver } from '../../core/activity/adoption.ts';
 import type { Cluster } from '../../core/cluster.ts';

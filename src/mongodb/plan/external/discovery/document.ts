@@ -1,10 +1,11 @@
 /** The spec for a surveyed replica set, and how the result will differ from that set. */
+
+import type { Finding } from '../../../../api/external.ts';
 import { formatBytes, GIB, MIB } from '../../../../base/units.ts';
 import { memberSettings } from '../../../../model/kinds/mongodb.ts';
 import { seriesOf } from '../../../../model/mongodb/series.ts';
 import { OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
 import { type Loose, listAt, textAt } from '../../../../model/schema/paths.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import { certificateSecret } from '../../core/certificates/supplied.ts';
 import { applicationWarnings, minOplogWindowOf } from './applications.ts';

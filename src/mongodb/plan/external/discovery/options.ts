@@ -1,4 +1,6 @@
 /** Which of the options in effect a takeover carries over. The text values of the others may be secret, and are never shown. */
+
+import type { Finding } from '../../../../api/external.ts';
 import { equalValues } from '../../../../base/equal.ts';
 import { formatBytes } from '../../../../base/units.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
@@ -7,7 +9,6 @@ import { isHarmlessOption } from '../../../../model/mongodb/harmlessOptions.ts';
 import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
 import { OPLOG_SIZE } from '../../../../model/mongodb/serverOptions.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import {
   ALLOWLIST,
   isMuchSmaller,

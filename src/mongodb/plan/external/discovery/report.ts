@@ -1,7 +1,8 @@
 /** From a survey to the report of `belay adopt NAME`. */
+
+import type { DiscoveryReport, Finding } from '../../../../api/external.ts';
 import { API_VERSION, validate } from '../../../../model/index.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
-import type { DiscoveryReport, Finding } from '../../../../protocol/discovery.ts';
 import { connectionFindings, setFindings, takeoverBlockers } from './blockers.ts';
 import { takeoverSpec, tlsModeOf, watchSpec } from './document.ts';
 import {

@@ -1,8 +1,9 @@
 /** A discovery report for Kubernetes: the document as a custom resource, and fixes that apply to pods. */
+
+import type { DiscoveryReport } from '../../../../api/external.ts';
 import { MONGODB_COM } from '../../../../model/convert/mongodbCom.ts';
 import { nestConfig } from '../../../../model/mongodb/managedKeys.ts';
 import { type Loose, listAt, mapAt } from '../../../../model/schema/paths.ts';
-import type { DiscoveryReport } from '../../../../protocol/discovery.ts';
 
 const SEEDS = 'spec.adoption.seeds';
 const TLS =

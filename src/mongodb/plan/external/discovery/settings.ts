@@ -1,10 +1,11 @@
 /** The settings in effect on the old primary that a spec does not give the new members, each with its effect. */
+
+import type { Finding } from '../../../../api/external.ts';
 import { formatBytes, formatList, GIB } from '../../../../base/units.ts';
 import { VALUE_NOT_RECORDED } from '../../../../model/kinds/databaseSettings.ts';
 import { managedKey } from '../../../../model/mongodb/managedKeys.ts';
 import { CACHE_SIZE } from '../../../../model/mongodb/runtimeSettings.ts';
 import { ENGINE_CONFIG, OPLOG_SIZE, UNUSABLE_OPTIONS } from '../../../../model/mongodb/serverOptions.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings, ExistingPbm } from '../../../../protocol/effectiveSettings.ts';
 import { REPLACE_FIELD } from '../../protection/backup/existingPbm.ts';
 import { warning, warnings } from './types.ts';

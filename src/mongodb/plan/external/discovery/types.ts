@@ -1,8 +1,9 @@
 /** What discovery has read from an external deployment. It contains server options, which can be secret. */
+
+import type { Finding } from '../../../../api/external.ts';
 import type { Bytes, Millis } from '../../../../base/units.ts';
 import type { Loose } from '../../../../model/schema/paths.ts';
 import type { Client } from '../../../../protocol/clients.ts';
-import type { Finding } from '../../../../protocol/discovery.ts';
 import type { EffectiveSettings } from '../../../../protocol/effectiveSettings.ts';
 import type { PeerFacts, ReplSetConfig } from '../../../../protocol/facts.ts';
 

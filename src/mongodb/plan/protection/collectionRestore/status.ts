@@ -1,7 +1,8 @@
 /** The status and the preview of a collection restore. */
+
+import type { PlannedSteps } from '../../../../api/preview.ts';
 import { formatBytes } from '../../../../base/units.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
-import type { PlannedSteps } from '../../../../protocol/responses.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';
 import { describeSource } from '../restore/checks.ts';

@@ -1,11 +1,11 @@
 /** The status and the preview of a rehearsal. */
 
+import type { Plan } from '../../../../api/preview.ts';
 import { formatBytes } from '../../../../base/units.ts';
 import { changeText } from '../../../../model/display/rehearsalText.ts';
 import type { RehearsalStatus } from '../../../../model/kinds/rehearsal.ts';
 import { textAt } from '../../../../model/schema/paths.ts';
 import type { RecoveryStage } from '../../../../protocol/recovery.ts';
-import type { Plan } from '../../../../protocol/responses.ts';
 import { recoveryOf } from '../../core/agentJob.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { NO_IMPACT } from '../../core/stepDefinition.ts';

@@ -1,0 +1,25 @@
+/** The backups that a storage holds. */
+
+import { listOf } from './objects.ts';
+import { routes, textParameter } from './route.ts';
+
+export const BACKUPS = routes('BackupStorage', {
+  listBackupStorageContents: {
+    route: 'GET namespaces/{ns}/backupstorages/{name}/contents',
+    summary: 'List the successful backups on the storage',
+    role: 'viewer',
+    query: {
+      source: textParameter(
+        'Only this directory (status.prefix). Not found if it has neither backups nor oplog.',
+      ),
+    },
+    responses: { 200: ['Backups that are not imported have no uid', listOf('Backup')] },
+  },
+  importBackups: {
+    route: 'POST namespaces/{ns}/backupstorages/{name}/import',
+    summary: 'Create a Backup for each successful backup on the storage that has none',
+    role: 'operator',
+    query: { source: textParameter('Import only the backups in this directory (status.prefix).') },
+    responses: { 200: ['The new Backups', listOf('Backup')] },
+  },
+});

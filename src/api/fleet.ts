@@ -1,0 +1,81 @@
+/** Summaries for the console. */
+
+import { z } from 'zod';
+import { HEALTH_LEVELS } from '../model/display/fleet.ts';
+import type { StatusLabel } from '../model/display/summary.ts';
+import { MONGODB_TYPES } from '../model/kinds/mongodb.ts';
+import { PHASES } from '../model/schema/meta.ts';
+import { objectOf } from './objects.ts';
+import { choiceParameter, DATABASE, limit, routes } from './route.ts';
+import { integer, list, named, object, text, timestamp } from './schema.ts';
+
+export const RELATED_KINDS = [
+  'MongoDBUser',
+  'Operation',
+  'Backup',
+  'Restore',
+  'RestoreDrill',
+  'Rehearsal',
+] as const;
+
+export const FLEET_FILTER = z.object({
+  search: z
+    .string()
+    .max(256, 'must have at most 256 characters')
+    .default('')
+    .describe('Words that must all occur in the name, namespace, version, labels or hosts'),
+  namespace: z.string().optional().describe('Only this namespace'),
+  type: choiceParameter(MONGODB_TYPES),
+  health: choiceParameter(HEALTH_LEVELS),
+  offset: z
+    .string()
+    .regex(/^\d{1,9}$/, 'must be a whole number')
+    .transform(Number)
+    .default(0)
+    .describe('Rows to skip'),
+});
+
+const row = named('FleetRow', {
+  namespace: text,
+  name: text,
+  type: z.enum(MONGODB_TYPES),
+  platform: text,
+  version: text,
+  phase: z.enum(PHASES),
+  health: z.enum(HEALTH_LEVELS),
+  label: text.describe('A word such as Down, Blocked or Ready. More may be added.') as z.ZodType<StatusLabel>,
+  warnings: integer,
+  message: text.describe('The most urgent problem, or the current activity.'),
+  readyMembers: integer,
+  totalMembers: integer,
+  lastBackup: timestamp.nullable(),
+});
+export type FleetRow = z.output<typeof row>;
+
+const page = object({
+  items: list(row),
+  total: integer.describe('Matches on all pages.'),
+  counts: z.record(z.enum(HEALTH_LEVELS), integer).describe('Matches of every filter except health.'),
+  namespaces: list(text),
+});
+export type FleetPage = z.output<typeof page>;
+
+const related = object({ items: list(z.union(RELATED_KINDS.map(objectOf))), total: integer });
+
+export const FLEET = routes('MongoDB', {
+  listFleet: {
+    route: 'GET fleet',
+    summary: 'Summarize databases, most urgent first',
+    role: 'viewer',
+    scope: 'handler',
+    query: { ...FLEET_FILTER.shape, limit },
+    responses: { 200: ['One page', page] },
+  },
+  listRelated: {
+    route: `GET ${DATABASE}/related`,
+    summary: 'List the users, operations, backups, restores, drills and rehearsals that refer to a database',
+    role: 'viewer',
+    query: { kind: choiceParameter(RELATED_KINDS), limit },
+    responses: { 200: ['Objects by kind, newest first', related] },
+  },
+});

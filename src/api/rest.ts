@@ -1,0 +1,42 @@
+import type { SESSIONS, TOKENS } from './access.ts';
+import type { AUDIT } from './audit.ts';
+import type { BACKUPS } from './backups.ts';
+import type { CERTIFICATES } from './certificates.ts';
+import type { CONNECTIONS } from './connections.ts';
+import type { EXTERNAL } from './external.ts';
+import type { FLEET } from './fleet.ts';
+import type { HEALTH } from './health.ts';
+import type { MAINTENANCE } from './maintenance.ts';
+import type { mcpTransport } from './mcp.ts';
+import type { NOTIFICATIONS } from './notifications.ts';
+import type { OPERATIONS } from './operations.ts';
+import type { PODS } from './pods.ts';
+import type { API_KEYS } from './projects.ts';
+import type { QUERIES } from './queries.ts';
+import type { KindRoutes, RESOURCES } from './resources.ts';
+import type { SECRETS } from './secrets.ts';
+
+type Values<Table> = Table extends unknown ? Table[keyof Table] : never;
+
+/** Every route of the REST API. */
+export type RestRoute = Values<
+  | typeof TOKENS
+  | typeof SESSIONS
+  | typeof AUDIT
+  | typeof BACKUPS
+  | typeof CERTIFICATES
+  | typeof CONNECTIONS
+  | typeof EXTERNAL
+  | typeof FLEET
+  | typeof HEALTH
+  | typeof MAINTENANCE
+  | typeof NOTIFICATIONS
+  | typeof OPERATIONS
+  | typeof PODS
+  | typeof API_KEYS
+  | typeof QUERIES
+  | typeof RESOURCES
+  | typeof SECRETS
+  | ReturnType<typeof mcpTransport>
+  | KindRoutes
+>;
