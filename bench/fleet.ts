@@ -3,7 +3,7 @@
  * BELAY_BENCH_SCALE shrinks the fleet, and BELAY_BENCH_SECONDS is how long each steady state is observed.
  */
 import path from 'node:path';
-import { statusOf } from '../src/cli/features/resources/rows.ts';
+import { statusOf } from '../src/cli/core/display/status.ts';
 import { LEASE_PARTITIONS } from '../src/engine/limits.ts';
 import { ROOT, type Server, Stack } from '../test/support/stack.ts';
 import { clusterName, type FleetSize, fillStore, MEMBERS, userDocument, writeFleet } from './fleet.part.ts';

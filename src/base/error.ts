@@ -14,7 +14,7 @@ export interface Problem {
 export interface BelayErrorOptions {
   readonly retry?: RetryClass;
   /** What the reader can do about it: one imperative sentence. */
-  readonly fix?: string;
+  readonly fix?: string | undefined;
   readonly problems?: readonly Problem[];
   readonly cause?: unknown;
 }

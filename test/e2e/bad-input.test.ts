@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { statusOf } from '../../src/cli/features/resources/rows.ts';
+import { statusOf } from '../../src/cli/core/display/status.ts';
 import { generateMasterKeyText } from '../../src/security/seal.ts';
 import { Database } from '../support/database.ts';
 import { replicaSet } from '../support/documents.ts';

@@ -3,8 +3,9 @@
 import { readFileSync } from 'node:fs';
 import { type Document, MongoClient } from 'mongodb';
 import { objectPath } from '../../src/cli/core/connection/client.ts';
-import { type MemberRow, type StatusRow, statusOf } from '../../src/cli/features/resources/rows.ts';
+import { type AnyStatus, statusOf } from '../../src/cli/core/display/status.ts';
 import { nextStepText } from '../../src/model/display/summary.ts';
+import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { user } from './documents.ts';
 import { commandOf, kill, type Stack } from './stack.ts';
@@ -58,17 +59,17 @@ export class Database {
     await this.ready();
   }
 
-  async ready(): Promise<StatusRow> {
+  async ready(): Promise<AnyStatus> {
     return statusOf(await this.stack.untilReady(this.name));
   }
 
-  status(): Promise<StatusRow> {
+  status(): Promise<AnyStatus> {
     return this.stack.status(this.name);
   }
 
   /** Waits for the Blocked condition with this reason and returns its blocks and remedies as text. */
   async blocked(reason: string): Promise<string> {
-    let status: StatusRow = {};
+    let status: AnyStatus = {};
     const message = (): string | undefined =>
       status.conditions?.find((c) => c.type === 'Blocked' && c.status === 'True' && c.reason === reason)
         ?.message;
@@ -84,18 +85,18 @@ export class Database {
   }
 
   /** Runs an operation; throws unless it succeeds. */
-  async operate(spec: Fields): Promise<StatusRow> {
+  async operate(spec: Fields): Promise<AnyStatus> {
     return this.succeeded(await this.stack.operate(spec, this.name));
   }
 
-  async succeeded(operation: string): Promise<StatusRow> {
+  async succeeded(operation: string): Promise<AnyStatus> {
     const status = await this.untilOperation(operation, (s) => s.finishedAt !== undefined);
     if (status.state !== 'Succeeded') throw new Error(`${operation}: ${JSON.stringify(status)}`);
     return status;
   }
 
-  async untilOperation(operation: string, reached: (status: StatusRow) => boolean): Promise<StatusRow> {
-    let status: StatusRow = {};
+  async untilOperation(operation: string, reached: (status: AnyStatus) => boolean): Promise<AnyStatus> {
+    let status: AnyStatus = {};
     await this.stack.until(
       async () => {
         const object = await this.stack.object('operations', operation);
@@ -117,15 +118,15 @@ export class Database {
   }
 
   /** The members whose status has all of these values. */
-  async members(filter: Partial<MemberRow> = {}): Promise<readonly MemberRow[]> {
+  async members(filter: Partial<MemberStatus> = {}): Promise<readonly MemberStatus[]> {
     const { members = [] } = await this.status();
     return members.filter((m) =>
-      Object.entries(filter).every(([key, value]) => m[key as keyof MemberRow] === value),
+      Object.entries(filter).every(([key, value]) => m[key as keyof MemberStatus] === value),
     );
   }
 
-  async member(filter: Partial<MemberRow>): Promise<MemberRow> {
-    let found: MemberRow | undefined;
+  async member(filter: Partial<MemberStatus>): Promise<MemberStatus> {
+    let found: MemberStatus | undefined;
     await this.stack.until(
       async () => {
         [found] = await this.members(filter);
@@ -133,15 +134,15 @@ export class Database {
       },
       `a member of ${this.name} with ${JSON.stringify(filter)}`,
     );
-    return found as MemberRow;
+    return found as MemberStatus;
   }
 
-  pidOf(member: MemberRow): number | undefined {
+  pidOf(member: MemberStatus): number | undefined {
     return this.stack.mongods().find((pid) => portOf(pid) === member.port);
   }
 
   /** Sends SIGKILL to a member and waits until its next process answers and the database is Ready. */
-  async crash(member: MemberRow): Promise<void> {
+  async crash(member: MemberStatus): Promise<void> {
     const pid = this.pidOf(member);
     if (pid === undefined) throw new Error(`${member.name} has no process`);
     kill(pid);
@@ -163,7 +164,7 @@ export class Database {
 
   /** An admin command on one member, as clusterAdmin, optionally with credentials fetched earlier. */
   async commandOn(
-    member: MemberRow,
+    member: MemberStatus,
     command: Document,
     login?: Login,
     database = 'admin',
@@ -181,7 +182,7 @@ export class Database {
       .finally(() => client.close());
   }
 
-  async commandOnEach(command: Document, filter: Partial<MemberRow> = {}): Promise<readonly Document[]> {
+  async commandOnEach(command: Document, filter: Partial<MemberStatus> = {}): Promise<readonly Document[]> {
     return Promise.all((await this.members(filter)).map((member) => this.commandOn(member, command)));
   }
 

@@ -1,7 +1,7 @@
 /** The keys that members accept. */
 import { globSync, readFileSync } from 'node:fs';
 import { MongoClient } from 'mongodb';
-import type { MemberRow } from '../../src/cli/features/resources/rows.ts';
+import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';
 import { parseKeyfile } from '../../src/model/mongodb/keyfile.ts';
 import type { Database } from './database.ts';
 
@@ -16,7 +16,7 @@ export const keysBelow = (directory: string): readonly string[] => [
 ];
 
 /** A router refuses logins to `local`. */
-export const mongodsOf = async (db: Database): Promise<readonly MemberRow[]> =>
+export const mongodsOf = async (db: Database): Promise<readonly MemberStatus[]> =>
   (await db.members()).filter(({ state }) => state !== 'ROUTER');
 
 /** How many members let `__system` log in with this key. */

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { runRestic } from '../../src/backup/restic/cli.ts';
 import { secret } from '../../src/base/secret.ts';
 import { MIB } from '../../src/base/units.ts';
-import type { MemberRow } from '../../src/cli/features/resources/rows.ts';
+import type { MemberStatus } from '../../src/model/kinds/mongodbStatus.ts';
 import type { PbmStorage } from '../../src/protocol/pbm.ts';
 import type { Database, Fields } from './database.ts';
 import { resticBuild } from './restic.ts';
@@ -65,7 +65,10 @@ export const LOCKED_PASS = '--parent=';
 /** Only a clone is given as a relative path. */
 export const CLONE_PASS = './';
 
-export const lockedMembers = async (database: Database, filter: Partial<MemberRow> = {}): Promise<number> =>
+export const lockedMembers = async (
+  database: Database,
+  filter: Partial<MemberStatus> = {},
+): Promise<number> =>
   (await database.commandOnEach({ currentOp: 1, opid: null }, filter)).filter((reply) => reply['fsyncLock'])
     .length;
 

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
 import { Secret } from '../../src/base/secret.ts';
 import { ApiClient, type ApiObject, objectPath } from '../../src/cli/core/connection/client.ts';
-import { type StatusRow, statusOf } from '../../src/cli/features/resources/rows.ts';
+import { type AnyStatus, statusOf } from '../../src/cli/core/display/status.ts';
 import { freePort } from './engine/freePort.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 
@@ -302,7 +302,7 @@ export class Stack {
     }
   }
 
-  async status(name: string, namespace = 'default'): Promise<StatusRow> {
+  async status(name: string, namespace = 'default'): Promise<AnyStatus> {
     const object = await this.object('mongodb', name, namespace);
     return object === null ? {} : statusOf(object);
   }

@@ -1,8 +1,9 @@
-import { BelayError } from '../../base/error.ts';
+import type { BelayError } from '../../base/error.ts';
 import { ApiClient, serverUrl } from './connection/client.ts';
 import { findToken, readProfile } from './connection/profile.ts';
+import { usage } from './exit.ts';
 import type { Io } from './io.ts';
-import { type Terminal, terminalOf } from './output.ts';
+import { asText, type Terminal, terminalOf } from './output.ts';
 
 /** The options of every subcommand. They can precede or follow it. */
 export interface GlobalOptions {
@@ -60,6 +61,24 @@ export function makeContext(options: GlobalOptions, io: Io): Context {
 export const structured = (context: Pick<Context, 'output'>): 'json' | 'yaml' | null =>
   context.output === 'json' || context.output === 'yaml' ? context.output : null;
 
+/** Prints a value as YAML under `-o yaml`, and otherwise as JSON. */
+export const printData = async (context: Context, value: unknown): Promise<void> =>
+  context.terminal.out(await asText(value, structured(context) ?? 'json'));
+
+/** Prints a result in the requested format: the value, its name or the text. */
+export async function printResult(
+  context: Context,
+  value: unknown,
+  text: string,
+  name: string = text,
+): Promise<void> {
+  if (structured(context)) return printData(context, value);
+  context.terminal.out(context.output === 'name' ? name : text);
+}
+
+/** Also accepts `mongodb/orders`, as commands print it. */
+export const databaseName = (word: string): string => word.replace(/^(mongodb|mdb)\//i, '');
+
 /** A kind of the API schema, or Secret. */
 export interface ApiKind {
   readonly kind: string;
@@ -77,13 +96,9 @@ export async function kindOf(name: string): Promise<ApiKind> {
   if (info !== undefined)
     return { kind: info.kind, plural: info.plural, namespaced: info.scope === 'namespace' };
   const explanation = explain(name.replaceAll('.', ' '));
-  throw new BelayError(
-    'Usage',
+  throw usage(
     explanation.kind === 'unknown' ? explanation.message : `unknown kind ${name}`,
-    {
-      retry: 'never',
-      fix: `kinds: ${[...KINDS.map((k) => k.plural), SECRET.plural].join(', ')}`,
-    },
+    `kinds: ${[...KINDS.map((k) => k.plural), SECRET.plural].join(', ')}`,
   );
 }
 
@@ -115,19 +130,15 @@ export async function targetOf(
   const { kind, names } = await targetsOf(words);
   const [name, ...more] = names;
   if (name === undefined || more.length > 0)
-    throw new BelayError(
-      'Usage',
+    throw usage(
       name === undefined ? `no ${kind.plural} specified` : 'only one object can be specified',
-      {
-        retry: 'never',
-        fix: `use KIND NAME or KIND/NAME, for example ${kind.plural}/NAME`,
-      },
+      `use KIND NAME or KIND/NAME, for example ${kind.plural}/NAME`,
     );
   return { kind, name };
 }
 
 const mixedKindsError = (): BelayError =>
-  new BelayError('Usage', 'expected KIND NAME… or KIND/NAME…, all of the same kind', {
-    retry: 'never',
-    fix: 'for example: belay get mongodb orders   or   belay get mongodb/orders',
-  });
+  usage(
+    'expected KIND NAME… or KIND/NAME…, all of the same kind',
+    'for example: belay get mongodb orders   or   belay get mongodb/orders',
+  );

@@ -1,16 +1,19 @@
-/** Waiting for a Backup, Restore, RestoreDrill or Rehearsal. Unlike a database, each runs once and ends. */
+/** Creates and waits for a Backup, Restore, RestoreDrill or Rehearsal. Unlike a database, each runs once and ends. */
 
+import { randomBytes } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
-import type { Millis } from '../../base/units.ts';
+import { formatMoment, type Millis } from '../../base/units.ts';
 import { nextSteps, nextStepText } from '../../model/display/summary.ts';
-import { statusOf } from '../features/resources/rows.ts';
-import type { ApiObject } from './connection/client.ts';
-import { hasKind } from './connection/client.ts';
-import { type ApiKind, type Context, kindOf, structured } from './context.ts';
+import { API_VERSION } from '../../model/schema/meta.ts';
+import type { Loose } from '../../model/schema/paths.ts';
+import { type ApiObject, hasKind, objectPath } from './connection/client.ts';
+import { type ApiKind, type Context, kindOf, printResult } from './context.ts';
 import { follow } from './display/progress.ts';
-import { EXIT, Exit } from './exit.ts';
-import { asText, inLine } from './output.ts';
+import { statusOf } from './display/status.ts';
+import { EXIT, Exit, usage } from './exit.ts';
+import { type Options, text } from './options.ts';
+import { inLine } from './output.ts';
 
 const STATES: Readonly<Record<string, readonly string[]>> = {
   Backup: ['Waiting', 'Running', 'Succeeded', 'Failed', 'Cancelled', 'Missing'],
@@ -66,9 +69,7 @@ export const resultOf = (job: ApiObject): string =>
 /** Prints `KIND/NAME text`, or the object in the requested format. */
 export async function show(context: Context, object: ApiObject, text: string): Promise<void> {
   const what = `${(await kindOf(object.kind)).plural}/${object.metadata.name}`;
-  const format = structured(context);
-  if (format !== null) context.terminal.out(await asText(object, format));
-  else context.terminal.out(context.output === 'name' ? what : inLine(`${what} ${text}`));
+  await printResult(context, object, inLine(`${what} ${text}`), what);
 }
 
 /** Follows a job and prints its result. Exits with 1 if it ends in another state. */
@@ -98,15 +99,8 @@ export async function waitForJobs(
     .replace(/^ready$/, 'succeeded');
   const wanted = states.find((state) => state.toLowerCase() === word);
   if (wanted === undefined)
-    throw new BelayError('Usage', `${goal} is not a state of ${kind.plural}`, {
-      retry: 'never',
-      fix: `states: ${states.join(', ')}; or --for delete`,
-    });
-  if (names.length === 0)
-    throw new BelayError('Usage', `no ${kind.plural} specified`, {
-      retry: 'never',
-      fix: 'specify at least one name',
-    });
+    throw usage(`${goal} is not a state of ${kind.plural}`, `states: ${states.join(', ')}; or --for delete`);
+  if (names.length === 0) throw usage(`no ${kind.plural} specified`, 'specify at least one name');
   const until = context.now() + timeoutMillis;
   for (const name of names)
     await finishJob(
@@ -127,4 +121,26 @@ export function refuseHeld({ terminal }: Context, database: ApiObject | null): v
   terminal.err(inLine(`mongodb/${database.metadata.name} ${hold.reason}: ${hold.message}`));
   for (const step of nextSteps(database)) terminal.err(inLine(`fix: ${nextStepText(step)}`));
   throw new Exit(EXIT.failed);
+}
+
+export function jobDocument(
+  context: Context,
+  kind: string,
+  database: string,
+  options: Options,
+  spec: Loose,
+): Loose {
+  const stamp = formatMoment(context.now()).replace(/[-:Z]/g, '').replace('T', '-');
+  const name = text(options, 'name') ?? `${database.slice(0, 42)}-${stamp}-${randomBytes(2).toString('hex')}`;
+  return {
+    apiVersion: API_VERSION,
+    kind,
+    metadata: { name },
+    spec: { mongodbResourceRef: { name: database }, ...spec },
+  };
+}
+
+export async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
+  const { plural } = await kindOf(String(body['kind']));
+  return client.request('POST', objectPath(plural, namespace), { body });
 }

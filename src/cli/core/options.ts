@@ -1,13 +1,12 @@
 /** Helpers for declaring subcommands. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import type { Context } from './context.ts';
+import { usage } from './exit.ts';
 
 /** A subcommand's options, merged with its parents'. */
 export type Options = Readonly<Record<string, unknown>>;
 /** A subcommand's handler. `words` are the positional arguments. */
 export type Action = (context: Context, options: Options, words: readonly string[]) => Promise<void> | void;
-/** Adds a subcommand with the common options. */
-export type AddSubcommand = (parent: Command, spec: string, description: string, action: Action) => Command;
 
 /** `90`, `90s`, `2m`, `1h`, `500ms` as milliseconds. */
 export function parseTimeout(text: string): number {
@@ -38,10 +37,17 @@ export const timeOption = (flags: string, description: string, byDefault: string
 /** The parser of a repeatable option. */
 export const collect = (value: string, previous: string[]): string[] => [...previous, value];
 
-/** Adds examples to a subcommand's help. */
-export const examples = (command: Command, ...lines: readonly string[]): Command =>
-  command.addHelpText('after', `\nExamples:\n${lines.map((line) => `  ${line}`).join('\n')}`);
-
 export const text = (options: Options, name: string): string | undefined =>
   options[name] as string | undefined;
 export const flag = (options: Options, name: string): boolean => options[name] === true;
+
+export const fileOption = (): Option =>
+  new Option('-f, --filename <file>', 'file, directory, or - for standard input (repeatable)')
+    .argParser(collect)
+    .default([], 'none');
+
+export function files(options: Options): readonly string[] {
+  const given = options['filename'] as readonly string[];
+  if (given.length > 0) return given;
+  throw usage('no file specified', 'pass -f with a file, a directory, or - for standard input');
+}

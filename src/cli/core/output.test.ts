@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { makeCli } from '../../../test/support/cli/rig.ts';
 import { TOPOLOGY } from '../../../test/support/cli/topology.ts';
 import type { PlanAnswer } from '../../api/preview.ts';
-import { planText } from '../features/preview/commands.ts';
+import { planText } from '../features/preview/display.ts';
 import { asText, inBlock, inLine, table, terminalOf } from './output.ts';
 
 const EVIL = 'a\nb\u001b[31mred\u009b2J\u007f\r';

@@ -18,7 +18,7 @@ import {
 } from '../../support/restores.ts';
 import { commandOf, kill, type Stack } from '../../support/stack.ts';
 
-type Member = { readonly serviceId?: string };
+type Member = { readonly serviceId?: string | undefined };
 
 let stack: Stack;
 let db: Database;

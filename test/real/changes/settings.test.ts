@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { MIB } from '../../../src/base/units.ts';
-import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
+import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { isRuntimeParameter, RUNTIME_PARAMETERS } from '../../../src/model/mongodb/runtimeSettings.ts';
 import { Database, type Fields } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
@@ -30,7 +30,7 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-async function settingsOf(member: MemberRow): Promise<readonly unknown[]> {
+async function settingsOf(member: MemberStatus): Promise<readonly unknown[]> {
   const profile = await db.commandOn(member, { profile: -1 });
   const parameters = await db.commandOn(member, { getParameter: '*' });
   const status = await db.commandOn(member, { serverStatus: 1 });
@@ -122,7 +122,7 @@ test('a switchover elects the chosen member and loses no write', () =>
   }));
 
 test('with a member frozen, settings and a switchover reach the others', async () => {
-  const [frozen, other] = (await db.members({ state: 'SECONDARY' })) as [MemberRow, MemberRow];
+  const [frozen, other] = (await db.members({ state: 'SECONDARY' })) as [MemberStatus, MemberStatus];
   const pid = db.pidOf(frozen) as number;
   process.kill(pid, 'SIGSTOP');
   try {

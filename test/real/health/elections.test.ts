@@ -1,7 +1,7 @@
 /** How the agent treats a real replica set while it starts and stops, read from the servers' own logs. */
 import { globSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
+import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { Database } from '../../support/database.ts';
 import { replicaSet } from '../../support/documents.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
@@ -36,8 +36,8 @@ test('a new or resumed set elects its primary without waiting for the election t
 test('a secondary changes its sync source before that source restarts', async () => {
   const database = new Database(stack, 'early', {});
   // A rolling restart begins with the last secondary.
-  const [follower, source] = (await database.members({ state: 'SECONDARY' })) as [MemberRow, MemberRow];
-  const address = ({ host, port }: MemberRow): string => `${host}:${port}`;
+  const [follower, source] = (await database.members({ state: 'SECONDARY' })) as [MemberStatus, MemberStatus];
+  const address = ({ host, port }: MemberStatus): string => `${host}:${port}`;
   const syncSource = async (): Promise<string> =>
     (await database.commandOn(follower, { replSetGetStatus: 1 }))['syncSourceHost'];
   const primary = address(await database.member({ state: 'PRIMARY' }));

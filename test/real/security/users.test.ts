@@ -2,7 +2,7 @@
 import { type Document, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { objectPath } from '../../../src/cli/core/connection/client.ts';
-import { statusOf } from '../../../src/cli/features/resources/rows.ts';
+import { statusOf } from '../../../src/cli/core/display/status.ts';
 import { replicaSet } from '../../support/documents.ts';
 import { MONGODB_7, MONGODB_8 } from '../../support/mongodb.ts';
 import { Stack } from '../../support/stack.ts';

@@ -4,6 +4,7 @@
  */
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { storedOn } from '../../support/hosts.ts';
@@ -32,7 +33,7 @@ afterAll(() => stack?.stop());
 const balancerMode = async (): Promise<string> => (await db.command({ balancerStatus: 1 }))['mode'];
 const survivorsOf = (pids: readonly number[]): readonly number[] =>
   stack.mongods().filter((pid) => pids.includes(pid));
-const addresses = async (role: string): Promise<readonly string[]> =>
+const addresses = async (role: MemberStatus['role']): Promise<readonly string[]> =>
   (await db.members({ role })).map((m) => `${m.host}:${m.port}`).sort();
 
 /** The servers update config.shards on their own, shortly after a reconfiguration. */
@@ -55,7 +56,7 @@ async function expectRoutersPublished(count: number): Promise<void> {
   await expect.poll(published).toEqual(routers);
 }
 
-async function replacePrimary(role: string): Promise<void> {
+async function replacePrimary(role: MemberStatus['role']): Promise<void> {
   const count = stack.mongods().length;
   const { name } = await db.member({ role, state: 'PRIMARY' });
   await db.operate({ type: 'Replace', member: name });
@@ -118,7 +119,7 @@ test('A8.5 raise-fcv reaches every replica set', () =>
     expect(await db.fcvs()).toEqual(['8.0', '8.0', '8.0']);
   }));
 
-test.each(['shard', 'config'])('A13.3 the only member of a %s replica set is replaced', (role) =>
+test.each(['shard', 'config'] as const)('A13.3 the only member of a %s replica set is replaced', (role) =>
   db.underWrites(() => replacePrimary(role)),
 );
 
@@ -160,8 +161,9 @@ test('A9.1 a change of spec.shard restarts only the shards, with the balancer st
     expect(survivorsOf(before)).toHaveLength(5);
   }));
 
-test.each(['config', 'shard'])('A13.3 S3 the primary of a three-member %s replica set is replaced', (role) =>
-  db.underWrites(() => replacePrimary(role)),
+test.each(['config', 'shard'] as const)(
+  'A13.3 S3 the primary of a three-member %s replica set is replaced',
+  (role) => db.underWrites(() => replacePrimary(role)),
 );
 
 test('L1 S6 the cluster recovers from a killed shard primary, config primary and router', () =>
@@ -170,7 +172,7 @@ test('L1 S6 the cluster recovers from a killed shard primary, config primary and
       { role: 'shard', state: 'PRIMARY' },
       { role: 'config', state: 'PRIMARY' },
       { role: 'router' },
-    ])
+    ] as const)
       await db.crash(await db.member(victim));
     expect(stack.mongods()).toHaveLength(11);
   }));

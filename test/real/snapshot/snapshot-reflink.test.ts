@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Collection, MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GIB, MIB } from '../../../src/base/units.ts';
-import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
+import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import type { BackupStatus } from '../../../src/mongodb/plan/protection/backup/types.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
@@ -26,8 +26,8 @@ let db: Database;
 let backups: Backups;
 let client: MongoClient;
 /** The member that every snapshot copies, the member that is down at first, and the former's host. */
-let source: MemberRow;
-let dead: MemberRow;
+let source: MemberStatus;
+let dead: MemberStatus;
 let host: string;
 let disk: XfsDisk;
 let first: BackupStatus;
@@ -38,7 +38,7 @@ const rows = (name = 'rows'): Collection<Row> =>
 const setVersion = (version: number) => rows().updateMany({}, { $set: { version } });
 const versionsIn = (name: string) => rows(name).find().sort({ _id: 1 }).toArray();
 const allOf = (version: number): Row[] => range(ROWS).map((_id) => ({ _id, version }));
-const hostOf = (member: MemberRow): string => member.hostName ?? expect.unreachable();
+const hostOf = (member: MemberStatus): string => member.hostName ?? expect.unreachable();
 
 const isLocked = async (): Promise<boolean> =>
   (await db.commandOn(source, { currentOp: 1, opid: null }))['fsyncLock'] === true;
@@ -82,7 +82,7 @@ describe.skipIf(!canMountXfs)('snapshots on XFS', () => {
     backups = new Backups(db);
     client = await stack.connect('orders', 'databaseAdmin');
     await rows().insertMany(allOf(1));
-    [source, dead] = (await db.members({ state: 'SECONDARY' })) as [MemberRow, MemberRow];
+    [source, dead] = (await db.members({ state: 'SECONDARY' })) as [MemberStatus, MemberStatus];
     host = hostOf(source);
     disk = disks.get(host) ?? expect.unreachable();
   });

@@ -4,7 +4,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import type { Document } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { MemberRow } from '../../../src/cli/features/resources/rows.ts';
+import type { MemberStatus } from '../../../src/model/kinds/mongodbStatus.ts';
 import { Backups } from '../../support/backups.ts';
 import { bankSpec } from '../../support/bank.ts';
 import { Database } from '../../support/database.ts';
@@ -35,12 +35,12 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-function signal(name: NodeJS.Signals, ...members: readonly MemberRow[]): void {
+function signal(name: NodeJS.Signals, ...members: readonly MemberStatus[]): void {
   for (const member of members) kill(db.pidOf(member)!, name);
 }
 
 /** Runs `work` with the member's agent suspended, just after it has been allowed to lock the member. */
-async function beforeLock<T>({ hostName = '', serviceId }: MemberRow, work: () => Promise<T>): Promise<T> {
+async function beforeLock<T>({ hostName = '', serviceId }: MemberStatus, work: () => Promise<T>): Promise<T> {
   const folder = `${stack.agentDir(hostName ?? '')}/services/${serviceId}`;
   const mayLock = (file: string): boolean => {
     const entry = JSON.parse(readFileSync(file, 'utf8'));
@@ -57,9 +57,9 @@ async function beforeLock<T>({ hostName = '', serviceId }: MemberRow, work: () =
 
 test('a snapshot whose last write is rolled back fails', async () => {
   const login = await db.login('backup');
-  const on = (member: MemberRow, command: Document): Promise<Document> =>
+  const on = (member: MemberStatus, command: Document): Promise<Document> =>
     db.commandOn(member, command, login);
-  const note = (member: MemberRow): Promise<Document> =>
+  const note = (member: MemberStatus): Promise<Document> =>
     on(member, { appendOplogNote: 1, data: { msg: 'test' }, writeConcern: { w: 2, wtimeout: 30_000 } });
   const members = await db.members(SHARD);
   const [primary, copied] = [members.find(({ state }) => state === 'PRIMARY')!, members.at(-1)!];
@@ -95,7 +95,7 @@ test('a snapshot whose last write is rolled back fails', async () => {
   // A killed voter loses what its socket has received.
   signal('SIGSTOP', primary, copied);
   signal('SIGKILL', ...voters);
-  const elect = (member: MemberRow): Promise<unknown> =>
+  const elect = (member: MemberStatus): Promise<unknown> =>
     on(member, { replSetStepUp: 1, skipDryRun: true }).then(() => note(member));
   await stack.until(() => elect(voters[0]!).then(Boolean, () => false), 'a voter is primary');
   signal('SIGCONT', primary, copied);
@@ -114,7 +114,7 @@ test('a snapshot whose last write is rolled back fails', async () => {
 
 test("with a voter's host dead, a snapshot is taken and restored, and the member joins later", async () => {
   const members = await db.members();
-  const isAlone = ({ hostName }: MemberRow): boolean =>
+  const isAlone = ({ hostName }: MemberStatus): boolean =>
     members.filter((other) => other.hostName === hostName).length === 1;
   const dead = (await db.members(SHARD)).slice(0, 3).find(isAlone)!;
   if (dead.state === 'PRIMARY') await db.commandOn(dead, { replSetStepDown: 60 });

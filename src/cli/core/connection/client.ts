@@ -5,6 +5,7 @@ import type { SpecOf, StatusOf } from '../../../base/objectTypes.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
+import { usage } from '../exit.ts';
 import { sleep } from '../io.ts';
 
 interface Envelope<Kind, Spec, Status> {
@@ -212,10 +213,10 @@ export function serverUrl(text: string): string {
   } catch {
     // Reported below.
   }
-  throw new BelayError('Usage', `${text} is not a valid control plane URL`, {
-    retry: 'never',
-    fix: 'use a URL such as http://127.0.0.1:7717 or https://control:7717',
-  });
+  throw usage(
+    `${text} is not a valid control plane URL`,
+    'use a URL such as http://127.0.0.1:7717 or https://control:7717',
+  );
 }
 
 /** Adds a CA to this process's default CAs. */
@@ -297,7 +298,7 @@ function errorOf(data: unknown, status: number): BelayError {
   if (typeof body.code !== 'string') throw new TypeError('not a problem document');
   return new BelayError(body.code, body.detail ?? body.code, {
     retry: (body.status ?? status) >= 500 ? 'later' : 'never',
-    ...(body.fix === undefined ? {} : { fix: body.fix }),
+    fix: body.fix,
     problems: body.errors ?? [],
   });
 }

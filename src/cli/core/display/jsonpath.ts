@@ -1,7 +1,8 @@
 /** `-o jsonpath=TEMPLATE`, in kubectl's syntax: text with `{.path}`, `{"literal"}` and `{range .path}…{end}`. */
 import { JSONPath } from 'jsonpath-plus';
-import { BelayError } from '../../../base/error.ts';
+import type { BelayError } from '../../../base/error.ts';
 import type { Context } from '../context.ts';
+import { usage } from '../exit.ts';
 import { inBlock } from '../output.ts';
 
 type Part =
@@ -17,10 +18,10 @@ interface Path {
 }
 
 const invalid = (problem: string): BelayError =>
-  new BelayError('Usage', `invalid jsonpath template: ${problem}`, {
-    retry: 'never',
-    fix: `for example: -o jsonpath='{.status.phase}'   or   -o jsonpath='{range .items[*]}{.metadata.name}{"\\n"}{end}'`,
-  });
+  usage(
+    `invalid jsonpath template: ${problem}`,
+    `for example: -o jsonpath='{.status.phase}'   or   -o jsonpath='{range .items[*]}{.metadata.name}{"\\n"}{end}'`,
+  );
 
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"|'[^']*'`;
 const TOKEN = new RegExp(String.raw`\{((?:${QUOTED}|[^{}"'])*)\}|[^{]+|\{`, 'gs');

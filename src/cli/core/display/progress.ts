@@ -13,18 +13,19 @@ import {
   nextStepText,
   summarize,
 } from '../../../model/display/summary.ts';
+import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { textAt } from '../../../model/schema/paths.ts';
-import { lag, type MemberRow, type SetRow, statusOf } from '../../features/resources/rows.ts';
 import { type ApiObject, objectPath } from '../connection/client.ts';
 import type { ApiKind, Context } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { inLine, type Terminal } from '../output.ts';
+import { lag, statusOf } from './status.ts';
 
 /** -1 is not provisioned and 0 provisioned. Members in all other stages are deployed. */
 const REACHED: Readonly<Record<string, number>> = { planned: -1, suspended: -1, imported: 0, removing: -1 };
 
 /** One line for a member: `orders-1  ✔ provisioned  ✔ deployed  ✔ running   SECONDARY  lag 0 s`. */
-export function memberLine(member: MemberRow, width: number): string {
+export function memberLine(member: MemberStatus, width: number): string {
   const reached = REACHED[member.stage ?? 'planned'] ?? 1;
   const mark = (done: boolean, text: string): string => `${done ? '✔' : '·'} ${text}`;
   const running = member.state !== undefined && member.state !== 'DOWN';
@@ -34,7 +35,7 @@ export function memberLine(member: MemberRow, width: number): string {
   return `  ${member.name.padEnd(width)}   ${done}${state}  ${tailOf(member)}`.trimEnd();
 }
 
-function tailOf(member: MemberRow): string {
+function tailOf(member: MemberStatus): string {
   if (member.progressPercent !== undefined) return `initial sync ${Math.round(member.progressPercent)} %`;
   if (member.state === 'PRIMARY') return 'lag –';
   if (member.state === 'SECONDARY' && member.lagMillis !== undefined) return `lag ${lag(member.lagMillis)}`;
@@ -76,7 +77,7 @@ function problemLines(database: ApiObject, width: number, shown = ''): readonly 
   ];
 }
 
-function setLine(set: SetRow, name: string, width: number): string {
+function setLine(set: ReplicaSetStatus, name: string, width: number): string {
   // The term comes from the primary, so it is missing during an election.
   const term = set.term === undefined ? '' : ` (term ${set.term})`;
   const initiated =

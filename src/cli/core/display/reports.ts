@@ -5,6 +5,8 @@ import { documentId, type SourceDocument, type SourceProblem } from '../../../mo
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 import { type NamedSpec, nameClash } from '../../../mongodb/plan/spec/nameClash.ts';
 import { type Context, structured } from '../context.ts';
+import { EXIT, Exit } from '../exit.ts';
+import { readSources } from '../input/documents.ts';
 import { asText } from '../output.ts';
 
 /** The errors of one document or unreadable file. */
@@ -66,6 +68,17 @@ export function syntaxReports(problems: readonly SourceProblem[]): readonly Repo
       problems: [{ path, message }],
     },
   }));
+}
+
+/** Reads the files. If one cannot be parsed, it prints the errors and exits with 4. */
+export async function readDocuments(
+  context: Context,
+  files: readonly string[],
+): Promise<readonly SourceDocument[]> {
+  const { documents, problems } = await readSources(files, context.io.stdin);
+  if (problems.length === 0) return documents;
+  await report(context, syntaxReports(problems));
+  throw new Exit(EXIT.refused);
 }
 
 /** Reports the objects that are defined twice. */

@@ -6,6 +6,7 @@ import { isExpandable } from '../../../model/convert/otherOperators.ts';
 import { INPUT_LIMITS } from '../../../model/input/limits.ts';
 import { type ParsedFile, parseDocuments, type SourceDocument } from '../../../model/input/yaml.ts';
 import { mapAt } from '../../../model/schema/paths.ts';
+import { usage } from '../exit.ts';
 import type { Io } from '../io.ts';
 
 /** All documents of the given sources, and a problem with line and column for each unreadable one. */
@@ -16,10 +17,7 @@ export async function readSources(files: readonly string[], stdin: Io['stdin']):
   const documents = converted.flatMap((file) => file.documents);
   const problems = [...parsed, ...converted].flatMap((file) => file.problems);
   if (documents.length === 0 && problems.length === 0) {
-    throw new BelayError('Usage', `no documents found in ${files.join(', ')}`, {
-      retry: 'never',
-      fix: 'pass a file with at least one document',
-    });
+    throw usage(`no documents found in ${files.join(', ')}`, 'pass a file with at least one document');
   }
   return { documents, problems };
 }
@@ -46,16 +44,12 @@ async function convertSource(source: SourceDocument): Promise<ParsedFile> {
 function expand(file: string): readonly string[] {
   if (file === '-') return [file];
   if (!existsSync(file))
-    throw new BelayError('Usage', `${file} does not exist`, {
-      retry: 'never',
-      fix: 'pass -f a file, a directory, or - for standard input',
-    });
+    throw usage(`${file} does not exist`, 'pass -f a file, a directory, or - for standard input');
   if (!statSync(file).isDirectory()) return [file];
   const names = readdirSync(file)
     .filter((name) => /\.(ya?ml|json)$/.test(name))
     .sort();
-  if (names.length === 0)
-    throw new BelayError('Usage', `${file} contains no .yaml, .yml or .json file`, { retry: 'never' });
+  if (names.length === 0) throw usage(`${file} contains no .yaml, .yml or .json file`);
   return names.map((name) => path.join(file, name));
 }
 

@@ -1,7 +1,7 @@
 /** `belay console` and `belay audit`. */
 import type { AuditRecord } from '../../../engine/audit.ts';
 import { parseDuration } from '../../../model/index.ts';
-import { type Context, structured, targetOf } from '../../core/context.ts';
+import { type Context, printData, structured, targetOf } from '../../core/context.ts';
 import { type Options, text } from '../../core/options.ts';
 import { asText, table } from '../../core/output.ts';
 
@@ -12,8 +12,7 @@ export async function consoleLink(context: Context): Promise<void> {
     '/api/v1/sign-in-links',
   );
   const url = link.url ?? client.url + link.path;
-  const format = structured(context);
-  if (format !== null) return terminal.out(await asText({ url, expiresAt: link.expiresAt }, format));
+  if (structured(context)) return printData(context, { url, expiresAt: link.expiresAt });
   if (!context.quiet) terminal.err(`single-use link, valid until ${link.expiresAt}`);
   terminal.out(url);
 }

@@ -1,45 +1,47 @@
-/** Definitions of the sign-in flags, `belay console` and `belay audit`. */
-import { type Command, Option } from 'commander';
+/** Declares `belay token`, `belay console` and `belay audit`. */
+import { Option } from 'commander';
 import { AUDIT_TYPES } from '../../../base/access.ts';
-import { type AddSubcommand, examples, parseCount } from '../../core/options.ts';
+import type { CliCommand } from '../../core/command.ts';
+import { flag, parseCount, parseTimeout, text } from '../../core/options.ts';
 
-export const signInFlags = (command: Command): Command =>
-  command
-    .option(
-      '--console-url <url>',
-      'URL at which browsers reach the control plane (default: the listen address)',
+export function accessCommands(program: CliCommand): void {
+  program
+    .subcommand('console', 'print a single-use link that signs you in to the web console')
+    .run(async (context) => (await import('./commands.ts')).consoleLink(context));
+  program
+    .subcommand('audit [kind] [name]', 'list audit records, newest first')
+    .option('--actor <name>', 'only this token or user')
+    .addOption(new Option('--type <type>', 'only this type of record').choices(AUDIT_TYPES))
+    .option('--since <time>', 'an RFC 3339 time, or an age such as 2h')
+    .option('--until <time>', 'an RFC 3339 time, or an age such as 2h')
+    .option('--limit <number>', 'maximum number of records', parseCount, 100)
+    .option('--continue <id>', 'list the records that precede this one')
+    .examples('belay audit --type denial --since 1d', 'belay audit mongodb orders -n shop -o wide')
+    .run(async (context, options, words) => (await import('./commands.ts')).audit(context, options, words));
+}
+
+export function tokenCommands(program: CliCommand): void {
+  const token = program.command('token').description('manage API tokens');
+  token
+    .subcommand('create <name>', 'create an API token')
+    .addOption(
+      new Option('--role <role>', 'role of the token')
+        .choices(['admin', 'operator', 'viewer'])
+        .default('viewer'),
     )
-    .option('--trust-proxy <cidr...>', 'proxies whose X-Forwarded-For header gives the client address')
-    .option('--oidc-issuer <url>', 'OpenID Connect provider for console sign-in')
-    .option('--oidc-client-id <id>', 'client ID; set its secret in BELAY_OIDC_CLIENT_SECRET')
-    .option('--oidc-group <mapping...>', 'GROUP=ROLE, or GROUP=ROLE:NAMESPACE,NAMESPACE')
-    .option('--oidc-groups-claim <claim>', 'claim that lists the groups (default: groups)')
-    .option(
-      '--oidc-scopes <scopes>',
-      'scopes to request (default: openid, email and, if the provider supports it, groups)',
+    .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
+    .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout)
+    .run(async (c, o, [name = '']) =>
+      (await import('./tokens.ts')).createToken(c, name, String(o['role']), o['ttl'] as number | undefined, {
+        namespaces: text(o, 'namespaces'),
+        namespace: text(o, 'namespace'),
+      }),
     );
-
-export function accessCommands(program: Command, subcommand: AddSubcommand): void {
-  subcommand(
-    program,
-    'console',
-    'print a single-use link that signs you in to the web console',
-    async (context) => (await import('./commands.ts')).consoleLink(context),
-  );
-  examples(
-    subcommand(
-      program,
-      'audit [kind] [name]',
-      'list audit records, newest first',
-      async (context, options, words) => (await import('./commands.ts')).audit(context, options, words),
-    )
-      .option('--actor <name>', 'only this token or user')
-      .addOption(new Option('--type <type>', 'only this type of record').choices(AUDIT_TYPES))
-      .option('--since <time>', 'an RFC 3339 time, or an age such as 2h')
-      .option('--until <time>', 'an RFC 3339 time, or an age such as 2h')
-      .option('--limit <number>', 'maximum number of records', parseCount, 100)
-      .option('--continue <id>', 'list the records that precede this one'),
-    'belay audit --type denial --since 1d',
-    'belay audit mongodb orders -n shop -o wide',
-  );
+  token
+    .subcommand('list', 'list API tokens, without their values')
+    .option('--sessions', 'list browser sessions instead')
+    .run(async (c, o) => (await import('./tokens.ts')).listTokens(c, flag(o, 'sessions')));
+  token
+    .subcommand('revoke <id>', 'revoke an API token or a browser session')
+    .run(async (c, _, [id = '']) => (await import('./tokens.ts')).revokeToken(c, id));
 }

@@ -1,41 +1,6 @@
-import { loopbackWarning } from '../../../base/address.ts';
 import { formatGrants, type Grants } from '../../../security/grants.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { age, asText, table } from '../../core/output.ts';
-
-interface JoinToken {
-  readonly token: string;
-  readonly expiresAt: string;
-  readonly urls: readonly string[];
-  readonly caFingerprint: string;
-}
-
-/** `belay host token`: prints the command that joins a host, with a single-use token. */
-export async function hostToken(
-  context: Context,
-  host: string | undefined,
-  ttlMillis: number,
-  setup: boolean,
-): Promise<void> {
-  const joinToken = await context.client.request<JoinToken>('POST', '/api/v1/join-tokens', {
-    body: { ...(host === undefined ? {} : { host }), ttlSeconds: Math.round(ttlMillis / 1000) },
-  });
-  const format = structured(context);
-  if (format !== null) {
-    context.terminal.out(await asText(joinToken, format));
-    return;
-  }
-  const command = setup
-    ? 'sudo --preserve-env=BELAY_JOIN_TOKEN belay setup agent'
-    : 'belay agent --data /var/lib/belay/agent';
-  const name = host === undefined ? '' : ` --name ${host}`;
-  const warning = loopbackWarning(joinToken.urls);
-  if (warning !== null) context.terminal.err(`warning: ${warning}`);
-  context.terminal.err(`single-use token, valid until ${joinToken.expiresAt}; on the host, run:`);
-  context.terminal.out(
-    `BELAY_JOIN_TOKEN=${joinToken.token} ${command} --server ${joinToken.urls.join(' ')} --ca-fingerprint ${joinToken.caFingerprint}${name}`,
-  );
-}
+import { type Context, printData, structured } from '../../core/context.ts';
+import { age, table } from '../../core/output.ts';
 
 interface TokenRow {
   readonly id: string;
@@ -66,11 +31,7 @@ export async function createToken(
       ...(ttlMillis === undefined ? {} : { ttlSeconds: Math.round(ttlMillis / 1000) }),
     },
   });
-  const format = structured(context);
-  if (format !== null) {
-    context.terminal.out(await asText(created, format));
-    return;
-  }
+  if (structured(context)) return printData(context, created);
   context.terminal.err(`token ${created.id} (${role}); save it now, it will not be shown again`);
   context.terminal.out(created.token);
 }
@@ -81,8 +42,7 @@ export async function listTokens(context: Context, sessions: boolean): Promise<v
     '/api/v1/tokens',
     sessions ? { sessions: 'true' } : {},
   );
-  const format = structured(context);
-  if (format !== null) context.terminal.out(await asText(items, format));
+  if (structured(context)) await printData(context, items);
   else if (context.output === 'name') for (const { id } of items) context.terminal.out(id);
   else
     context.terminal.out(

@@ -1,9 +1,8 @@
 /** `belay backup` and `belay restore`. */
 
-import { randomBytes } from 'node:crypto';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
-import { formatCount, formatMoment, MINUTE, type Millis } from '../../../base/units.ts';
+import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
@@ -20,15 +19,13 @@ import {
   objectPath,
 } from '../../core/connection/client.ts';
 import { type Context, kindOf } from '../../core/context.ts';
-import { report, syntaxReports } from '../../core/display/reports.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { readSources } from '../../core/input/documents.ts';
-import { finishJob, show } from '../../core/jobs.ts';
+import { readDocuments } from '../../core/display/reports.ts';
+import { usage } from '../../core/exit.ts';
+import { create, finishJob, jobDocument, show } from '../../core/jobs.ts';
 import { type Action, flag, type Options, text } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
-import { showPlans } from '../preview/commands.ts';
+import { confirmRestore, planOf, showPlans } from '../preview/commands.ts';
 import { untilReady } from '../resources/apply.ts';
-import { confirmRestore, planOf } from '../resources/backupDeletion.ts';
 import { print } from '../resources/get.ts';
 import { candidateOf, listCandidates } from './candidates.ts';
 import { cloneWarnings } from './cloneWarnings.ts';
@@ -38,31 +35,7 @@ import { unsavedOplogFix } from './unsavedOplog.ts';
 /** Above the server's limit for listing a storage. */
 const SCAN_TIMEOUT: Millis = 5 * MINUTE;
 
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 const timeoutOf = (options: Options): Millis => options['timeout'] as Millis;
-
-export function jobDocument(
-  context: Context,
-  kind: string,
-  database: string,
-  options: Options,
-  spec: Loose,
-): Loose {
-  const stamp = formatMoment(context.now()).replace(/[-:Z]/g, '').replace('T', '-');
-  const name = text(options, 'name') ?? `${database.slice(0, 42)}-${stamp}-${randomBytes(2).toString('hex')}`;
-  return {
-    apiVersion: API_VERSION,
-    kind,
-    metadata: { name },
-    spec: { mongodbResourceRef: { name: database }, ...spec },
-  };
-}
-
-export async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
-  const { plural } = await kindOf(String(body['kind']));
-  return client.request('POST', objectPath(plural, namespace), { body });
-}
 
 async function runJob(context: Context, document: Loose, options: Options): Promise<void> {
   const job = await create(context, document);
@@ -228,11 +201,7 @@ async function runRestore(context: Context, database: string, options: Options, 
 }
 
 async function declaredDatabase(context: Context, file: string, name: string): Promise<Loose> {
-  const { documents, problems } = await readSources([file], context.io.stdin);
-  if (problems.length > 0) {
-    await report(context, syntaxReports(problems));
-    throw new Exit(EXIT.refused);
-  }
+  const documents = await readDocuments(context, [file]);
   const matches = documents.filter(
     ({ value }) =>
       textAt(value, 'kind') === 'MongoDB' &&

@@ -1,14 +1,7 @@
 /** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
-import { type Command, Option } from 'commander';
-import {
-  type Action,
-  type AddSubcommand,
-  examples,
-  flag,
-  parseCount,
-  text,
-  timeOption,
-} from '../../core/options.ts';
+import { Option } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+import { type Action, flag, parseCount, text, timeOption } from '../../core/options.ts';
 import type { ACTIONS } from './commands.ts';
 
 /** Accepts names as commands print them, such as `backups/nightly`. */
@@ -16,7 +9,7 @@ const bare = (word: string): string =>
   word.replace(/^(mongodb|mdb|backups?|restores?|backupstorages?)\//i, '');
 const repeated = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
 
-const run =
+const action =
   (name: keyof typeof ACTIONS): Action =>
   async (context, options, words) => {
     const { ACTIONS: actions } = await import('./commands.ts');
@@ -31,32 +24,37 @@ const describe =
   async (context, _, words) =>
     (await import('../resources/describe.ts')).describe(context, [kind, ...words.map(bare)]);
 
-const waiting = (command: Command, timeout = '24h'): Command =>
+const waiting = (command: CliCommand, timeout = '24h'): CliCommand =>
   command
     .option('--no-wait', 'do not wait for it to finish')
     .addOption(timeOption('--timeout <duration>', 'maximum time to wait', timeout));
 
-export function backupCommands(program: Command, add: AddSubcommand): void {
+export function backupCommands(program: CliCommand): void {
   const backup = program.command('backup').description('take, list, test and delete backups');
-  examples(
-    waiting(add(backup, 'create <database>', 'back up a database', run('createBackup')))
-      .option('--name <name>', 'name of the Backup (default: generated)')
-      .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
-      .option('--type <type>', 'snapshot, logical or physical (default: logical)')
-      .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
-      .option('--expire-after <duration>', 'delete the backup after this time, such as 30d'),
-    'belay backup create orders --type snapshot',
-    'belay backup create orders --name before-migration --expire-after 30d',
-  );
-  add(backup, 'list [database]', 'list backups, oldest first', run('listBackups'))
+  waiting(backup.subcommand('create <database>', 'back up a database'))
+    .option('--name <name>', 'name of the Backup (default: generated)')
+    .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
+    .option('--type <type>', 'snapshot, logical or physical (default: logical)')
+    .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
+    .option('--expire-after <duration>', 'delete the backup after this time, such as 30d')
+    .examples(
+      'belay backup create orders --type snapshot',
+      'belay backup create orders --name before-migration --expire-after 30d',
+    )
+    .run(action('createBackup'));
+  backup
+    .subcommand('list [database]', 'list backups, oldest first')
     .option(
       '--storage <name>',
       'read the list from this BackupStorage, including backups that are not imported',
     )
     .option('--source <directory>', 'list only the backups of this source, as shown by -o wide')
-    .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'));
-  add(backup, 'describe <backup>', 'show the details of a backup', describe('backup'));
-  waiting(add(backup, 'cancel <backup>', 'cancel a waiting or running backup', run('cancelBackup')), '5m');
+    .addOption(new Option('-A, --all-namespaces', 'list backups in all namespaces').conflicts('storage'))
+    .run(action('listBackups'));
+  backup.subcommand('describe <backup>', 'show the details of a backup').run(describe('backup'));
+  waiting(backup.subcommand('cancel <backup>', 'cancel a waiting or running backup'), '5m').run(
+    action('cancelBackup'),
+  );
   const remove: Action = async (context, options, words) =>
     (await import('../resources/delete.ts')).remove(context, ['backup', ...words.map(bare)], {
       keepVolumes: false,
@@ -66,42 +64,44 @@ export function backupCommands(program: Command, add: AddSubcommand): void {
       timeoutMillis: options['timeout'] as number,
       files: [],
     });
-  waiting(add(backup, 'delete <backups...>', 'delete backups and their files', remove), '5m')
+  waiting(backup.subcommand('delete <backups...>', 'delete backups and their files'), '5m')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
-    .option('-y, --yes', 'skip the confirmation prompt');
-  add(backup, 'import <storage>', 'create Backup objects for the backups on a storage', run('importBackups'))
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .run(remove);
+  backup
+    .subcommand('import <storage>', 'create Backup objects for the backups on a storage')
     .option('--source <directory>', 'import only the backups of this source, as shown by backup list -o wide')
-    .option('--original-names', 'give the backups the names that they had, instead of generated ones');
-  examples(
-    waiting(
-      add(backup, 'drill <database>', 'test a backup by restoring it into a scratch database', run('drill')),
+    .option('--original-names', 'give the backups the names that they had, instead of generated ones')
+    .run(action('importBackups'));
+  waiting(backup.subcommand('drill <database>', 'test a backup by restoring it into a scratch database'))
+    .option('--name <name>', 'name of the RestoreDrill (default: generated)')
+    .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
+    .option('--collection <db.collection>', 'collection to query after the restore')
+    .option('--filter <json>', 'query filter in Extended JSON (default: {})')
+    .option('--min-count <number>', 'fail if fewer documents match (default: 1)', (value) =>
+      /^\d+$/.test(value) ? Number(value) : value,
     )
-      .option('--name <name>', 'name of the RestoreDrill (default: generated)')
-      .option('--backup <name>', 'backup to test (default: the newest, with its oplog)')
-      .option('--collection <db.collection>', 'collection to query after the restore')
-      .option('--filter <json>', 'query filter in Extended JSON (default: {})')
-      .option('--min-count <number>', 'fail if fewer documents match (default: 1)', (value) =>
-        /^\d+$/.test(value) ? Number(value) : value,
-      )
-      .option(
-        '--host <name>',
-        "host for the scratch database (repeatable; default: the source's hosts)",
-        repeated,
-      )
-      .option('--memory <size>', 'memory of the scratch database, per shard (default: 2Gi)')
-      .option(
-        '--time-limit <duration>',
-        'fail the drill after this time; auto: after 6h without progress (default: 6h)',
-      )
-      .addHelpText('after', "\nThe database's spec.backup.drill overrides these defaults."),
-    `belay backup drill orders --collection shop.orders --filter '{"status": "paid"}' --min-count 1000`,
-  );
+    .option(
+      '--host <name>',
+      "host for the scratch database (repeatable; default: the source's hosts)",
+      repeated,
+    )
+    .option('--memory <size>', 'memory of the scratch database, per shard (default: 2Gi)')
+    .option(
+      '--time-limit <duration>',
+      'fail the drill after this time; auto: after 6h without progress (default: 6h)',
+    )
+    .addHelpText('after', "\nThe database's spec.backup.drill overrides these defaults.")
+    .examples(
+      `belay backup drill orders --collection shop.orders --filter '{"status": "paid"}' --min-count 1000`,
+    )
+    .run(action('drill'));
 }
 
 const pauseExpiry = (): Option =>
   new Option('--pause-expiry', 'keep TTL indexes from deleting restored documents until belay resume-expiry');
 
-const replacing = (command: Command): Command =>
+const replacing = (command: CliCommand): CliCommand =>
   waiting(command)
     .addOption(
       new Option(
@@ -117,64 +117,59 @@ const replacing = (command: Command): Command =>
     .option('--plan', 'show the steps and what they destroy without running them')
     .option('-y, --yes', 'skip the confirmation prompt');
 
-export function restoreCommands(program: Command, add: AddSubcommand): void {
+export function restoreCommands(program: CliCommand): void {
   const restore = program.command('restore').description('restore or clone a database from a backup');
   const time = (): Option =>
     new Option(
       '--time <timestamp>',
       'point in time to restore to, such as 2026-11-29T10:00:00Z, or latest for the end of the saved oplog',
     );
-  examples(
-    replacing(
-      add(restore, 'create <database>', "replace a database's data with a backup", run('createRestore')),
+  replacing(restore.subcommand('create <database>', "replace a database's data with a backup"))
+    .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
+    .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
+    .addOption(time())
+    .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
+    .option(
+      '--as <db.collection>',
+      'get the collection back from a snapshot under this new name, without downtime',
     )
-      .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
-      .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
-      .addOption(time())
-      .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
-      .option(
-        '--as <db.collection>',
-        'get the collection back from a snapshot under this new name, without downtime',
-      ),
-    'belay restore create orders --backup before-migration',
-    'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
-    'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
-  );
-  examples(
-    waiting(
-      add(
-        restore,
-        'clone <source> <new-name>',
-        'create a database from a backup of another, which may be deleted',
-        run('clone'),
-      ),
+    .examples(
+      'belay restore create orders --backup before-migration',
+      'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders',
+      'belay restore create orders --time 2026-11-29T10:00:00Z --collection shop.orders --as shop.orders_old',
     )
-      .option('--backup <name>', 'backup to restore (default: the newest)')
-      .addOption(time())
-      .addOption(pauseExpiry())
-      .option(
-        '--members <number>',
-        'members of each replica set (default: 3, or fewer like a sharded source)',
-        parseCount,
-      )
-      .addOption(
-        new Option(
-          '-f, --filename <file>',
-          'take the settings from the MongoDB <new-name> in this file',
-        ).conflicts('members'),
-      ),
-    'belay restore clone orders orders-copy --members 1',
-    'belay restore clone orders orders --time latest -f orders.yaml',
-  );
-  examples(
-    replacing(
-      add(restore, 'undo <restore>', 'return to the data that a restore replaced', run('undoRestore')),
+    .run(action('createRestore'));
+  waiting(
+    restore.subcommand(
+      'clone <source> <new-name>',
+      'create a database from a backup of another, which may be deleted',
     ),
-    'belay restore undo orders-20261129-100000-3fa1',
-  );
-  add(restore, 'list [database]', 'list restores, oldest first', run('listRestores')).option(
-    '-A, --all-namespaces',
-    'list restores in all namespaces',
-  );
-  add(restore, 'describe <restore>', 'show the details of a restore', describe('restore'));
+  )
+    .option('--backup <name>', 'backup to restore (default: the newest)')
+    .addOption(time())
+    .addOption(pauseExpiry())
+    .option(
+      '--members <number>',
+      'members of each replica set (default: 3, or fewer like a sharded source)',
+      parseCount,
+    )
+    .addOption(
+      new Option(
+        '-f, --filename <file>',
+        'take the settings from the MongoDB <new-name> in this file',
+      ).conflicts('members'),
+    )
+    .examples(
+      'belay restore clone orders orders-copy --members 1',
+      'belay restore clone orders orders --time latest -f orders.yaml',
+    )
+    .run(action('clone'));
+  replacing(restore.subcommand('undo <restore>', 'return to the data that a restore replaced'))
+    .examples('belay restore undo orders-20261129-100000-3fa1')
+    .run(action('undoRestore'));
+  restore
+    .subcommand('list [database]', 'list restores, oldest first')
+    .option('-A, --all-namespaces', 'list restores in all namespaces')
+    .run(action('listRestores'));
+  restore.subcommand('describe <restore>', 'show the details of a restore').run(describe('restore'));
 }

@@ -1,5 +1,5 @@
-import { BelayError } from '../../../base/error.ts';
 import { timestampText } from '../../../model/schema/fields.ts';
+import { usage } from '../../core/exit.ts';
 
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?(?:Z|UTC|([+-]\d\d):?(\d\d)?)$/i;
 
@@ -11,8 +11,8 @@ export function parseTime(text: string): string {
   const [, date, minute, seconds = ':00', hours, minutes = '00'] = TIME.exec(text.trim()) ?? [];
   const time = `${date}T${minute}${seconds}${hours === undefined ? 'Z' : `${hours}:${minutes}`}`;
   if (timestampText().safeParse(time).success) return time;
-  throw new BelayError('Usage', `invalid value for --time: ${text}`, {
-    retry: 'never',
-    fix: 'use a time with a zone, such as 2026-11-29T10:00:00Z, or latest',
-  });
+  throw usage(
+    `invalid value for --time: ${text}`,
+    'use a time with a zone, such as 2026-11-29T10:00:00Z, or latest',
+  );
 }

@@ -6,9 +6,9 @@ import path from 'node:path';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { asText, inLine } from '../../core/output.ts';
+import { type Context, databaseName, printData, structured } from '../../core/context.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { inLine } from '../../core/output.ts';
 import { loginProblem } from './clientCertificate.ts';
 
 interface Connection {
@@ -33,8 +33,7 @@ export interface ConnectOptions {
 
 /** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments. */
 export async function connect(context: Context, word: string, options: ConnectOptions): Promise<void> {
-  // Accepts `mongodb/orders`, as other subcommands print it.
-  const name = word.replace(/^(mongodb|mdb)\//i, '');
+  const name = databaseName(word);
   const base = `${objectPath('mongodb', context.namespace, name)}/connection`;
   const connection =
     options.user === undefined
@@ -54,8 +53,7 @@ export async function connect(context: Context, word: string, options: ConnectOp
   }
   if (connection.warning !== undefined && !context.quiet)
     context.terminal.err(inLine(`warning: ${connection.warning}`));
-  const format = structured(context);
-  if (format !== null) context.terminal.out(await asText({ ...connection, connectionString: uri }, format));
+  if (structured(context)) await printData(context, { ...connection, connectionString: uri });
   else if (options.print) context.terminal.out(uri);
   else throw new Exit(await startShell(context, name, uri, options.shellArguments));
 }
@@ -63,10 +61,10 @@ export async function connect(context: Context, word: string, options: ConnectOp
 function certificateOption({ tls }: Connection, file: string | undefined): string {
   if (file === undefined) return '';
   if (tls && existsSync(file)) return `&tlsCertificateKeyFile=${encodeURIComponent(path.resolve(file))}`;
-  throw new BelayError('Usage', tls ? `${file} does not exist` : 'the database does not use TLS', {
-    retry: 'never',
-    fix: tls ? 'create it with belay certificate issue' : 'omit --certificate',
-  });
+  throw usage(
+    tls ? `${file} does not exist` : 'the database does not use TLS',
+    tls ? 'create it with belay certificate issue' : 'omit --certificate',
+  );
 }
 
 function publicConnection({ namespace }: Context, name: string, connection: Connection): Connection {

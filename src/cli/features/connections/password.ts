@@ -1,9 +1,8 @@
 /** `belay reset-password`. */
 import { belay } from '../../../base/commandLine.ts';
 import { objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
-import { asText } from '../../core/output.ts';
 
 export async function resetPassword(context: Context, word: string, file: string | undefined): Promise<void> {
   const { client, namespace, terminal } = context;
@@ -11,8 +10,7 @@ export async function resetPassword(context: Context, word: string, file: string
   const body = file === undefined ? {} : { password: await readSecretLine(file, context.io, 'password') };
   const path = `${objectPath('mongodbusers', namespace, name)}/password`;
   const result = await client.request<{ applied: boolean }>('POST', path, { body });
-  const format = structured(context);
-  if (format !== null) return terminal.out(await asText(result, format));
+  if (structured(context)) return printData(context, result);
   terminal.out(`mongodbusers/${name}${context.output === 'name' ? '' : ' password replaced'}`);
   if (!result.applied)
     terminal.err(

@@ -2,12 +2,13 @@
 import { writeFileSync } from 'node:fs';
 import { runAgent } from '../../../agent/agent.ts';
 import { takeOverVolume } from '../../../agent/core/host/container.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
+import { usage } from '../../core/exit.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 
 const log = makeLog({ level: 'info' });
@@ -15,7 +16,7 @@ const log = makeLog({ level: 'info' });
 function variable(name: string): string {
   const value = process.env[name];
   if (value) return value;
-  throw new BelayError('Usage', `${name} is not set`, { retry: 'never' });
+  throw usage(`${name} is not set`);
 }
 
 try {

@@ -1,6 +1,6 @@
-import { BelayError } from '../../../base/error.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import type { ServerOptions } from '../../../server/start.ts';
+import { usage } from '../../core/exit.ts';
 
 /** The maintenance options of `belay server` and `belay up`. */
 export interface MaintenanceListen {
@@ -47,9 +47,6 @@ export function maintenanceOf(
     },
   };
 }
-
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 
 function parseLimit(text: string): ServerOptions['maintenanceLimit'] {
   const [, nodes, percent] = /^(?:([1-9]\d{0,8})(?:,(?=.)|$))?(?:(100|[1-9]\d?)%)?$/.exec(text) ?? [];

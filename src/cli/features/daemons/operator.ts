@@ -1,7 +1,7 @@
 /** `belay operator`. Logs go to stderr as JSON lines. */
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError } from '../../../base/error.ts';
 import { isDnsLabel } from '../../../model/schema/network.ts';
 import { isMap, type Loose } from '../../../model/schema/paths.ts';
 import { runOperator } from '../../../operator/operator.ts';
@@ -9,6 +9,7 @@ import type { Architecture } from '../../../operator/plan/architecture.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { systemClock } from '../../../server/core/clock.ts';
+import { usage } from '../../core/exit.ts';
 import { untilSignal } from './signals.ts';
 
 interface OperatorFlags {
@@ -33,17 +34,17 @@ interface OperatorFlags {
 export async function operator(flags: OperatorFlags): Promise<void> {
   const invalid = flags.watchNamespace.find((name) => !isDnsLabel(name));
   if (invalid !== undefined)
-    throw new BelayError('Usage', `--watch-namespace ${invalid} is not a namespace name`, {
-      retry: 'never',
-      fix: 'repeat the flag for each namespace, or omit it to watch all',
-    });
+    throw usage(
+      `--watch-namespace ${invalid} is not a namespace name`,
+      'repeat the flag for each namespace, or omit it to watch all',
+    );
   // The variable and its values are those of MongoDB's operator.
   const backend = process.env['SECRET_BACKEND'] || 'K8S_SECRET_BACKEND';
   if (backend !== 'K8S_SECRET_BACKEND' && backend !== 'VAULT_BACKEND')
-    throw new BelayError('Usage', `SECRET_BACKEND=${backend} is not a secret storage tool`, {
-      retry: 'never',
-      fix: 'set it to VAULT_BACKEND or K8S_SECRET_BACKEND',
-    });
+    throw usage(
+      `SECRET_BACKEND=${backend} is not a secret storage tool`,
+      'set it to VAULT_BACKEND or K8S_SECRET_BACKEND',
+    );
   const options = {
     ...flags,
     useVault: backend === 'VAULT_BACKEND',
@@ -71,8 +72,6 @@ async function readTemplate(file: string): Promise<Loose> {
       return template;
     throw new Error('a pod template has only the fields metadata and spec');
   } catch (error) {
-    throw new BelayError('Usage', `--pod-template ${file}: ${asBelayError(error).message}`, {
-      retry: 'never',
-    });
+    throw usage(`--pod-template ${file}: ${asBelayError(error).message}`);
   }
 }

@@ -8,7 +8,6 @@ import {
   networkWarnings,
 } from '../../../agent/features/routes/settings.ts';
 import { runAgent } from '../../../agent/index.ts';
-import { BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
@@ -16,6 +15,7 @@ import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { startServer } from '../../../server/start.ts';
+import { usage } from '../../core/exit.ts';
 import { ownVersion } from '../../core/version.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { surviveFullDisk } from './fullDisk.ts';
@@ -112,7 +112,7 @@ function labelsOf(pairs: readonly string[]): Readonly<Record<string, string>> {
   const labels: Record<string, string> = {};
   for (const pair of pairs) {
     const at = pair.indexOf('=');
-    if (at < 1) throw new BelayError('Usage', `--label ${pair} is not key=value`, { retry: 'never' });
+    if (at < 1) throw usage(`--label ${pair} is not key=value`);
     labels[pair.slice(0, at)] = pair.slice(at + 1);
   }
   return labels;

@@ -1,6 +1,5 @@
-import type { Command } from 'commander';
-import { BelayError } from '../../../base/error.ts';
 import type { ZeropsOptions } from '../../../server/zerops.ts';
+import { usage } from '../../core/exit.ts';
 
 export interface ZeropsFlags {
   readonly zeropsUrl?: string;
@@ -10,18 +9,6 @@ export interface ZeropsFlags {
   readonly zeropsNamespaces?: string;
   readonly zeropsNode?: string;
 }
-
-export const withZeropsFlags = (command: Command): Command =>
-  command
-    .option('--zerops-url <url>', 'API of the Zerops region, such as https://api.app-prg1.zerops.io')
-    .option('--zerops-project <id>', 'Zerops project for databases with platform: zerops')
-    .option('--zerops-token-file <file>', 'file with the Zerops access token')
-    .option('--zerops-public-name <name>', 'DNS name of the public addresses of the Zerops project')
-    .option(
-      '--zerops-namespaces <list>',
-      'namespaces whose own operators may create and change databases on Zerops',
-    )
-    .option('--zerops-node <file>', 'Node 24 executable for linux-x64 to deploy (default: the running one)');
 
 export function zeropsOf(
   flags: ZeropsFlags & { readonly publicUrl?: readonly string[] },
@@ -36,10 +23,10 @@ export function zeropsOf(
       '--public-url': flags.publicUrl,
     };
     const missing = Object.entries(required).flatMap(([flag, value]) => (value ? [] : [flag]));
-    throw new BelayError('Usage', `the Zerops settings lack ${missing.join(', ')}`, {
-      retry: 'never',
-      fix: 'set --zerops-url, --zerops-project, --zerops-token-file, and a --public-url that the project can reach',
-    });
+    throw usage(
+      `the Zerops settings lack ${missing.join(', ')}`,
+      'set --zerops-url, --zerops-project, --zerops-token-file, and a --public-url that the project can reach',
+    );
   }
   const namespaces = flags.zeropsNamespaces?.split(',');
   return { url, project, tokenFile, namespaces, publicName: flags.zeropsPublicName, node: flags.zeropsNode };

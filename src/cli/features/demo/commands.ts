@@ -17,6 +17,8 @@ import { ApiClient, type ApiObject, listAll, objectPath } from '../../core/conne
 import { readProfile, removeProfile, writeProfile } from '../../core/connection/profile.ts';
 import { type Context, kindOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
+import { statusOf } from '../../core/display/status.ts';
+import { usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 import { type Terminal, terminalOf } from '../../core/output.ts';
 import { packageFile } from '../../packageFile.ts';
@@ -25,7 +27,6 @@ import { untilSignal } from '../daemons/signals.ts';
 import { type Local, offerProfile, simulatedBuilds, startLocal } from '../daemons/up.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { apply } from '../resources/apply.ts';
-import { statusOf } from '../resources/rows.ts';
 import { goalTest } from '../resources/wait.ts';
 import { milestones } from './milestones.ts';
 
@@ -138,8 +139,7 @@ async function createDatabases(
   const silent = { ...context, terminal: { ...terminal, out: () => undefined } };
   const applied = await apply(silent, { files: [file], dryRun: false, waitMillis: null });
   const clusters = applied.filter((o) => o.kind === 'MongoDB');
-  if (clusters.length === 0)
-    throw new BelayError('Usage', `${file} contains no MongoDB document`, { retry: 'never' });
+  if (clusters.length === 0) throw usage(`${file} contains no MongoDB document`);
   if (options.simulate) {
     const versions = clusters.map(({ spec }) => String(spec['version']));
     simulatedBuilds(

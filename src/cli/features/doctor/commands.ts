@@ -6,11 +6,9 @@ import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../../base/units.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { resolveVersion } from '../../../model/index.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
-import { type ApiList, listAll } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type ApiList, type ApiObject, listAll } from '../../core/connection/client.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { asText } from '../../core/output.ts';
 import { switchedOff, tasksOf } from '../maintenance/commands.ts';
 import { type HostRow, inMaintenance } from '../maintenance/display.ts';
 import { databaseFindings, updateFindings } from './databaseFindings.ts';
@@ -30,8 +28,7 @@ export async function doctor(
     shell(context.io.env),
     ...(await server(context)),
   ];
-  const format = structured(context);
-  if (format !== null) context.terminal.out(await asText(findings, format));
+  if (structured(context)) await printData(context, findings);
   else for (const finding of findings) context.terminal.out(findingText(finding));
   if (findings.some((f) => f.level === 'problem')) throw new Exit(EXIT.failed);
 }

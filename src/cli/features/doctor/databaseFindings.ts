@@ -2,8 +2,8 @@ import { belay } from '../../../base/commandLine.ts';
 import { formatList } from '../../../base/units.ts';
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../../model/display/summary.ts';
 import type { ApiObject } from '../../core/connection/client.ts';
+import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
-import { statusOf } from '../resources/rows.ts';
 import type { Finding } from './taskFindings.ts';
 
 /** Only warnings, so that a database does not affect the exit code of `belay doctor`. */

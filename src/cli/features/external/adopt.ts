@@ -4,12 +4,11 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import type { DiscoveryReport } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatCount, KIB } from '../../../base/units.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { Context } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { asText, inLine, table } from '../../core/output.ts';
 
 const MAX_FILE = 256 * KIB;
@@ -122,10 +121,10 @@ function readFile(option: string, file: string | undefined): string | undefined 
     if (stats.size > MAX_FILE || stats.isCharacterDevice()) throw new Error('it is not a small file');
     return readFileSync(file, 'utf8');
   } catch (cause) {
-    throw new BelayError('Usage', `cannot read ${option} ${file}: ${(cause as Error).message}`, {
-      retry: 'never',
-      fix: 'give the path of a readable copy on this machine',
-    });
+    throw usage(
+      `cannot read ${option} ${file}: ${(cause as Error).message}`,
+      'give the path of a readable copy on this machine',
+    );
   }
 }
 
@@ -142,8 +141,8 @@ async function readUri({ io }: Context): Promise<string> {
     io.err('\n');
     if (typed.trim() !== '') return typed.trim();
   }
-  throw new BelayError('Usage', 'no connection string was given', {
-    retry: 'never',
-    fix: 'set BELAY_ADOPT_URI, such as mongodb://USER:PASSWORD@db1:27017,db2:27017/',
-  });
+  throw usage(
+    'no connection string was given',
+    'set BELAY_ADOPT_URI, such as mongodb://USER:PASSWORD@db1:27017,db2:27017/',
+  );
 }

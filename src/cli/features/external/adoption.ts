@@ -5,9 +5,9 @@ import { belay } from '../../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { getObject, objectPath } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
+import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
 import { type OperationOptions, requestOperation } from '../operations/commands.ts';
-import { confirm } from '../resources/backupDeletion.ts';
 import { remove } from '../resources/delete.ts';
 
 type Options = OperationOptions & { readonly yes: boolean };

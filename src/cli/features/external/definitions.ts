@@ -1,30 +1,51 @@
-/** `belay adopt finish`, `abort` and `resume`. */
-import type { Command } from 'commander';
-import { type AddSubcommand, examples, flag, timeOption } from '../../core/options.ts';
+/** Declares `belay adopt` and its subcommands. */
 
-export function addAdoptionCommands(adopt: Command, subcommand: AddSubcommand): void {
-  const add = (name: 'finish' | 'abort' | 'resume', description: string): Command =>
-    subcommand(adopt, `${name} <name>`, description, async (context, options, [database = '']) =>
-      (await import('./adoption.ts'))[name](context, database, {
-        wait: options['wait'] !== false,
-        plan: flag(options, 'plan'),
-        yes: flag(options, 'yes'),
-        timeoutMillis: options['timeout'] as number,
-      }),
+import type { CliCommand } from '../../core/command.ts';
+import { flag, text, timeOption } from '../../core/options.ts';
+
+export function adoptCommands(program: CliCommand): void {
+  const adopt = program
+    .subcommand('adopt <name>', 'print the document that adopts or watches a running replica set')
+    .option('--keyfile <file>', "a copy of the members' keyfile, unless they use X.509")
+    .option('--certificate <file>', 'key and certificate for the new members, if the set uses TLS')
+    .option('--kubernetes', 'print a custom resource, which adopts the set into pods')
+    .option('--watch', 'only watch the set, with a clusterMonitor login')
+    .option('--dry-run', 'do not store the Secrets that the document refers to')
+    .examples(
+      'export BELAY_ADOPT_URI=mongodb://db1:27017,db2:27017/   # or enter it at the prompt',
+      'belay adopt orders --keyfile mongodb.key > orders.yaml',
+      'belay adopt orders --watch | belay apply -f -',
     )
+    .run(async (c, o, [name = '']) =>
+      (await import('./adopt.ts')).discover(c, name, {
+        watch: flag(o, 'watch'),
+        kubernetes: flag(o, 'kubernetes'),
+        keyfile: text(o, 'keyfile'),
+        certificate: text(o, 'certificate'),
+        dryRun: flag(o, 'dryRun'),
+      }),
+    );
+  const add = (name: 'finish' | 'abort' | 'resume', description: string): CliCommand =>
+    adopt
+      .subcommand(`${name} <name>`, description)
       .option('--no-wait', 'do not wait for the operation to finish')
       .option('--plan', 'show the steps without running them')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '6h'));
-  examples(
-    add('finish', 'remove the last old member and replace the old key').option('-y, --yes', 'do not ask'),
-    'belay adopt finish orders',
-  );
-  examples(
-    add('abort', "give the replica set back to its old members, and delete Belay's"),
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '6h'))
+      .run(async (context, options, [database = '']) =>
+        (await import('./adoption.ts'))[name](context, database, {
+          wait: options['wait'] !== false,
+          plan: flag(options, 'plan'),
+          yes: flag(options, 'yes'),
+          timeoutMillis: options['timeout'] as number,
+        }),
+      );
+  add('finish', 'remove the last old member and replace the old key')
+    .option('-y, --yes', 'do not ask')
+    .examples('belay adopt finish orders');
+  add('abort', "give the replica set back to its old members, and delete Belay's").examples(
     'belay adopt abort orders',
   );
-  examples(
-    add('resume', 'continue after another tool has changed the members, or instead of an abort'),
+  add('resume', 'continue after another tool has changed the members, or instead of an abort').examples(
     'belay adopt resume orders',
   );
 }

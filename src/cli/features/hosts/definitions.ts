@@ -1,27 +1,41 @@
-import { type Command, Option } from 'commander';
-import { type AddSubcommand, examples, flag, timeOption } from '../../core/options.ts';
+import { Option } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+import { flag, timeOption } from '../../core/options.ts';
 
-export function drainCommand(host: Command, subcommand: AddSubcommand): void {
-  examples(
-    subcommand(
-      host,
-      'drain <name>',
-      'stop scheduling on a host and move its members',
-      async (c, o, [name = '']) => {
-        const { drain, undoDrain } = await import('./drain.ts');
-        if (flag(o, 'undo')) return undoDrain(c, name);
-        return drain(c, name, {
-          plan: flag(o, 'plan'),
-          yes: flag(o, 'yes'),
-          timeoutMillis: o['timeout'] as number,
-        });
-      },
-    )
-      .option('--plan', 'show the moves and change nothing')
-      .addOption(new Option('--undo', 'allow scheduling again and cancel the current move').conflicts('plan'))
-      .option('-y, --yes', 'do not ask for confirmation')
-      .addOption(timeOption('--timeout <duration>', 'time to wait for each move', '6h')),
-    'belay host drain db3 --plan',
-    'belay host drain db3 --yes',
-  );
+export function hostCommands(program: CliCommand): void {
+  const host = program.command('host').description('add, drain and give up hosts');
+  host
+    .subcommand('token [name]', 'create a single-use join token for an agent')
+    .option('--setup', 'print a command that installs the agent as a systemd service')
+    .addOption(timeOption('--ttl <duration>', 'token lifetime', '1h'))
+    .run(async (c, o, [name]) =>
+      (await import('./joinToken.ts')).hostToken(c, name, o['ttl'] as number, flag(o, 'setup')),
+    );
+  host
+    .subcommand('drain <name>', 'stop scheduling on a host and move its members')
+    .option('--plan', 'show the moves and change nothing')
+    .addOption(new Option('--undo', 'allow scheduling again and cancel the current move').conflicts('plan'))
+    .option('-y, --yes', 'do not ask for confirmation')
+    .addOption(timeOption('--timeout <duration>', 'time to wait for each move', '6h'))
+    .examples('belay host drain db3 --plan', 'belay host drain db3 --yes')
+    .run(async (c, o, [name = '']) => {
+      const { drain, undoDrain } = await import('./drain.ts');
+      if (flag(o, 'undo')) return undoDrain(c, name);
+      return drain(c, name, {
+        plan: flag(o, 'plan'),
+        yes: flag(o, 'yes'),
+        timeoutMillis: o['timeout'] as number,
+      });
+    });
+  host
+    .subcommand('lost <name>', 'declare a host lost and replace its members')
+    .option('--undo', 'use a host again after it has returned')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .examples('belay host lost db3', 'belay host lost db3 --undo')
+    .run(async (c, o, [name = '']) =>
+      (await import('./lostHost.ts')).declareLost(c, name, {
+        undo: flag(o, 'undo'),
+        yes: flag(o, 'yes'),
+      }),
+    );
 }

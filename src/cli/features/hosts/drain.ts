@@ -5,13 +5,13 @@ import { BelayError } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import type { OperationSpec } from '../../../model/index.ts';
 import { type ApiObject, getObject, listAll, objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type Context, printResult } from '../../core/context.ts';
+import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { asText, inLine } from '../../core/output.ts';
+import { confirm } from '../../core/input/confirm.ts';
+import { inLine } from '../../core/output.ts';
 import { followed, hasEnded, outcome } from '../operations/commands.ts';
-import { planText } from '../preview/commands.ts';
-import { confirm } from '../resources/backupDeletion.ts';
-import { statusOf } from '../resources/rows.ts';
+import { planText } from '../preview/display.ts';
 
 /** Label on the moves of a drain: the uid of the Host. */
 const DRAIN_LABEL = 'belay.dev/drained-host';
@@ -178,10 +178,7 @@ async function finish(
   members: readonly Report[],
   summary: string,
 ): Promise<void> {
-  const format = structured(context);
-  context.terminal.out(
-    format === null ? [...members.map(textOf), summary].join('\n') : await asText({ host, members }, format),
-  );
+  await printResult(context, { host, members }, [...members.map(textOf), summary].join('\n'));
   if (members.some(({ state }) => state === 'NotMoved')) throw new Exit(EXIT.refused);
 }
 
@@ -200,6 +197,5 @@ export async function undoDrain(context: Context, name: string): Promise<void> {
     ...cancelling.map((operation) => `operations/${operation}: cancellation requested`),
     `host ${name} is schedulable`,
   ];
-  const format = structured(context);
-  context.terminal.out(format === null ? lines.join('\n') : await asText({ host: name, cancelling }, format));
+  await printResult(context, { host: name, cancelling }, lines.join('\n'));
 }

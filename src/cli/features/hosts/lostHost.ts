@@ -1,16 +1,16 @@
 /** `belay host lost` sets the Host's `spec.lost`. */
 
 import { type ApiObject, getObject, objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { asText, inLine } from '../../core/output.ts';
-import { confirm } from '../resources/backupDeletion.ts';
+import { type Context, printResult } from '../../core/context.ts';
+import { confirm } from '../../core/input/confirm.ts';
+import { inLine } from '../../core/output.ts';
 
 export async function declareLost(
   context: Context,
   name: string,
   { undo, yes }: { readonly undo: boolean; readonly yes: boolean },
 ): Promise<void> {
-  const { client, terminal } = context;
+  const { client } = context;
   const path = objectPath('hosts', 'default', name);
   const members = (await getObject(client, 'hosts', 'default', name)).status?.members?.join(', ') ?? '';
   if (!undo && !yes && members !== '')
@@ -23,7 +23,6 @@ export async function declareLost(
     body: { spec: { lost: undo ? null : true } },
   });
   const next = members === '' ? '' : `; to be replaced: ${members}`;
-  const format = structured(context);
   const text = `host ${name} ${undo ? 'is no longer lost' : `is lost${next}`}`;
-  terminal.out(format === null ? inLine(text) : await asText(host, format));
+  await printResult(context, host, inLine(text));
 }

@@ -10,7 +10,7 @@ import { installRestic, resticInstaller } from '../../../install/restic.ts';
 import { chooseBuild, resolveVersion } from '../../../model/index.ts';
 import { findSeries, SUPPORTED_SERIES } from '../../../model/mongodb/series.ts';
 import { MCP_VERSION } from '../../../server/features/mcp/installation.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 import { terminalOf } from '../../core/output.ts';
 import { mcpInstaller } from './mcpInstaller.ts';
@@ -28,17 +28,15 @@ export async function install(
   io: Io,
 ): Promise<void> {
   if (flags.mongodb !== undefined && (wanted !== 'pbm' || findSeries(flags.mongodb) === undefined))
-    throw new BelayError(
-      'Usage',
+    throw usage(
       wanted === 'pbm'
         ? `--mongodb: "${flags.mongodb}" is not a MongoDB series`
         : '--mongodb applies only to pbm',
-      { retry: 'never', fix: `run belay install pbm --mongodb with one of ${SUPPORTED_SERIES.join(', ')}` },
+      `run belay install pbm --mongodb with one of ${SUPPORTED_SERIES.join(', ')}`,
     );
   const terminal = terminalOf(io, true);
   const parsed = TOOLS.has(wanted) ? null : resolveVersion(wanted);
-  if (parsed?.kind === 'refused')
-    throw new BelayError('Usage', `version "${wanted}": ${parsed.message}`, { retry: 'never' });
+  if (parsed?.kind === 'refused') throw usage(`version "${wanted}": ${parsed.message}`);
   const installer = (TOOLS.get(wanted) ?? mongodbInstaller)(flags, io.env);
   const interrupted = io.interrupted();
   interrupted.addEventListener('abort', () => void installer.close());

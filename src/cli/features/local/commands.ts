@@ -1,5 +1,5 @@
 /** The subcommands that need no control plane: explain, catalog and convert. */
-import { BelayError, type Problem } from '../../../base/error.ts';
+import type { Problem } from '../../../base/error.ts';
 import { withOptionalCertificates } from '../../../model/convert/optionalCertificates.ts';
 import {
   CATALOG,
@@ -14,7 +14,7 @@ import {
   validate,
 } from '../../../model/index.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
-import { type Context, kindOf, structured } from '../../core/context.ts';
+import { type Context, kindOf, printData, printResult, structured } from '../../core/context.ts';
 import {
   noteText,
   type Report,
@@ -23,52 +23,37 @@ import {
   titleOf,
   warningsOf,
 } from '../../core/display/reports.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { readSources } from '../../core/input/documents.ts';
 import { asText, table } from '../../core/output.ts';
 
 /** `belay explain [KIND[.path]]`. */
 export async function explainKind(context: Context, what: string | undefined): Promise<void> {
-  const format = structured(context);
   if (what === undefined) {
+    const kinds = KINDS.map(({ kind, plural, shortNames, description }) => ({
+      kind,
+      plural,
+      shortNames,
+      description,
+    }));
     const rows = KINDS.map((k) => [k.plural, k.shortNames.join(','), k.kind, k.description]);
-    if (context.output === 'name') context.terminal.out(KINDS.map((k) => k.plural).join('\n'));
-    else if (format === null) context.terminal.out(table(['NAME', 'SHORT', 'KIND', 'WHAT IT IS'], rows));
-    else
-      context.terminal.out(
-        await asText(
-          KINDS.map(({ kind, plural, shortNames, description }) => ({
-            kind,
-            plural,
-            shortNames,
-            description,
-          })),
-          format,
-        ),
-      );
-    return;
+    const text = table(['NAME', 'SHORT', 'KIND', 'WHAT IT IS'], rows);
+    return printResult(context, kinds, text, KINDS.map((k) => k.plural).join('\n'));
   }
   const found = explain(what);
   if (found.kind === 'unknown') {
-    throw new BelayError('Usage', found.message, {
-      retry: 'never',
-      fix: 'list the top-level fields with: belay explain mongodb',
-    });
+    throw usage(found.message, 'list the top-level fields with: belay explain mongodb');
   }
   if (context.output === 'name') {
     const { path, fields } = found.about;
     const names = fields.map((field) => (path === '' ? field.name : `${path}.${field.name}`));
     if (names.length > 0) context.terminal.out(names.join('\n'));
-  } else context.terminal.out(format === null ? found.text.trimEnd() : await asText(found.about, format));
+  } else await printResult(context, found.about, found.text.trimEnd());
 }
 
 /** `belay catalog`. */
 export async function catalog(context: Context): Promise<void> {
-  const format = structured(context);
-  if (format !== null) {
-    context.terminal.out(await asText(CATALOG, format));
-    return;
-  }
+  if (structured(context)) return printData(context, CATALOG);
   if (context.output === 'name') {
     for (const build of CATALOG) context.terminal.out(build.version);
     return;

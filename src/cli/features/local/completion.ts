@@ -1,10 +1,10 @@
 /** Shell completion. The scripts call `belay complete`, so that object names are completed too. */
 import type { Command, Option } from 'commander';
-import { BelayError } from '../../../base/error.ts';
 import { type ApiList, type ApiObject, objectPath } from '../../core/connection/client.ts';
 import { kindOf, makeContext, namespaceFor } from '../../core/context.ts';
+import { statusOf } from '../../core/display/status.ts';
+import { usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
-import { statusOf } from '../resources/rows.ts';
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `_belay() {
@@ -26,10 +26,7 @@ compdef _belay belay`,
 export function completionScript(shell: string): string {
   const script = SCRIPTS[shell];
   if (script !== undefined) return `${script}\n`;
-  throw new BelayError('Usage', `completion is not available for ${shell}`, {
-    retry: 'never',
-    fix: `shells: ${Object.keys(SCRIPTS).join(', ')}`,
-  });
+  throw usage(`completion is not available for ${shell}`, `shells: ${Object.keys(SCRIPTS).join(', ')}`);
 }
 
 /** The subcommands that take a kind, then names. */

@@ -1,6 +1,5 @@
 import { BelayError } from '../../../base/error.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { asText } from '../../core/output.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
 import { ownCommit, ownVersion } from '../../core/version.ts';
 
 /** `belay version`: the versions of the CLI and, if it responds, the control plane. */
@@ -14,11 +13,7 @@ export async function version(context: Context): Promise<void> {
     url: client.url,
     commit: ownCommit(),
   };
-  const format = structured(context);
-  if (format !== null) {
-    terminal.out(await asText(found, format));
-    return;
-  }
+  if (structured(context)) return printData(context, found);
   terminal.out(`belay ${found.belay}   node ${found.node}`);
   if (server.version !== null) terminal.out(`control plane ${server.version} at ${client.url}`);
   else terminal.err(server.why);

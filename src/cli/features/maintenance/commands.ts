@@ -3,9 +3,9 @@
 import type { ActionRow, SwitchRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { asText, inLine } from '../../core/output.ts';
+import { type Context, printData, printResult, structured } from '../../core/context.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { inLine } from '../../core/output.ts';
 import {
   actionLines,
   detailsOf,
@@ -47,10 +47,10 @@ export const taskPath = (name: string): string => `${TASKS}/${encodeURIComponent
 function bodyOf(context: Context, request: TaskRequest): object {
   const { hosts, nodes, topology, name, ...rest } = request;
   if (hosts.length + nodes.length === 0)
-    throw new BelayError('Usage', 'no hosts or nodes specified', {
-      retry: 'never',
-      fix: 'pass --host HOST or --node NAME; list them with: belay maintenance nodes',
-    });
+    throw usage(
+      'no hosts or nodes specified',
+      'pass --host HOST or --node NAME; list them with: belay maintenance nodes',
+    );
   const keys = nodes.map((n) =>
     topology !== undefined || n.includes('/') ? n : `${context.namespace}/${n}`,
   );
@@ -78,11 +78,7 @@ export async function send(context: Context, path: string, request: TaskRequest)
       }),
     );
     const { code, message, retry, fix } = failure;
-    throw new BelayError(code, message, {
-      retry,
-      ...(fix === undefined ? {} : { fix }),
-      problems: [...reported.values()],
-    });
+    throw new BelayError(code, message, { retry, fix, problems: [...reported.values()] });
   }
 }
 
@@ -169,8 +165,7 @@ export async function explain(context: Context, request: TaskRequest): Promise<v
   // The reply to a dry run omits the task's options.
   const task = { ...reported, stepDown: request.stepDown };
   const off = task.switch?.disabled === true ? offText(task.switch) : null;
-  const format = structured(context);
-  if (format !== null) context.terminal.out(await asText(task, format));
+  if (structured(context)) await printData(context, task);
   else {
     const otherwise = off === null ? [] : [`maintenance is ${off}; if it were on:`];
     context.terminal.out([...otherwise, ...actionLines(task, true, context.now())].map(inLine).join('\n'));
@@ -189,8 +184,7 @@ export async function tasksOf(
 
 export async function list(context: Context, owner: string | undefined, all: boolean): Promise<void> {
   const items = await tasksOf(context, { owner, all });
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(items, format));
+  if (structured(context)) return printData(context, items);
   // Belay's own locks have no name that other commands accept.
   const tasks = items.filter((t) => t.holder == null);
   if (context.output === 'name') return tasks.forEach((t) => void context.terminal.out(t.name));
@@ -259,8 +253,7 @@ export async function complete(context: Context, name: string, selection: LockSe
     `${taskPath(name)}/complete`,
     { body: selectionBody(selection) },
   );
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(reply, format));
+  if (structured(context)) return printData(context, reply);
   for (const id of reply.completed) context.terminal.out(`completed ${id}`);
   if (reply.task === null) context.terminal.out(`task ${inLine(name)} is done`);
   if (owner !== null)
@@ -290,8 +283,7 @@ async function otherOwner(context: Context, name: string): Promise<string | null
 export async function nodes(context: Context, cluster: string | undefined, byHost: boolean): Promise<void> {
   if (byHost) return hosts(context);
   const items = await nodesOf(context, cluster);
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(items, format));
+  if (structured(context)) return printData(context, items);
   if (context.output === 'name') return items.forEach((n) => void context.terminal.out(n.name));
   context.terminal.out(nodesTable(items));
 }
@@ -326,10 +318,10 @@ async function warnIfOff(context: Context): Promise<void> {
 /** Enables or disables new locks. Existing locks are kept. */
 export async function switchGrants(context: Context, to: string): Promise<void> {
   if (to !== 'on' && to !== 'off')
-    throw new BelayError('Usage', `invalid value ${to}: must be on or off`, {
-      retry: 'never',
-      fix: 'run belay maintenance switch on   or   belay maintenance switch off',
-    });
+    throw usage(
+      `invalid value ${to}: must be on or off`,
+      'run belay maintenance switch on   or   belay maintenance switch off',
+    );
   await context.client.request('PUT', '/api/v1/maintenance/switch', { body: { disabled: to === 'off' } });
   context.terminal.out(
     to === 'on' ? 'new locks can be granted again' : 'no new locks are granted; existing locks are kept',
@@ -338,8 +330,7 @@ export async function switchGrants(context: Context, to: string): Promise<void> 
 
 async function hosts(context: Context): Promise<void> {
   const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(items, format));
+  if (structured(context)) return printData(context, items);
   if (context.output === 'name') return items.forEach((h) => void context.terminal.out(h.host));
   await warnIfOff(context);
   context.terminal.out(hostsTable(items));
@@ -347,9 +338,5 @@ async function hosts(context: Context): Promise<void> {
     for (const text of warnings) context.terminal.err(`warning: ${host}: ${inLine(text)}`);
 }
 
-async function print(context: Context, task: TaskRow, details: readonly string[] = []): Promise<void> {
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(task, format));
-  if (context.output === 'name') return context.terminal.out(task.name);
-  context.terminal.out(taskLines(task, details, context.now()).map(inLine).join('\n'));
-}
+const print = (context: Context, task: TaskRow, details: readonly string[] = []): Promise<void> =>
+  printResult(context, task, taskLines(task, details, context.now()).map(inLine).join('\n'), task.name);

@@ -2,8 +2,8 @@
 
 import { spawn } from 'node:child_process';
 import type { ActionRow } from '../../../api/maintenance.ts';
-import { BelayError } from '../../../base/error.ts';
 import type { Context } from '../../core/context.ts';
+import { usage } from '../../core/exit.ts';
 import type { NodeRow } from './display.ts';
 
 /** The host or node that a command works on. */
@@ -34,15 +34,15 @@ export function targetOf(
 /** Throws `Usage` if the command is empty, or uses `{node}` with host locks. */
 export function checkCommand(command: readonly string[], takesHosts: boolean): void {
   if (command.length === 0)
-    throw new BelayError('Usage', 'no command specified', {
-      retry: 'never',
-      fix: 'put the command after --, using {host} as a placeholder: -- ssh {host} sudo reboot',
-    });
+    throw usage(
+      'no command specified',
+      'put the command after --, using {host} as a placeholder: -- ssh {host} sudo reboot',
+    );
   if (takesHosts && command.some((word) => word.includes('{node}')))
-    throw new BelayError('Usage', '{node} cannot be used when locking whole hosts', {
-      retry: 'never',
-      fix: 'use {host}, or select members with --nodes',
-    });
+    throw usage(
+      '{node} cannot be used when locking whole hosts',
+      'use {host}, or select members with --nodes',
+    );
 }
 
 export interface Started {

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { tokenCommand } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { getObject, objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { asText } from '../../core/output.ts';
+import { type Context, databaseName, printData } from '../../core/context.ts';
+import { usage } from '../../core/exit.ts';
 
 const TOKEN_VARIABLE = 'BELAY_MCP_TOKEN';
 
@@ -15,7 +15,7 @@ export async function printConfig(
   tokenFile: string | undefined,
 ): Promise<void> {
   const { client, namespace, terminal } = context;
-  const name = given.replace(/^(mongodb|mdb)\//i, '');
+  const name = databaseName(given);
   const path = objectPath('mongodb', namespace, name);
   const access = (await getObject(client, 'mongodb', namespace, name)).spec.dataAccess;
   if (!access?.enabled || (write && !access.readWrite))
@@ -31,7 +31,7 @@ export async function printConfig(
     },
   };
   const mcpServers = { [write ? `${name}-read-write` : name]: server };
-  terminal.out(await asText({ mcpServers }, structured(context) ?? 'json'));
+  await printData(context, { mcpServers });
   if (context.quiet) return;
   const role = write ? 'operator' : (access.readRole ?? 'operator');
   if (tokenFile === undefined)
@@ -51,8 +51,8 @@ function readToken(file: string): string {
     // The message would repeat the argument, which may be a token.
     cause = String((error as NodeJS.ErrnoException).code);
   }
-  throw new BelayError('Usage', `cannot read the file in --embed-token: ${cause}`, {
-    retry: 'never',
-    fix: 'write the output of belay token create to a file, and pass its path',
-  });
+  throw usage(
+    `cannot read the file in --embed-token: ${cause}`,
+    'write the output of belay token create to a file, and pass its path',
+  );
 }

@@ -3,24 +3,18 @@ import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { DEFAULT_INTERVAL, type Destination, type TestResult } from '../../../protocol/notifications.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type Context, printData, printResult, structured } from '../../core/context.ts';
+import { usage } from '../../core/exit.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
-import { age, asText, table } from '../../core/output.ts';
+import { age, table } from '../../core/output.ts';
 
 const PATH = '/api/v1/notification-destinations';
 
 function pathOf(name: string): string {
   if (!name.includes('/')) return `${PATH}/${encodeURIComponent(name)}`;
-  throw new BelayError('Usage', 'expected the name of a destination, such as oncall', {
-    retry: 'never',
-    fix: 'the URL is a secret; pass it with --url-file',
-  });
-}
-
-async function report(context: Context, name: string, result: unknown, text: string): Promise<void> {
-  const format = structured(context);
-  context.terminal.out(
-    format !== null ? await asText(result, format) : context.output === 'name' ? name : text,
+  throw usage(
+    'expected the name of a destination, such as oncall',
+    'the URL is a secret; pass it with --url-file',
   );
 }
 
@@ -32,13 +26,9 @@ export async function setDestination(
 ): Promise<void> {
   const path = pathOf(name);
   if (files.url === undefined && files.routingKey === undefined)
-    throw new BelayError('Usage', 'a destination needs --url-file, or for PagerDuty --routing-key-file', {
-      retry: 'never',
-    });
+    throw usage('a destination needs --url-file, or for PagerDuty --routing-key-file');
   if (files.url === '-' && files.routingKey === '-')
-    throw new BelayError('Usage', 'only one of the URL and the routing key can come from standard input', {
-      retry: 'never',
-    });
+    throw usage('only one of the URL and the routing key can come from standard input');
   const read = async (file: string | undefined, what: string): Promise<string | undefined> =>
     file === undefined ? undefined : (await readSecretLine(file, context.io, what)).trim();
   const body = {
@@ -49,15 +39,14 @@ export async function setDestination(
   const destination = await context.client.request<Destination>('PUT', path, { body });
   const { format, namespaces, interval = DEFAULT_INTERVAL } = destination;
   const scope = format === 'heartbeat' ? `every ${interval}` : (namespaces?.join(', ') ?? 'all namespaces');
-  await report(context, name, destination, `destination ${name} set: ${format}, ${scope}`);
+  await printResult(context, destination, `destination ${name} set: ${format}, ${scope}`, name);
   if (!context.quiet) context.terminal.err(`test it: ${belay(null, 'notifications', 'test', name)}`);
 }
 
 export async function listDestinations(context: Context): Promise<void> {
   const { terminal } = context;
   const { items } = await context.client.get<{ items: readonly Destination[] }>(PATH);
-  const format = structured(context);
-  if (format !== null) return terminal.out(await asText(items, format));
+  if (structured(context)) return printData(context, items);
   if (items.length === 0) return terminal.err('no destinations; create one with belay notifications set');
   if (context.output === 'name') return terminal.out(items.map(({ name }) => name).join('\n'));
   const rows = items.map(({ name, format, domain, namespaces, problem, status }) => {
@@ -86,7 +75,7 @@ export async function listDestinations(context: Context): Promise<void> {
 
 export async function testDestination(context: Context, name: string): Promise<void> {
   const result = await context.client.request<TestResult>('POST', `${pathOf(name)}/test`);
-  if (result.delivered) return report(context, name, result, result.message);
+  if (result.delivered) return printResult(context, result, result.message, name);
   throw new BelayError('NotDelivered', `the test was not delivered: ${result.message}`, {
     retry: 'never',
     fix: 'check the receiver, and what the destination was given',
@@ -95,5 +84,5 @@ export async function testDestination(context: Context, name: string): Promise<v
 
 export async function removeDestination(context: Context, name: string): Promise<void> {
   await context.client.request('DELETE', pathOf(name));
-  await report(context, name, { name }, `destination ${name} removed`);
+  await printResult(context, { name }, `destination ${name} removed`, name);
 }

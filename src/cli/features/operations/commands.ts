@@ -4,15 +4,15 @@ import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
-import { isOperationOver, OPERATION_STATES } from '../../../model/index.ts';
+import { isOperationOver } from '../../../model/index.ts';
 import { type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
-import { type Context, kindOf, structured } from '../../core/context.ts';
+import { type Context, kindOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
+import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { asText, inLine } from '../../core/output.ts';
+import { resultOf, show } from '../../core/jobs.ts';
 import { showPlans } from '../preview/commands.ts';
 import { get } from '../resources/get.ts';
-import { statusOf } from '../resources/rows.ts';
 
 /** An operation's spec without its database. */
 export type OperationSpec = Readonly<Record<string, unknown>> & { readonly type: string };
@@ -48,20 +48,20 @@ export async function requestOperation(
     return showPlans(context, [answer]);
   }
   const requested = await context.client.request<ApiObject>('POST', path, { body });
-  const reference = `operations/${requested.metadata.name}`;
-  if (!options.wait) return show(context, requested, `${reference} requested`, hint(requested));
-  if (!context.quiet) context.terminal.err(`${reference} requested`);
+  if (!options.wait) {
+    await show(context, requested, 'requested');
+    if (!context.quiet) context.terminal.err(hint(requested));
+    return;
+  }
+  if (!context.quiet) context.terminal.err(`operations/${requested.metadata.name} requested`);
   const object = await followed(context, requested.metadata.name, options.timeoutMillis);
-  await show(context, object, outcome(object), null);
+  await show(context, object, resultOf(object));
   if (statusOf(object).state !== 'Succeeded') throw new Exit(EXIT.failed);
 }
 
 /** The operation's state and message on one line. */
-export function outcome(object: ApiObject): string {
-  const { state = 'Waiting', message } = statusOf(object);
-  const reference = `operations/${object.metadata.name} ${state}`;
-  return message === undefined || message === '' ? reference : `${reference}: ${message}`;
-}
+export const outcome = (object: ApiObject): string =>
+  `operations/${object.metadata.name} ${resultOf(object)}`;
 
 const hint = ({ metadata }: ApiObject): string =>
   `wait: ${belay(metadata.namespace, 'wait', 'operation', metadata.name)}   cancel: ${belay(metadata.namespace, 'cancel', metadata.name)}`;
@@ -97,50 +97,6 @@ export async function followed(
   throw new BelayError('Deleted', `operations/${name} was deleted before it finished`, {
     retry: 'never',
   });
-}
-
-/** `belay wait operation NAME…`. Exits with 1 if an operation ends in another state than `goal`. */
-export async function waitForOperations(
-  context: Context,
-  names: readonly string[],
-  goal: string,
-  timeoutMillis: Millis,
-): Promise<void> {
-  const kind = await kindOf('operation');
-  const wanted = OPERATION_STATES.find((state) => state.toLowerCase() === goal.toLowerCase());
-  if (names.length === 0 || wanted === undefined)
-    throw new BelayError(
-      'Usage',
-      wanted === undefined ? `${goal} is not an operation state` : 'no operation specified',
-      {
-        retry: 'never',
-        fix: `states: ${OPERATION_STATES.join(', ')}; or --for delete`,
-      },
-    );
-  const until = context.now() + timeoutMillis;
-  let failed = false;
-  for (const name of names) {
-    const object = await follow(context, {
-      kind,
-      namespace: context.namespace,
-      name,
-      timeoutMillis: Math.max(1, until - context.now()),
-      reached: (o) => hasEnded(o) || (o !== null && statusOf(o).state === wanted),
-      goal: `operations/${name} to be ${wanted}`,
-    });
-    if (object === null) continue;
-    await show(context, object, outcome(object), null);
-    failed ||= statusOf(object).state !== wanted;
-  }
-  if (failed) throw new Exit(EXIT.failed);
-}
-
-async function show(context: Context, object: ApiObject, line: string, note: string | null): Promise<void> {
-  const { terminal, output, quiet } = context;
-  const format = structured(context);
-  if (format !== null) terminal.out(await asText(object, format));
-  else terminal.out(output === 'name' ? `operations/${object.metadata.name}` : inLine(line));
-  if (note !== null && !quiet) terminal.err(note);
 }
 
 /** `belay operations [NAME]`, oldest first. */
@@ -179,7 +135,7 @@ export async function cancel(
   const name = withoutKind(word, /^(operations?|ops?)\//i);
   const path = `${objectPath('operations', context.namespace, name)}/cancel`;
   const requested = await context.client.request<ApiObject>('POST', path);
-  if (!options.wait) return show(context, requested, `operations/${name} is being cancelled`, null);
+  if (!options.wait) return show(context, requested, 'is being cancelled');
   const object = await followed(
     context,
     name,
@@ -187,9 +143,9 @@ export async function cancel(
     (seen) => hasEnded(seen) || isCancelRefused(seen),
   );
   if (!hasEnded(object)) {
-    await show(context, object, `operations/${name} ${statusOf(object).message}`, null);
+    await show(context, object, statusOf(object).message ?? '');
     throw new Exit(EXIT.refused);
   }
-  await show(context, object, outcome(object), null);
+  await show(context, object, resultOf(object));
   if (statusOf(object).state !== 'Cancelled') throw new Exit(EXIT.failed);
 }

@@ -1,15 +1,8 @@
 /** Declares the subcommands for operations. */
-import type { Command } from 'commander';
-import { BelayError } from '../../../base/error.ts';
-import {
-  type AddSubcommand,
-  collect,
-  examples,
-  flag,
-  type Options,
-  text,
-  timeOption,
-} from '../../core/options.ts';
+
+import type { CliCommand } from '../../core/command.ts';
+import { usage } from '../../core/exit.ts';
+import { collect, flag, type Options, text, timeOption } from '../../core/options.ts';
 import type { OperationSpec } from './commands.ts';
 
 /** The default timeout, long enough for an initial sync. */
@@ -20,90 +13,86 @@ const list = (options: Options, name: string): readonly string[] => options[name
 const given = (name: string, value: string | undefined): Readonly<Record<string, string>> =>
   value === undefined ? {} : { [name]: value };
 
-export function operationCommands(program: Command, subcommand: AddSubcommand): void {
+export function operationCommands(program: CliCommand): void {
   const operation: MakeOperation = (parent, spec, description, specOf) =>
-    subcommand(parent, spec, description, async (c, o, [name = '', ...words]) =>
-      (await import('./commands.ts')).requestOperation(c, name, specOf(o, words), {
-        wait: o['wait'] !== false,
-        plan: flag(o, 'plan'),
-        timeoutMillis: o['timeout'] as number,
-      }),
-    )
+    parent
+      .subcommand(spec, description)
       .option('--no-wait', 'do not wait for the operation to finish')
       .option('--plan', 'show the steps without running them')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT));
+      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
+      .run(async (c, o, [name = '', ...words]) =>
+        (await import('./commands.ts')).requestOperation(c, name, specOf(o, words), {
+          wait: o['wait'] !== false,
+          plan: flag(o, 'plan'),
+          timeoutMillis: o['timeout'] as number,
+        }),
+      );
 
   memberCommands(program, operation);
-  rotateCaCommand(rotateCommands(program, operation), subcommand);
+  rotateCaCommand(rotateCommands(program, operation));
   databaseCommands(program, operation);
   const balancer = program.command('balancer').description('start or stop the balancer of a sharded cluster');
   operation(balancer, 'on <name>', 'start the balancer', () => ({ type: 'StartBalancer' }));
   operation(balancer, 'off <name>', 'stop the balancer', () => ({ type: 'StopBalancer' }));
-  listAndCancelCommands(program, subcommand);
+  listAndCancelCommands(program);
 }
 
 /** Operations on members. */
-function memberCommands(program: Command, operation: MakeOperation): void {
-  examples(
-    operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
-      type: 'Restart',
-      members: list(o, 'member'),
-    })).option('--member <name>', 'limit the operation to this name (repeatable)', collect, []),
-    'belay restart orders',
-    'belay restart orders --member orders-1 --no-wait',
-    'belay restart orders --plan',
-  );
-  examples(
-    operation(
-      program,
-      'switchover <name> <member>',
-      'make a member the primary of its replica set',
-      (_, [member = '']) => ({
-        type: 'Switchover',
-        member,
-      }),
-    ),
-    'belay switchover orders orders-1',
-  );
-  examples(
-    operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, [member = '']) => ({
-      type: 'Replace',
+function memberCommands(program: CliCommand, operation: MakeOperation): void {
+  operation(program, 'restart <name>', 'perform a rolling restart, primary last', (o) => ({
+    type: 'Restart',
+    members: list(o, 'member'),
+  }))
+    .option('--member <name>', 'limit the operation to this name (repeatable)', collect, [])
+    .examples(
+      'belay restart orders',
+      'belay restart orders --member orders-1 --no-wait',
+      'belay restart orders --plan',
+    );
+  operation(
+    program,
+    'switchover <name> <member>',
+    'make a member the primary of its replica set',
+    (_, [member = '']) => ({
+      type: 'Switchover',
       member,
-    })),
-    'belay replace orders orders-2',
-  );
-  examples(
-    operation(
-      program,
-      'resync <name> <member>',
-      "copy a member's data again from its replica set",
-      (o, [member = '']) => ({
-        type: 'Resync',
-        member,
-        ...(flag(o, 'discardData') && { discardData: true }),
-      }),
-    ).option('--discard-data', "delete the member's data first, if its disk cannot hold two copies"),
-    'belay resync orders orders-2',
-  );
-  examples(
-    operation(program, 'move <name> <member>', 'move a member to another host', (o, [member = '']) => ({
-      type: 'Move',
+    }),
+  ).examples('belay switchover orders orders-1');
+  operation(program, 'replace <name> <member>', 'replace a member with a new one', (_, [member = '']) => ({
+    type: 'Replace',
+    member,
+  })).examples('belay replace orders orders-2');
+  operation(
+    program,
+    'resync <name> <member>',
+    "copy a member's data again from its replica set",
+    (o, [member = '']) => ({
+      type: 'Resync',
       member,
-      avoidHosts: list(o, 'avoid'),
-      ...(list(o, 'avoidDomain').length > 0 && { avoidDomains: list(o, 'avoidDomain') }),
-      ...given('host', text(o, 'to')),
-    }))
-      .option('--to <host>', 'target host (default: chosen automatically)')
-      .option('--avoid <host>', 'host to exclude (repeatable)', collect, [])
-      .option('--avoid-domain <key=value>', 'failure domain to exclude (repeatable)', collect, []),
-    'belay move orders orders-2 --to db4',
-    'belay move orders orders-2 --avoid db3',
-    'belay move orders orders-2 --avoid-domain rack=r1',
-  );
+      ...(flag(o, 'discardData') && { discardData: true }),
+    }),
+  )
+    .option('--discard-data', "delete the member's data first, if its disk cannot hold two copies")
+    .examples('belay resync orders orders-2');
+  operation(program, 'move <name> <member>', 'move a member to another host', (o, [member = '']) => ({
+    type: 'Move',
+    member,
+    avoidHosts: list(o, 'avoid'),
+    ...(list(o, 'avoidDomain').length > 0 && { avoidDomains: list(o, 'avoidDomain') }),
+    ...given('host', text(o, 'to')),
+  }))
+    .option('--to <host>', 'target host (default: chosen automatically)')
+    .option('--avoid <host>', 'host to exclude (repeatable)', collect, [])
+    .option('--avoid-domain <key=value>', 'failure domain to exclude (repeatable)', collect, [])
+    .examples(
+      'belay move orders orders-2 --to db4',
+      'belay move orders orders-2 --avoid db3',
+      'belay move orders orders-2 --avoid-domain rack=r1',
+    );
 }
 
 /** Operations on a whole database. */
-function databaseCommands(program: Command, operation: MakeOperation): void {
+function databaseCommands(program: CliCommand, operation: MakeOperation): void {
   operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     type: 'RaiseFCV',
     ...given('version', text(o, 'to')),
@@ -114,34 +103,33 @@ function databaseCommands(program: Command, operation: MakeOperation): void {
     'let TTL indexes delete documents again after a restore with --pause-expiry',
     () => ({ type: 'ResumeExpiry' }),
   );
-  examples(
-    operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
-      type: 'ForceReconfig',
-      acknowledge: acknowledged(o),
-    })).option(
+  operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
+    type: 'ForceReconfig',
+    acknowledge: acknowledged(o),
+  }))
+    .option(
       '--acknowledge <risk>',
       'must be LoseUnreplicatedWrites: writes that reached only the lost members are discarded. Never use while those members may still be running',
-    ),
-    'belay force-reconfig orders --acknowledge LoseUnreplicatedWrites',
-  );
-  examples(
-    operation(
-      program,
-      'override-windows <name>',
-      'temporarily allow changes outside maintenance windows',
-      (o) => ({
-        type: 'OverrideWindows',
-        ...given('reason', overrideReason(o)),
-        ...(flag(o, 'end') ? { end: true } : {}),
-        ...given('duration', text(o, 'for')),
-      }),
     )
-      .option('--reason <text>', 'reason for the override, recorded with the requester')
-      .option('--for <duration>', 'duration of the override (default: 2h)')
-      .option('--end', 'end the current override'),
-    'belay override-windows orders --reason "CVE-2026-1234" --for 4h',
-    'belay override-windows orders --end',
-  );
+    .examples('belay force-reconfig orders --acknowledge LoseUnreplicatedWrites');
+  operation(
+    program,
+    'override-windows <name>',
+    'temporarily allow changes outside maintenance windows',
+    (o) => ({
+      type: 'OverrideWindows',
+      ...given('reason', overrideReason(o)),
+      ...(flag(o, 'end') ? { end: true } : {}),
+      ...given('duration', text(o, 'for')),
+    }),
+  )
+    .option('--reason <text>', 'reason for the override, recorded with the requester')
+    .option('--for <duration>', 'duration of the override (default: 2h)')
+    .option('--end', 'end the current override')
+    .examples(
+      'belay override-windows orders --reason "CVE-2026-1234" --for 4h',
+      'belay override-windows orders --end',
+    );
   operation(program, 'suspend <name>', 'stop all members and keep their data', () => ({ type: 'Suspend' }));
   operation(program, 'resume <name>', 'start a suspended database', () => ({ type: 'Resume' }));
 }
@@ -150,106 +138,95 @@ function databaseCommands(program: Command, operation: MakeOperation): void {
 function overrideReason(options: Options): string | undefined {
   const reason = text(options, 'reason');
   if (reason !== undefined || flag(options, 'end')) return reason;
-  throw new BelayError('Usage', 'override-windows requires a reason', {
-    retry: 'never',
-    fix: 'pass --reason with an explanation, or --end to end the current override',
-  });
+  throw usage(
+    'override-windows requires a reason',
+    'pass --reason with an explanation, or --end to end the current override',
+  );
 }
 
 /** Without `--acknowledge`, the error explains the risk. */
 function acknowledged(options: Options): string {
   const risk = text(options, 'acknowledge');
   if (risk !== undefined) return risk;
-  throw new BelayError('Usage', 'force-reconfig discards writes that reached only the lost members', {
-    retry: 'never',
-    fix: 'if those members are permanently lost and can never start again, pass --acknowledge LoseUnreplicatedWrites',
-  });
+  throw usage(
+    'force-reconfig discards writes that reached only the lost members',
+    'if those members are permanently lost and can never start again, pass --acknowledge LoseUnreplicatedWrites',
+  );
 }
 
 type MakeOperation = (
-  parent: Command,
+  parent: CliCommand,
   spec: string,
   description: string,
   specOf: (options: Options, words: readonly string[]) => OperationSpec,
-) => Command;
+) => CliCommand;
 
-function rotateCommands(program: Command, operation: MakeOperation): Command {
+function rotateCommands(program: CliCommand, operation: MakeOperation): CliCommand {
   const rotate = program.command('rotate').description('rotate passwords, certificates or keys');
-  examples(
-    operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
-      type: 'RotateUsers',
-      users: list(o, 'user'),
-    })).option('--user <name>', 'limit the operation to this name (repeatable)', collect, []),
-    'belay rotate users orders',
-    'belay rotate users orders --user clusterMonitor',
-  );
-  examples(
-    operation(rotate, 'tls <name>', 'rotate member certificates, one member at a time', () => ({
-      type: 'RotateTLS',
-    })),
-    'belay rotate tls orders',
-  );
-  examples(
-    operation(rotate, 'keyfile <name>', "replace the members' shared key, in two rolling restarts", () => ({
-      type: 'RotateKeyfile',
-    })),
-    'belay rotate keyfile orders',
-  );
+  operation(rotate, 'users <name>', "rotate the system users' passwords", (o) => ({
+    type: 'RotateUsers',
+    users: list(o, 'user'),
+  }))
+    .option('--user <name>', 'limit the operation to this name (repeatable)', collect, [])
+    .examples('belay rotate users orders', 'belay rotate users orders --user clusterMonitor');
+  operation(rotate, 'tls <name>', 'rotate member certificates, one member at a time', () => ({
+    type: 'RotateTLS',
+  })).examples('belay rotate tls orders');
+  operation(rotate, 'keyfile <name>', "replace the members' shared key, in two rolling restarts", () => ({
+    type: 'RotateKeyfile',
+  })).examples('belay rotate keyfile orders');
   return rotate;
 }
 
-function rotateCaCommand(rotate: Command, subcommand: AddSubcommand): void {
-  examples(
-    subcommand(
-      rotate,
-      'ca [name]',
-      'rotate the CA of a database or of the control plane',
-      async (c, o, [database]) =>
-        (await import('./rotateCa.ts')).rotateCa(c, {
-          database,
-          all: flag(o, 'all'),
-          clientsUpdated: flag(o, 'clientsUpdated'),
-          wait: o['wait'] !== false,
-          timeoutMillis: o['timeout'] as number,
-        }),
+function rotateCaCommand(rotate: CliCommand): void {
+  rotate
+    .subcommand('ca [name]', 'rotate the CA of a database or of the control plane')
+    .option('--all', 'rotate the CAs of the control plane and of the databases in all namespaces')
+    .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
+    .option('--no-wait', 'do not wait for members and agents')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
+    .examples(
+      'belay rotate ca orders',
+      'belay rotate ca orders --clients-updated',
+      'belay rotate ca',
+      'belay rotate ca --all',
     )
-      .option('--all', 'rotate the CAs of the control plane and of the databases in all namespaces')
-      .option('--clients-updated', 'confirm that clients trust both CAs, and switch to the new one')
-      .option('--no-wait', 'do not wait for members and agents')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT)),
-    'belay rotate ca orders',
-    'belay rotate ca orders --clients-updated',
-    'belay rotate ca',
-    'belay rotate ca --all',
-  );
+    .run(async (c, o, [database]) =>
+      (await import('./rotateCa.ts')).rotateCa(c, {
+        database,
+        all: flag(o, 'all'),
+        clientsUpdated: flag(o, 'clientsUpdated'),
+        wait: o['wait'] !== false,
+        timeoutMillis: o['timeout'] as number,
+      }),
+    );
 }
 
-function listAndCancelCommands(program: Command, subcommand: AddSubcommand): void {
-  examples(
-    subcommand(program, 'operations [name]', 'list operations, oldest first', async (c, o, [name]) =>
+function listAndCancelCommands(program: CliCommand): void {
+  program
+    .subcommand('operations [name]', 'list operations, oldest first')
+    .option('-w, --watch', 'watch for changes')
+    .option('-A, --all-namespaces', 'list operations in all namespaces')
+    .examples(
+      'belay operations orders',
+      'belay describe operation orders-restart-x7k2',
+      'belay wait operation orders-restart-x7k2',
+    )
+    .run(async (c, o, [name]) =>
       (await import('./commands.ts')).operations(c, name, {
         watch: flag(o, 'watch'),
         allNamespaces: flag(o, 'allNamespaces'),
       }),
-    )
-      .option('-w, --watch', 'watch for changes')
-      .option('-A, --all-namespaces', 'list operations in all namespaces'),
-    'belay operations orders',
-    'belay describe operation orders-restart-x7k2',
-    'belay wait operation orders-restart-x7k2',
-  );
-  subcommand(
-    program,
-    'cancel <operation>',
-    'cancel an operation at the next safe point, or rehearsals/NAME',
-    async (c, o, [name = '']) => {
+    );
+  program
+    .subcommand('cancel <operation>', 'cancel an operation at the next safe point, or rehearsals/NAME')
+    .option('--no-wait', 'do not wait for the operation to stop')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT))
+    .run(async (c, o, [name = '']) => {
       const options = { wait: o['wait'] !== false, timeoutMillis: o['timeout'] as number };
       const rehearsal = /^rehearsals?\/(.+)/i.exec(name)?.[1];
       return rehearsal === undefined
         ? (await import('./commands.ts')).cancel(c, name, options)
         : (await import('../rehearsals/commands.ts')).cancelRehearsal(c, rehearsal, options);
-    },
-  )
-    .option('--no-wait', 'do not wait for the operation to stop')
-    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', DEFAULT_TIMEOUT));
+    });
 }

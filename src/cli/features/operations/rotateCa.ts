@@ -6,6 +6,7 @@ import { asBelayError, BelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { objectPath } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
+import { usage } from '../../core/exit.ts';
 import { asText } from '../../core/output.ts';
 
 export interface RotateCaOptions {
@@ -66,8 +67,7 @@ async function select(
   { client, namespace }: Context,
   { database: name, all }: RotateCaOptions,
 ): Promise<readonly [Rotation, ...Rotation[]]> {
-  if (all && name !== undefined)
-    throw new BelayError('Usage', '--all cannot be combined with a database name', { retry: 'never' });
+  if (all && name !== undefined) throw usage('--all cannot be combined with a database name');
   const read = async (database: Rotation['database']): Promise<Rotation> => ({
     database,
     status: await client.get<CaStatus>(pathOf(database)),
@@ -75,10 +75,10 @@ async function select(
   const first = await read(name === undefined ? null : { namespace, name });
   if (!all) return [first];
   if (first.status.skipped === undefined)
-    throw new BelayError('Usage', 'this control plane does not support --all', {
-      retry: 'never',
-      fix: 'upgrade it, or rotate the CA of each database by name',
-    });
+    throw usage(
+      'this control plane does not support --all',
+      'upgrade it, or rotate the CA of each database by name',
+    );
   const others: Rotation[] = [];
   for (const { reason, ...database } of first.status.skipped)
     if (reason === 'OwnCA') others.push(await read(database));

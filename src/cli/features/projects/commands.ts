@@ -1,23 +1,21 @@
 /** `belay api-key`: keys for the Ops Manager API. */
 import type { ApiKey } from '../../../api/projects.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { age, asText, table } from '../../core/output.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
+import { age, table } from '../../core/output.ts';
 
 const PATH = '/api/v1/api-keys';
 
 /** The output suits a shell and `kubectl create secret --from-env-file`. */
 export async function createApiKey(context: Context, body: Readonly<Record<string, unknown>>): Promise<void> {
   const key = await context.client.request<ApiKey & { privateKey: string }>('POST', PATH, { body });
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(key, format));
+  if (structured(context)) return printData(context, key);
   context.terminal.err('save the private key now; it will not be shown again');
   context.terminal.out(`orgId=${key.orgId ?? ''}\npublicKey=${key.publicKey}\nprivateKey=${key.privateKey}`);
 }
 
 export async function listApiKeys(context: Context): Promise<void> {
   const { items } = await context.client.get<{ items: readonly (ApiKey & { createdAt: string })[] }>(PATH);
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(items, format));
+  if (structured(context)) return printData(context, items);
   const rows = items.map((key) => [
     key.publicKey,
     key.description,

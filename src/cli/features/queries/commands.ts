@@ -16,8 +16,8 @@ import {
   type UnusedIndexReport,
 } from '../../../protocol/queries.ts';
 import { getObject, objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { age, asText, inLine, table } from '../../core/output.ts';
+import { type Context, databaseName, printData, structured } from '../../core/context.ts';
+import { age, inLine, table } from '../../core/output.ts';
 
 const SHORT_SHAPE = 100;
 const BARS = '▁▂▃▄▅▆▇█';
@@ -31,8 +31,8 @@ interface QueryOptions {
   readonly unusedSeconds: number | undefined;
 }
 
-const bare = (word: string): string => word.replace(/^(mongodb|mdb)\//i, '');
-const pathOf = ({ namespace }: Context, word: string): string => objectPath('mongodb', namespace, bare(word));
+const pathOf = ({ namespace }: Context, word: string): string =>
+  objectPath('mongodb', namespace, databaseName(word));
 const shortened = (shape: string, wide: boolean): string =>
   wide || shape.length <= SHORT_SHAPE ? shape : `${shape.slice(0, SHORT_SHAPE)}…`;
 
@@ -64,14 +64,14 @@ export async function queries(
   ]);
   warn(context, slow.missing, 'slow queries');
   warn(context, unused.missing, 'index statistics');
-  const format = structured(context);
-  if (format !== null) return terminal.out(await asText({ ...slow, unusedIndexes: unused }, format));
-  const shell = belay(context.namespace, 'connect', bare(name), '--user', 'databaseAdmin');
+  if (structured(context)) return printData(context, { ...slow, unusedIndexes: unused });
+  const shell = belay(context.namespace, 'connect', databaseName(name), '--user', 'databaseAdmin');
   const mayRehearse =
     slow.queries.some(({ indexes }) => indexes?.length) &&
-    (await getObject(client, 'mongodb', context.namespace, bare(name))).spec.type !== 'ShardedCluster';
+    (await getObject(client, 'mongodb', context.namespace, databaseName(name))).spec.type !==
+      'ShardedCluster';
   const verify = (query: SlowQuery): string | undefined =>
-    mayRehearse ? verifyCommand(context.namespace, bare(name), query) : undefined;
+    mayRehearse ? verifyCommand(context.namespace, databaseName(name), query) : undefined;
   const sections = [slowText(context, slow), adviceText(slow, shell, verify), unusedText(context, unused)];
   // Otherwise a collection's name without its database would look like a clean result.
   if (collection !== undefined)
@@ -216,8 +216,7 @@ export async function currentOps(context: Context, name: string, all: boolean): 
     all: String(all),
   });
   warn(context, report.missing, 'operations');
-  const format = structured(context);
-  if (format !== null) return terminal.out(await asText(report, format));
+  if (structured(context)) return printData(context, report);
   if (report.operations.length === 0)
     return terminal.err(
       `no operations of applications are running${report.missing.length > 0 ? ' on the members that answered' : ''}`,
@@ -242,9 +241,8 @@ export async function currentOps(context: Context, name: string, all: boolean): 
 export async function killOp(context: Context, name: string, id: string): Promise<void> {
   const path = `${pathOf(context, name)}/current-ops/${encodeURIComponent(id)}/kill`;
   const op = await context.client.request<MemberOp>('POST', path);
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText(op, format));
-  const check = belay(context.namespace, 'current-ops', bare(name));
+  if (structured(context)) return printData(context, op);
+  const check = belay(context.namespace, 'current-ops', databaseName(name));
   context.terminal.out(
     [
       inLine(`killing ${operationText(op)} after ${formatDuration(op.runningMillis)}`),

@@ -1,5 +1,6 @@
-import { type Command, InvalidArgumentError } from 'commander';
-import { type AddSubcommand, examples, flag, parseCount, parseTimeout, text } from '../../core/options.ts';
+import { InvalidArgumentError } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+import { flag, parseCount, parseTimeout, text } from '../../core/options.ts';
 
 const HOUR = 3_600_000;
 
@@ -15,72 +16,57 @@ function parsePeriod(value: string): number {
   throw new InvalidArgumentError('Expected a duration such as 12h or 35d, of at most 400d.');
 }
 
-export function inspectCommands(program: Command, subcommand: AddSubcommand): void {
-  examples(
-    subcommand(
-      program,
-      'logs <name> [member]',
-      'print the log of a member (default: the primary or a router)',
-      async (c, o, words) =>
-        (await import('./logs.ts')).logs(c, words, {
-          tail: o['tail'] as number | undefined,
-          since: text(o, 'since'),
-          until: text(o, 'until'),
-          follow: flag(o, 'follow'),
-          pretty: flag(o, 'pretty'),
-        }),
+export function queryCommands(program: CliCommand): void {
+  program
+    .subcommand('logs <name> [member]', 'print the log of a member (default: the primary or a router)')
+    .option('--tail <number>', 'number of recent lines (default: 100)', (value) =>
+      value === '0' ? 0 : parseCount(value),
     )
-      .option('--tail <number>', 'number of recent lines (default: 100)', (value) =>
-        value === '0' ? 0 : parseCount(value),
-      )
-      .option(
-        '--since <time>',
-        'lines from a time such as 2026-01-31T12:00:00Z, or a duration ago such as 15m',
-      )
-      .option('--until <time>', 'lines up to a time, or a duration ago')
-      .option('--pretty', 'print readable lines instead of JSON')
-      .option('-f, --follow', 'keep printing new lines'),
-    'belay logs orders --since 15m --pretty',
-  );
-  examples(
-    subcommand(
-      program,
-      'queries <name>',
-      'list slow queries, suggested indexes and unused indexes',
-      async (c, o, [name = '']) =>
-        (await import('./commands.ts')).queries(c, name, {
-          hours: o['since'] as number | undefined,
-          limit: o['limit'] as number | undefined,
-          all: flag(o, 'all'),
-          collection: text(o, 'collection'),
-          unusedSeconds: o['unusedFor'] as number | undefined,
-        }),
+    .option('--since <time>', 'lines from a time such as 2026-01-31T12:00:00Z, or a duration ago such as 15m')
+    .option('--until <time>', 'lines up to a time, or a duration ago')
+    .option('--pretty', 'print readable lines instead of JSON')
+    .option('-f, --follow', 'keep printing new lines')
+    .examples('belay logs orders --since 15m --pretty')
+    .run(async (c, o, words) =>
+      (await import('./logs.ts')).logs(c, words, {
+        tail: o['tail'] as number | undefined,
+        since: text(o, 'since'),
+        until: text(o, 'until'),
+        follow: flag(o, 'follow'),
+        pretty: flag(o, 'pretty'),
+      }),
+    );
+  program
+    .subcommand('queries <name>', 'list slow queries, suggested indexes and unused indexes')
+    .option('--since <hours>', 'length of the period, from 1h to 24h (default: 24h)', parseHours)
+    .option('--limit <number>', 'number of query shapes (default: 20)', parseCount)
+    .option('--all', 'include commands that are not queries, such as inserts and index builds')
+    .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
+    .option(
+      '--unused-for <duration>',
+      'time without use after which an index is unused (default: 7d)',
+      parsePeriod,
     )
-      .option('--since <hours>', 'length of the period, from 1h to 24h (default: 24h)', parseHours)
-      .option('--limit <number>', 'number of query shapes (default: 20)', parseCount)
-      .option('--all', 'include commands that are not queries, such as inserts and index builds')
-      .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
-      .option(
-        '--unused-for <duration>',
-        'time without use after which an index is unused (default: 7d)',
-        parsePeriod,
-      ),
-    'belay queries orders --since 1h',
-    'belay queries orders --collection shop.orders --unused-for 35d',
-  );
-  subcommand(
-    program,
-    'current-ops <name>',
-    'list the running operations and open transactions of a database',
-    async (c, o, [name = '']) => (await import('./commands.ts')).currentOps(c, name, flag(o, 'all')),
-  ).option('--all', 'include internal operations');
-  examples(
-    subcommand(
-      program,
-      'kill-op <name> <id>',
-      'kill an operation or transaction that current-ops lists',
-      async (c, _o, [name = '', id = '']) => (await import('./commands.ts')).killOp(c, name, id),
-    ).helpGroup('Operate:'),
-    'belay kill-op orders orders-0:4711:9f2c1a',
-  );
+    .examples(
+      'belay queries orders --since 1h',
+      'belay queries orders --collection shop.orders --unused-for 35d',
+    )
+    .run(async (c, o, [name = '']) =>
+      (await import('./commands.ts')).queries(c, name, {
+        hours: o['since'] as number | undefined,
+        limit: o['limit'] as number | undefined,
+        all: flag(o, 'all'),
+        collection: text(o, 'collection'),
+        unusedSeconds: o['unusedFor'] as number | undefined,
+      }),
+    );
+  program
+    .subcommand('current-ops <name>', 'list the running operations and open transactions of a database')
+    .option('--all', 'include internal operations')
+    .run(async (c, o, [name = '']) => (await import('./commands.ts')).currentOps(c, name, flag(o, 'all')));
+  program
+    .subcommand('kill-op <name> <id>', 'kill an operation or transaction that current-ops lists')
+    .helpGroup('Operate:')
+    .examples('belay kill-op orders orders-0:4711:9f2c1a')
+    .run(async (c, _o, [name = '', id = '']) => (await import('./commands.ts')).killOp(c, name, id));
 }

@@ -5,7 +5,8 @@ import { readableEntry } from '../../../protocol/logEntry.ts';
 import type { LogPage } from '../../../protocol/monitor.ts';
 import { objectPath } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
-import { statusOf } from '../resources/rows.ts';
+import { statusOf } from '../../core/display/status.ts';
+import { usage } from '../../core/exit.ts';
 
 const POLL: Millis = SECOND;
 const REQUEST_TIMEOUT: Millis = 30 * SECOND;
@@ -21,9 +22,6 @@ interface Options {
   readonly follow: boolean;
   readonly pretty: boolean;
 }
-
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 
 /** Milliseconds since the epoch. */
 function timeOf(flag: string, text: string, now: Millis): string {
@@ -56,9 +54,7 @@ export async function logs(
   const start = since === undefined ? {} : { since: timeOf('since', since, context.now()) };
   const end = until === undefined ? {} : { until: timeOf('until', until, context.now()) };
   if (context.output !== 'table' && context.output !== 'json')
-    throw new BelayError('Usage', `logs are JSON lines and cannot be shown with -o ${context.output}`, {
-      retry: 'never',
-    });
+    throw usage(`logs are JSON lines and cannot be shown with -o ${context.output}`);
   const database = objectPath('mongodb', context.namespace, name.replace(/^mongodb\//, ''));
   const member = named ?? (await defaultMember(context, database));
   const path = `${database}/members/${encodeURIComponent(member)}/log`;

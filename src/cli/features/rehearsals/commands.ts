@@ -1,32 +1,21 @@
 /** `belay rehearse`, and cancelling a rehearsal. */
 
-import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { withQuotedFields } from '../../../model/display/rehearsalText.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../../model/schema/paths.ts';
 import { type ApiObject, objectPath } from '../../core/connection/client.ts';
-import { type Context, structured } from '../../core/context.ts';
-import { report, syntaxReports } from '../../core/display/reports.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { readSources } from '../../core/input/documents.ts';
-import { finishJob, followJob, resultOf, show } from '../../core/jobs.ts';
+import { type Context, databaseName, structured } from '../../core/context.ts';
+import { readDocuments } from '../../core/display/reports.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { create, finishJob, followJob, jobDocument, resultOf, show } from '../../core/jobs.ts';
 import { flag, type Options, text } from '../../core/options.ts';
-import { create, jobDocument } from '../backups/commands.ts';
-import { showPlans } from '../preview/commands.ts';
-import { planOf } from '../resources/backupDeletion.ts';
+import { planOf, showPlans } from '../preview/commands.ts';
 import { rehearsalLines } from './display.ts';
-
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 
 /** The file may be a resource for Kubernetes, which the control plane does not accept. */
 async function versionIn(context: Context, database: string, file: string): Promise<string> {
-  const { documents, problems } = await readSources([file], context.io.stdin);
-  if (problems.length > 0) {
-    await report(context, syntaxReports(problems));
-    throw new Exit(EXIT.refused);
-  }
+  const documents = await readDocuments(context, [file]);
   const document = documents.find(
     ({ value }) => textAt(value, 'kind') === 'MongoDB' && textAt(value, 'metadata', 'name') === database,
   )?.value;
@@ -86,7 +75,7 @@ export async function changeOf(context: Context, database: string, options: Opti
 }
 
 export async function rehearse(context: Context, word: string, options: Options): Promise<void> {
-  const database = word.replace(/^(mongodb|mdb)\//i, '');
+  const database = databaseName(word);
   const { sampleFor: duration, rate: perSecond, limit, secondaries, host } = options;
   const document = jobDocument(context, 'Rehearsal', database, options, {
     ...(await changeOf(context, database, options)),

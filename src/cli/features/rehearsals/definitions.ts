@@ -1,5 +1,6 @@
-import { type Command, Option } from 'commander';
-import { type AddSubcommand, collect, examples, timeOption } from '../../core/options.ts';
+import { Option } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+import { collect, timeOption } from '../../core/options.ts';
 
 const indexOption = (flags: string, description: string): Option =>
   new Option(flags, `${description} (repeatable)`)
@@ -9,47 +10,42 @@ const indexOption = (flags: string, description: string): Option =>
 /** The server checks the range. */
 const numberOrText = (value: string): number | string => (/^\d+$/.test(value) ? Number(value) : value);
 
-export function rehearseCommand(program: Command, add: AddSubcommand): void {
-  examples(
-    add(
-      program,
-      'rehearse <database>',
-      'try an upgrade or an index change on a copy, with sampled queries',
-      async (context, options, [database = '']) =>
-        (await import('./commands.ts')).rehearse(context, database, options),
-    )
-      .addOption(
-        new Option('--to <version>', 'rehearse the upgrade to this release or release series').conflicts(
-          'filename',
-        ),
-      )
-      .option('-f, --filename <file>', 'rehearse the upgrade to the spec.version in this file')
-      .option('--no-raise-fcv', 'do not run the samples with the FCV of the new series too')
-      .addOption(indexOption('--create-index <key>', 'rehearse creating an index with this key, in JSON'))
-      .addOption(indexOption('--hide-index <name>', 'rehearse hiding this index'))
-      .addOption(indexOption('--unhide-index <name>', 'rehearse unhiding this index'))
-      .addOption(indexOption('--drop-index <name>', 'rehearse dropping this index'))
-      .option('--collection <db.collection>', 'collection of the index')
-      .addOption(
-        indexOption(
-          '--index-options <json>',
-          'options in Extended JSON, once for all new indexes or for each',
-        ),
-      )
-      .option('--sample-for <duration>', 'how long to sample, up to 30m (default: 1m)')
-      .option('--rate <number>', 'commands that a member records per second (default: 20)', numberOrText)
-      .option('--limit <number>', 'samples to keep (default: 5000)', numberOrText)
-      .option('--secondaries', 'sample the secondaries too; parts of their reads can reach a physical backup')
-      .option('--host <name>', 'host or member for the samples and the copy (default: a secondary)')
-      .option('--name <name>', 'name of the Rehearsal (default: generated)')
-      .option('--plan', 'show the steps without running them')
-      .option('--no-wait', 'do not wait for it to finish')
-      .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '24h'))
-      .addHelpText(
-        'after',
-        '\nExits with 0 for no regressions, 10 for regressions, and 1 if the rehearsal failed.',
+export function rehearseCommand(program: CliCommand): void {
+  program
+    .subcommand('rehearse <database>', 'try an upgrade or an index change on a copy, with sampled queries')
+    .addOption(
+      new Option('--to <version>', 'rehearse the upgrade to this release or release series').conflicts(
+        'filename',
       ),
-    'belay rehearse orders --to 8.0 --sample-for 10m',
-    `belay rehearse orders --collection shop.orders --create-index '{"status": 1}'`,
-  );
+    )
+    .option('-f, --filename <file>', 'rehearse the upgrade to the spec.version in this file')
+    .option('--no-raise-fcv', 'do not run the samples with the FCV of the new series too')
+    .addOption(indexOption('--create-index <key>', 'rehearse creating an index with this key, in JSON'))
+    .addOption(indexOption('--hide-index <name>', 'rehearse hiding this index'))
+    .addOption(indexOption('--unhide-index <name>', 'rehearse unhiding this index'))
+    .addOption(indexOption('--drop-index <name>', 'rehearse dropping this index'))
+    .option('--collection <db.collection>', 'collection of the index')
+    .addOption(
+      indexOption('--index-options <json>', 'options in Extended JSON, once for all new indexes or for each'),
+    )
+    .option('--sample-for <duration>', 'how long to sample, up to 30m (default: 1m)')
+    .option('--rate <number>', 'commands that a member records per second (default: 20)', numberOrText)
+    .option('--limit <number>', 'samples to keep (default: 5000)', numberOrText)
+    .option('--secondaries', 'sample the secondaries too; parts of their reads can reach a physical backup')
+    .option('--host <name>', 'host or member for the samples and the copy (default: a secondary)')
+    .option('--name <name>', 'name of the Rehearsal (default: generated)')
+    .option('--plan', 'show the steps without running them')
+    .option('--no-wait', 'do not wait for it to finish')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '24h'))
+    .addHelpText(
+      'after',
+      '\nExits with 0 for no regressions, 10 for regressions, and 1 if the rehearsal failed.',
+    )
+    .examples(
+      'belay rehearse orders --to 8.0 --sample-for 10m',
+      `belay rehearse orders --collection shop.orders --create-index '{"status": 1}'`,
+    )
+    .run(async (context, options, [database = '']) =>
+      (await import('./commands.ts')).rehearse(context, database, options),
+    );
 }

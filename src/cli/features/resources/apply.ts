@@ -5,7 +5,7 @@ import type { SourceDocument } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { type Identity, namespacesWith } from '../../../security/grants.ts';
 import type { ApiObject } from '../../core/connection/client.ts';
-import { type Context, kindOf, structured } from '../../core/context.ts';
+import { type Context, kindOf, printData, structured } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import {
   clashingNames,
@@ -18,13 +18,14 @@ import {
   titleOf,
   warningsOf,
 } from '../../core/display/reports.ts';
+import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { dryRunBody, isResolvedInBatch } from '../../core/input/batchReferences.ts';
+import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../../core/jobs.ts';
-import { asText, inLine } from '../../core/output.ts';
-import { confirm, confirmRestore } from './backupDeletion.ts';
-import { statusOf } from './rows.ts';
+import { inLine } from '../../core/output.ts';
+import { confirmRestore } from '../preview/commands.ts';
 import { goalTest } from './wait.ts';
 
 /** The server's response for one document. */
@@ -83,11 +84,10 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
     const warnings = result.answer.warnings.filter(
       (warning) => !isResolvedInBatch(warning, documents, context.namespace),
     );
-    await printResult(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
+    await printOutcome(context, document, { ...result.answer, warnings }, options.dryRun ? ' (dry run)' : '');
   }
   const objects = responses.flatMap((response) => response.objects);
-  const format = structured(context);
-  if (format !== null) context.terminal.out(await asText(objectOrList(objects), format));
+  if (structured(context)) await printData(context, objectOrList(objects));
   if (options.waitMillis !== null && !options.dryRun) await untilReady(context, objects, options.waitMillis);
   return objects;
 }
@@ -135,7 +135,7 @@ async function inChunks<A, B>(items: readonly A[], work: (item: A) => Promise<B>
   return results;
 }
 
-async function printResult(
+async function printOutcome(
   context: Context,
   document: SourceDocument,
   answer: ApplyResponse,

@@ -1,34 +1,13 @@
-/** The questions before a restore, and before backups are deleted. */
+/** The questions that are asked before backups are deleted. */
 
-import type { PlanAnswer } from '../../../api/preview.ts';
-import { BelayError } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { type ApiObject, hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { inLine, table } from '../../core/output.ts';
-import { lossText, planText } from '../preview/commands.ts';
+import { confirm } from '../../core/input/confirm.ts';
+import { table } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 
 const MAX_LISTED = 20;
-
-export async function confirm({ io, terminal }: Context, consequence: string, fix: string): Promise<void> {
-  if (io.ask === null) throw new BelayError('Usage', `this ${consequence}`, { retry: 'never', fix });
-  if (await io.ask(inLine(`This ${consequence}. Continue?`))) return;
-  terminal.err('nothing was changed');
-  throw new Exit(EXIT.failed);
-}
-
-export const planOf = ({ client, namespace }: Context, body: unknown): Promise<PlanAnswer> =>
-  client.request('POST', '/api/v1/apply', { body, query: { namespace, dryRun: 'plan' } });
-
-/** Does not ask about a Restore that exists, because it never runs again. */
-export async function confirmRestore(context: Context, document: unknown): Promise<void> {
-  const plan = await planOf(context, document);
-  if (plan.destroys === undefined) return;
-  if (context.io.ask !== null && !context.quiet) context.terminal.err(planText(plan));
-  await confirm(context, `restore ${lossText(plan)}`, 'add --yes to confirm');
-}
 
 export async function confirmBackupDeletion(
   context: Context,

@@ -1,17 +1,13 @@
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
-import { hasKind, objectPath } from '../../core/connection/client.ts';
-import type { ApiKind, Context } from '../../core/context.ts';
-import { kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
+import { type ApiObject, hasKind, objectPath } from '../../core/connection/client.ts';
+import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
-import { report, syntaxReports } from '../../core/display/reports.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
-import { readSources } from '../../core/input/documents.ts';
+import { readDocuments } from '../../core/display/reports.ts';
+import { statusOf } from '../../core/display/status.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { confirmBackupDeletion, listAffectedBackups } from './backupDeletion.ts';
-import { statusOf } from './rows.ts';
 
 export interface DeleteOptions {
   readonly keepVolumes: boolean;
@@ -37,8 +33,7 @@ export async function remove(
 ): Promise<void> {
   const targets =
     options.files.length > 0 ? await fromFiles(context, options.files) : await fromWords(context, words);
-  if (options.files.length > 0 && words.length > 0)
-    throw new BelayError('Usage', 'specify names or files, not both', { retry: 'never' });
+  if (options.files.length > 0 && words.length > 0) throw usage('specify names or files, not both');
   // Nothing is deleted unless all the objects exist.
   const objects: ApiObject[] = [];
   for (const target of targets) objects.push(await context.client.get(pathOf(target)));
@@ -92,21 +87,17 @@ const pathOf = ({ kind, namespace, name }: Target): string =>
 async function fromWords(context: Context, words: readonly string[]): Promise<readonly Target[]> {
   const { kind, names } = await targetsOf(words);
   if (names.length === 0)
-    throw new BelayError('Usage', `no ${kind.plural} specified`, {
-      retry: 'never',
-      fix: `specify at least one name; list them with: ${belay(namespaceFor(context, kind), 'get', kind.plural)}`,
-    });
+    throw usage(
+      `no ${kind.plural} specified`,
+      `specify at least one name; list them with: ${belay(namespaceFor(context, kind), 'get', kind.plural)}`,
+    );
   const namespace = namespaceFor(context, kind) ?? 'default';
   return names.map((name) => ({ kind, namespace, name }));
 }
 
 /** The objects of the files in reverse order, so that users come before their database. */
 async function fromFiles(context: Context, files: readonly string[]): Promise<readonly Target[]> {
-  const { documents, problems } = await readSources(files, context.io.stdin);
-  if (problems.length > 0) {
-    await report(context, syntaxReports(problems));
-    throw new Exit(EXIT.refused);
-  }
+  const documents = await readDocuments(context, files);
   const targets: Target[] = [];
   for (const { value, file } of documents) {
     const { kind, metadata } = value as {
@@ -114,7 +105,7 @@ async function fromFiles(context: Context, files: readonly string[]): Promise<re
       metadata?: { name?: unknown; namespace?: unknown } | null;
     };
     if (typeof kind !== 'string' || typeof metadata?.name !== 'string')
-      throw new BelayError('Usage', `a document in ${file} has no kind or name`, { retry: 'never' });
+      throw usage(`a document in ${file} has no kind or name`);
     const namespace = typeof metadata.namespace === 'string' ? metadata.namespace : context.namespace;
     targets.unshift({ kind: await kindOf(kind), namespace, name: metadata.name });
   }
@@ -129,7 +120,7 @@ async function confirmAll(
 ): Promise<DeleteOptions> {
   const { keepVolumes, keepBackups, yes } = options;
   if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
-    throw new BelayError('Usage', '--keep-backups applies only to databases and backups', { retry: 'never' });
+    throw usage('--keep-backups applies only to databases and backups');
   if (keepVolumes) return options;
   if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
   const backups = keepBackups ? 0 : await listAffectedBackups(context, objects);
@@ -156,10 +147,10 @@ async function confirmDataLoss(context: Context, databases: readonly ApiObject[]
   const names = namesOf(databases);
   const { ask } = context.io;
   if (ask === null) {
-    throw new BelayError('Usage', `deleting MongoDB ${names} destroys its data`, {
-      retry: 'never',
-      fix: 'add --yes, or --keep-volumes to keep data and credentials',
-    });
+    throw usage(
+      `deleting MongoDB ${names} destroys its data`,
+      'add --yes, or --keep-volumes to keep data and credentials',
+    );
   }
   if (await ask(`Delete MongoDB ${names} with all data? This cannot be undone.`)) return;
   context.terminal.err('nothing was deleted');

@@ -1,7 +1,5 @@
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../../base/units.ts';
-import type { Summary } from '../../../model/display/summary.ts';
 import {
   activityOf,
   isSummarized,
@@ -11,22 +9,21 @@ import {
   needsAttention,
   nextSteps,
   nextStepText,
+  type Summary,
   summarize,
 } from '../../../model/display/summary.ts';
-import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
+import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
-import type { ApiList, ApiObject } from '../../core/connection/client.ts';
-import { hasKind, objectPath } from '../../core/connection/client.ts';
-import type { Context } from '../../core/context.ts';
-import { namespaceFor, structured, targetOf } from '../../core/context.ts';
+import { type ApiList, type ApiObject, hasKind, objectPath } from '../../core/connection/client.ts';
+import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
+import { type AnyStatus, lag, statusOf } from '../../core/display/status.ts';
+import { usage } from '../../core/exit.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../../core/output.ts';
-import type { HostRow, NodeRow } from '../maintenance/display.ts';
-import { inMaintenance } from '../maintenance/display.ts';
+import { type HostRow, inMaintenance, type NodeRow } from '../maintenance/display.ts';
 import { rehearsalLines } from '../rehearsals/display.ts';
 import { backupFields } from './backupDisplay.ts';
-import type { MemberRow, StatusRow } from './rows.ts';
-import { lag, rowsOf, statusOf } from './rows.ts';
+import { rowsOf } from './rows.ts';
 
 /** Events shown with a description. */
 const EVENTS = '15';
@@ -35,10 +32,7 @@ const EVENTS = '15';
 export async function describe(context: Context, words: readonly string[]): Promise<void> {
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Event')
-    throw new BelayError('Usage', 'events cannot be described', {
-      retry: 'never',
-      fix: 'use belay events, or belay describe KIND NAME',
-    });
+    throw usage('events cannot be described', 'use belay events, or belay describe KIND NAME');
   const path = objectPath(kind.plural, namespaceFor(context, kind), name);
   const object = await context.client.get<ApiObject>(path);
   if (context.output === 'name') {
@@ -50,8 +44,7 @@ export async function describe(context: Context, words: readonly string[]): Prom
     kind.kind === 'Secret'
       ? []
       : (await context.client.get<ApiList>(`${path}/events`, { limit: EVENTS })).items;
-  const format = structured(context);
-  if (format !== null) return context.terminal.out(await asText({ object, events }, format));
+  if (structured(context)) return printData(context, { object, events });
   context.terminal.outRaw(
     await describeText(kind.kind, object, events, context.now(), {
       memberLocks: await memberLocksOf(context, kind.kind, object),
@@ -132,7 +125,7 @@ export async function describeText(
 
 const pair = (name: string, value: string): string => `${name.padEnd(12)} ${inLine(value)}`;
 
-function headLines(kind: string, object: ApiObject, status: StatusRow, now: number): readonly string[] {
+function headLines(kind: string, object: ApiObject, status: AnyStatus, now: number): readonly string[] {
   const { metadata } = object;
   const lines = [pair('Name', metadata.name), pair('Namespace', metadata.namespace), pair('Kind', kind)];
   if (metadata.creationTimestamp === undefined) return lines;
@@ -180,7 +173,7 @@ function phaseLines(
   ];
 }
 
-const detailLines = (status: StatusRow, summary: Summary | null): readonly string[] => [
+const detailLines = (status: AnyStatus, summary: Summary | null): readonly string[] => [
   ...(status.connectionString ? [pair('Connect', status.connectionString)] : []),
   ...(status.publicConnectionString ? [pair('Public', status.publicConnectionString)] : []),
   ...(status.newerVersion
@@ -191,7 +184,7 @@ const detailLines = (status: StatusRow, summary: Summary | null): readonly strin
   ...(summary?.warnings ?? status.warnings ?? []).map((warning) => pair('Warning', warning)),
 ];
 
-function runningLines({ operations = [] }: StatusRow): readonly string[] {
+function runningLines({ operations = [] }: AnyStatus): readonly string[] {
   return operations
     .filter(({ state }) => state === 'Running')
     .map(({ name, type, requestedBy }) => {
@@ -200,7 +193,7 @@ function runningLines({ operations = [] }: StatusRow): readonly string[] {
     });
 }
 
-function overrideLines({ windowOverride }: StatusRow): readonly string[] {
+function overrideLines({ windowOverride }: AnyStatus): readonly string[] {
   if (windowOverride === undefined) return [];
   const { until, operation, reason, requestedBy } = windowOverride;
   const who = requestedBy === undefined ? operation : `${requestedBy}, ${operation}`;
@@ -208,7 +201,7 @@ function overrideLines({ windowOverride }: StatusRow): readonly string[] {
   return [pair('Override', `maintenance windows are overridden until ${until} (${who})${why}`)];
 }
 
-function operationLines(object: ApiObject, status: StatusRow, now: number): readonly string[] {
+function operationLines(object: ApiObject, status: AnyStatus, now: number): readonly string[] {
   const { state = 'Waiting', message, progressPercent, currentMember, completedMembers = [] } = status;
   const { requestedBy, startedAt, finishedAt, attempts, nextTryAt, cancelRequested } = status;
   const at = (time: string): string => `${time} (${age(time, now)} ago)`;
@@ -242,7 +235,7 @@ async function specLines(kind: string, object: ApiObject): Promise<readonly stri
   return ['Spec', ...text.split('\n').map((line) => `  ${line}`)];
 }
 
-function conditionLines(status: StatusRow, summary: Summary | null): readonly string[] {
+function conditionLines(status: AnyStatus, summary: Summary | null): readonly string[] {
   const conditions = status.conditions ?? [];
   if (conditions.length === 0) return [];
   return [
@@ -260,7 +253,7 @@ function conditionLines(status: StatusRow, summary: Summary | null): readonly st
 }
 
 /** The replica sets, routers and balancer of a sharded cluster. */
-function setLines(status: StatusRow): readonly string[] {
+function setLines(status: AnyStatus): readonly string[] {
   const sets = status.replicaSets ?? [];
   if (sets.length < 2) return [];
   const rows = sets.map((s) => [
@@ -282,7 +275,8 @@ function setLines(status: StatusRow): readonly string[] {
 }
 
 /** Distinguishes a balancer that Belay stopped from one that a user stopped. */
-function balancerText({ balancer = 'unknown', balancerBefore }: StatusRow): string {
+function balancerText({ balancer: state, balancerBefore }: AnyStatus): string {
+  const balancer = state ?? 'unknown';
   if (balancer === 'on' || balancerBefore === undefined) return balancer;
   const then = balancerBefore === 'on' ? 'will be re-enabled afterwards' : 'was already off and stays off';
   return `${balancer}: stopped by Belay during a rolling change; it ${then}`;
@@ -317,7 +311,7 @@ function memberLines(
 }
 
 /** The member's votes and non-default settings. */
-function votesText({ votes, hidden, secondaryDelaySecs = 0, tags = {} }: MemberRow): string {
+function votesText({ votes, hidden, secondaryDelaySecs = 0, tags = {} }: MemberStatus): string {
   const tagged = Object.entries(tags).map(([name, value]) => `${name}=${value}`);
   return [
     `votes ${votes}`,
@@ -351,7 +345,7 @@ function hostLines(object: ApiObject): readonly string[] {
 function adviceLines(
   kind: string,
   object: ApiObject,
-  status: StatusRow,
+  status: AnyStatus,
   events: readonly ApiObject[],
   isHostLocked: boolean,
 ): readonly string[] {
@@ -403,7 +397,7 @@ function remedyLines(database: ApiObject): readonly string[] {
 }
 
 /** An upgrade to another series leaves the feature compatibility version as it was. */
-function fcvAdvice({ metadata: { namespace, name } }: ApiObject, status: StatusRow): readonly string[] {
+function fcvAdvice({ metadata: { namespace, name } }: ApiObject, status: AnyStatus): readonly string[] {
   const [series, fcv] = [seriesOf(status.version ?? ''), status.featureCompatibilityVersion];
   if (series === undefined || fcv === undefined || fcv === series) return [];
   return [

@@ -12,11 +12,11 @@ import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { type ApiObject, objectPath } from '../../core/connection/client.ts';
-import { type Context, namespaceFor, structured, targetOf } from '../../core/context.ts';
+import { type Context, namespaceFor, printResult, targetOf } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../../core/display/reports.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { asText } from '../../core/output.ts';
-import { planText } from '../preview/commands.ts';
+import { planText } from '../preview/display.ts';
 
 const HEADER =
   '# Save and close the editor to apply your changes. An unchanged or empty file cancels the edit.\n';
@@ -38,10 +38,10 @@ export async function edit(
   const { client, terminal, io } = context;
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret')
-    throw new BelayError('Usage', 'the values of a Secret cannot be read, so it cannot be edited', {
-      retry: 'never',
-      fix: 'apply a Secret with the new values',
-    });
+    throw usage(
+      'the values of a Secret cannot be read, so it cannot be edited',
+      'apply a Secret with the new values',
+    );
   const url = objectPath(kind.plural, namespaceFor(context, kind), name);
   const base = await client.get(url);
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-edit-'));
@@ -61,13 +61,9 @@ export async function edit(
     throw failure;
   }
   rmSync(directory, { recursive: true });
-  const format = structured(context);
   const what = `${kind.plural}/${name}`;
-  if (format !== null) terminal.out(await asText(result === 'unchanged' ? base : result, format));
-  else
-    terminal.out(
-      context.output === 'name' ? what : `${what} ${result === 'unchanged' ? result : 'configured'}`,
-    );
+  if (result === 'unchanged') return printResult(context, base, `${what} unchanged`, what);
+  await printResult(context, result, `${what} configured`, what);
 }
 
 async function runEditor(file: string, env: Context['io']['env']): Promise<void> {
@@ -78,10 +74,10 @@ async function runEditor(file: string, env: Context['io']['env']): Promise<void>
     'exit',
   );
   if (code !== 0)
-    throw new BelayError('Usage', `the editor ${editor} ${code === 127 ? 'was not found' : 'failed'}`, {
-      retry: 'never',
-      fix: 'choose an editor with BELAY_EDITOR or EDITOR',
-    });
+    throw usage(
+      `the editor ${editor} ${code === 127 ? 'was not found' : 'failed'}`,
+      'choose an editor with BELAY_EDITOR or EDITOR',
+    );
 }
 
 type Result = ApiObject | 'unchanged' | 'refused';

@@ -1,7 +1,8 @@
 import { BelayError } from '../../../base/error.ts';
 import { type ApiList, type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
-import { type Context, namespaceFor, structured, targetOf } from '../../core/context.ts';
-import { asText, table, type Widths } from '../../core/output.ts';
+import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
+import { usage } from '../../core/exit.ts';
+import { table, type Widths } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 
 export interface EventOptions {
@@ -21,8 +22,7 @@ export async function events(
   const wide = output === 'wide';
   if (!options.watch) {
     const items = await itemsOf(context, path, words, options.limit);
-    const format = structured(context);
-    if (format !== null) terminal.out(await asText(items, format));
+    if (structured(context)) await printData(context, items);
     else if (output === 'name') for (const item of items) terminal.out(nameOf(item));
     else if (items.length === 0)
       terminal.err(`no events${options.allNamespaces ? '' : ` in namespace ${context.namespace}`}`);
@@ -77,6 +77,6 @@ async function pathOf(context: Context, words: readonly string[], options: Event
   if (words.length === 0) return objectPath('events', options.allNamespaces ? null : context.namespace);
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret' || kind.kind === 'Event')
-    throw new BelayError('Usage', `events are not recorded for ${kind.plural}`, { retry: 'never' });
+    throw usage(`events are not recorded for ${kind.plural}`);
   return `${objectPath(kind.plural, namespaceFor(context, kind), name)}/events`;
 }

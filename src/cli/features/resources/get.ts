@@ -1,10 +1,14 @@
-import { BelayError } from '../../../base/error.ts';
-import type { ApiList, ApiObject } from '../../core/connection/client.ts';
-import { listAll, objectPath } from '../../core/connection/client.ts';
-import type { ApiKind, Context } from '../../core/context.ts';
-import { kindOf, namespaceFor, structured, targetsOf } from '../../core/context.ts';
-import type { Widths } from '../../core/output.ts';
-import { asText, painter, table } from '../../core/output.ts';
+import { type ApiList, type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import {
+  type ApiKind,
+  type Context,
+  kindOf,
+  namespaceFor,
+  structured,
+  targetsOf,
+} from '../../core/context.ts';
+import { usage } from '../../core/exit.ts';
+import { asText, painter, table, type Widths } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 
 export interface GetOptions {
@@ -29,10 +33,7 @@ export async function get(context: Context, words: readonly string[], options: G
   const kindNames = first.toLowerCase() === 'all' ? ALL : first.split(',');
   if (kindNames.length > 1) {
     if (names.length > 0 || options.watch || first.includes('/'))
-      throw new BelayError('Usage', 'multiple kinds can only be listed', {
-        retry: 'never',
-        fix: 'specify one kind',
-      });
+      throw usage('multiple kinds can only be listed', 'specify one kind');
     const found: Found[] = [];
     for (const name of kindNames) found.push(await listObjects(context, await kindOf(name), options));
     return print(context, found, options, false);

@@ -1,113 +1,12 @@
 /** The table columns of each kind. `–` marks an empty cell. */
 
-import { formatDuration } from '../../../base/units.ts';
-import { labelText, type NextStep, summarize } from '../../../model/display/summary.ts';
-import type { Condition } from '../../../model/index.ts';
-import type { BlockStatus } from '../../../model/kinds/health.ts';
+import { labelText, summarize } from '../../../model/display/summary.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import type { ApiObject } from '../../core/connection/client.ts';
+import { lag, statusOf } from '../../core/display/status.ts';
 import { age } from '../../core/output.ts';
 import { BACKUP_COLUMNS } from './backupDisplay.ts';
 import type { Column, ColumnsByKind } from './columns.ts';
-
-/** One member, as the status has it. */
-export interface MemberRow {
-  readonly name: string;
-  readonly role?: string;
-  readonly replicaSet?: string;
-  readonly state?: string;
-  readonly health?: string;
-  readonly lagMillis?: number;
-  readonly version?: string;
-  readonly configVersion?: number;
-  readonly serviceId?: string;
-  readonly hostName?: string;
-  readonly host?: string;
-  readonly port?: number;
-  readonly priority?: number;
-  readonly volumeBytes?: number;
-  readonly newestRun?: string;
-  readonly votes?: number;
-  readonly hidden?: boolean;
-  readonly secondaryDelaySecs?: number;
-  readonly tags?: Readonly<Record<string, string>>;
-  readonly clusterAuthMode?: string;
-  readonly stage?: string;
-  readonly message?: string;
-  readonly lastSeen?: string;
-  readonly progressPercent?: number;
-  /** Belay does not run it. */
-  readonly external?: boolean;
-}
-/** One replica set, as the status has it. */
-export interface SetRow {
-  readonly defaultWriteConcern?: string | number;
-  readonly name: string;
-  readonly role?: string;
-  readonly stage?: string;
-  readonly term?: number;
-  readonly primary?: string;
-  readonly voters?: number;
-  readonly healthyVoters?: number;
-  readonly majority?: number;
-  readonly featureCompatibilityVersion?: string;
-  readonly registered?: boolean;
-}
-
-/** The status fields that the CLI reads, of any kind. */
-export interface StatusRow {
-  readonly blocks?: readonly BlockStatus[];
-  readonly remedies?: readonly NextStep[];
-  readonly phase?: string;
-  readonly message?: string;
-  readonly now?: string;
-  readonly primary?: string;
-  readonly readyMembers?: number;
-  readonly totalMembers?: number;
-  readonly observedGeneration?: number;
-  readonly connectionString?: string;
-  readonly publicConnectionString?: string;
-  readonly members?: readonly MemberRow[];
-  readonly conditions?: readonly Condition[];
-  readonly warnings?: readonly string[];
-  readonly version?: string;
-  readonly newerVersion?: string;
-  readonly featureCompatibilityVersion?: string;
-  /** Of an operation. */
-  readonly state?: string;
-  readonly completedMembers?: readonly string[];
-  readonly currentMember?: string;
-  readonly progressPercent?: number;
-  readonly cancellable?: boolean;
-  readonly cancelRequested?: boolean;
-  readonly requestedBy?: string;
-  readonly attempts?: number;
-  readonly nextTryAt?: string;
-  readonly startedAt?: string;
-  readonly finishedAt?: string;
-  readonly replicaSets?: readonly SetRow[];
-  /** Of a sharded cluster. */
-  readonly balancer?: string;
-  /** The balancer state before Belay stopped it. */
-  readonly balancerBefore?: string;
-  /** The running and recently finished operations of a database. */
-  readonly operations?: readonly {
-    readonly name: string;
-    readonly type: string;
-    readonly state: string;
-    readonly requestedBy?: string;
-  }[];
-  /** Allows changes outside the maintenance windows. */
-  readonly windowOverride?: {
-    readonly until: string;
-    readonly operation: string;
-    readonly reason?: string;
-    readonly requestedBy?: string;
-  };
-}
-
-/** An object's status, or an empty one. */
-export const statusOf = (object: ApiObject): StatusRow => (object.status ?? {}) as StatusRow;
 
 const dash = (value: unknown): string =>
   value === undefined || value === null || value === '' ? '–' : String(value);
@@ -124,8 +23,6 @@ export function worstLag(object: ApiObject): string {
     .map((m) => m.lagMillis as number);
   return lags.length === 0 ? '–' : lag(Math.max(...lags));
 }
-/** Shows a lag of less than a second as 0 s. */
-export const lag = (millis: number): string => (millis < 1000 ? '0 s' : formatDuration(millis));
 
 const progress = (o: ApiObject): string => {
   const { progressPercent } = statusOf(o);

@@ -1,12 +1,13 @@
-import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
+import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operation.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
 import type { ApiObject } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, structured, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
-import { isJob, waitForJobs } from '../../core/jobs.ts';
+import { statusOf } from '../../core/display/status.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { isJob, resultOf, show, waitForJobs } from '../../core/jobs.ts';
 import { asText } from '../../core/output.ts';
-import { statusOf } from './rows.ts';
 
 /**
  * `belay wait KIND NAME --for CONDITION`: `Ready`, `condition=Ready`, `condition=Ready=False`, `phase=Suspended`, `delete`;
@@ -19,20 +20,14 @@ export async function waitFor(
   timeoutMillis: Millis,
 ): Promise<void> {
   const { kind, names } = await targetsOf(words);
-  if (kind.kind === 'Operation' && !/^deleted?$/i.test(wanted ?? '')) {
-    const { waitForOperations } = await import('../operations/commands.ts');
-    return waitForOperations(context, names, wanted ?? 'Succeeded', timeoutMillis);
-  }
+  if (kind.kind === 'Operation' && !/^deleted?$/i.test(wanted ?? ''))
+    return waitForOperations(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
   if (isJob(kind.kind) && !/^deleted?$/i.test(wanted ?? ''))
     return waitForJobs(context, kind, names, wanted ?? 'Succeeded', timeoutMillis);
   const goal = wanted ?? missingGoal();
   const reached = goalTest(goal);
   refuseUnknown(kind, goal);
-  if (names.length === 0)
-    throw new BelayError('Usage', `no ${kind.plural} specified`, {
-      retry: 'never',
-      fix: 'specify at least one name',
-    });
+  if (names.length === 0) throw usage(`no ${kind.plural} specified`, 'specify at least one name');
   const until = context.now() + timeoutMillis;
   for (const name of names) {
     const object = await follow(context, {
@@ -55,10 +50,10 @@ export async function waitFor(
 }
 
 function missingGoal(): never {
-  throw new BelayError('Usage', '--for is required', {
-    retry: 'never',
-    fix: 'for example: --for Ready   (--for is optional only for operations, backups, restores and drills)',
-  });
+  throw usage(
+    '--for is required',
+    'for example: --for Ready   (--for is optional only for operations, backups, restores and drills)',
+  );
 }
 
 /** A parsed value of `--for`. */
@@ -73,10 +68,10 @@ function parseGoal(goal: string): Goal | null {
   if (/^deleted?$/i.test(goal)) return null;
   const [, form, name, value] = /^(?:(condition|phase)=)?([A-Za-z]+)(?:=([A-Za-z]+))?$/.exec(goal) ?? [];
   if (name !== undefined && (value === undefined || form !== 'phase')) return { form, name, value };
-  throw new BelayError('Usage', `invalid value for --for: ${goal}`, {
-    retry: 'never',
-    fix: 'use Ready, condition=NAME, condition=NAME=False, phase=NAME or delete',
-  });
+  throw usage(
+    `invalid value for --for: ${goal}`,
+    'use Ready, condition=NAME, condition=NAME=False, phase=NAME or delete',
+  );
 }
 
 const equalsIgnoreCase = (a: string | undefined, b: string): boolean => a?.toLowerCase() === b.toLowerCase();
@@ -113,13 +108,45 @@ function refuseUnknown(kind: ApiKind, goal: string): void {
   const isPhase = value === undefined && PHASES.some((phase) => equalsIgnoreCase(phase, name));
   if ((form !== 'phase' && isCondition) || (form !== 'condition' && isPhase)) return;
   const types = conditions.length === 0 ? [] : [`conditions: ${conditions.join(', ')}`];
-  throw new BelayError('Usage', `${goal} is neither a condition nor a phase of ${kind.plural}`, {
-    retry: 'never',
-    fix: [...types, `phases: ${PHASES.join(', ')}`, 'or delete'].join('; '),
-  });
+  throw usage(
+    `${goal} is neither a condition nor a phase of ${kind.plural}`,
+    [...types, `phases: ${PHASES.join(', ')}`, 'or delete'].join('; '),
+  );
 }
 
 function isCurrent(object: ApiObject): boolean {
   const { observedGeneration } = statusOf(object);
   return observedGeneration === undefined || observedGeneration === object.metadata.generation;
+}
+
+/** `belay wait operation NAME…`. Exits with 1 if an operation ends in another state than `goal`. */
+async function waitForOperations(
+  context: Context,
+  kind: ApiKind,
+  names: readonly string[],
+  goal: string,
+  timeoutMillis: Millis,
+): Promise<void> {
+  const wanted = OPERATION_STATES.find((state) => state.toLowerCase() === goal.toLowerCase());
+  if (names.length === 0 || wanted === undefined)
+    throw usage(
+      wanted === undefined ? `${goal} is not an operation state` : 'no operation specified',
+      `states: ${OPERATION_STATES.join(', ')}; or --for delete`,
+    );
+  const until = context.now() + timeoutMillis;
+  let failed = false;
+  for (const name of names) {
+    const object = await follow(context, {
+      kind,
+      namespace: context.namespace,
+      name,
+      timeoutMillis: Math.max(1, until - context.now()),
+      reached: (o) => o !== null && (isOperationOver(statusOf(o).state) || statusOf(o).state === wanted),
+      goal: `operations/${name} to be ${wanted}`,
+    });
+    if (object === null) continue;
+    await show(context, object, resultOf(object));
+    failed ||= statusOf(object).state !== wanted;
+  }
+  if (failed) throw new Exit(EXIT.failed);
 }

@@ -2,11 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { listAll } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
-import { EXIT, Exit } from '../../core/exit.ts';
+import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { asText } from '../../core/output.ts';
 import { ownCommit, ownVersion } from '../../core/version.ts';
@@ -17,9 +16,6 @@ import type { Platform, Request } from './platform.ts';
 import { checkRecovery, storageIsShared } from './recovery.ts';
 import { removeAll } from './removal.ts';
 import { Scratch } from './scratch.ts';
-
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 
 async function platformOf(context: Context, options: Options): Promise<Platform> {
   const [release, kubeconfig, storageClass] = ['kubernetes', 'kubeconfig', 'storageClass'].map((name) =>

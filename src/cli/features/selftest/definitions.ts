@@ -1,41 +1,33 @@
-import { type Command, Option } from 'commander';
-import { type AddSubcommand, collect, examples, timeOption } from '../../core/options.ts';
+import { Option } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+import { collect, timeOption } from '../../core/options.ts';
 
-export function selftestCommand(program: Command, add: AddSubcommand): void {
-  examples(
-    add(
-      program,
-      'selftest',
-      'test failover, backups, restores and deletion on a scratch database',
-      async (context, options) => (await import('./commands.ts')).selftest(context, options),
+export function selftestCommand(program: CliCommand): void {
+  program
+    .subcommand('selftest', 'test failover, backups, restores and deletion on a scratch database')
+    .option('--storage <name>', 'BackupStorage to test')
+    .option('--version <version>', 'MongoDB release or release series to test')
+    .addOption(
+      new Option('--host <name>', 'host for the three members (repeatable; default: any)')
+        .argParser((value, previous: string[] = []) => collect(value, previous))
+        .conflicts('kubernetes'),
     )
-      .option('--storage <name>', 'BackupStorage to test')
-      .option('--version <version>', 'MongoDB release or release series to test')
-      .addOption(
-        new Option('--host <name>', 'host for the three members (repeatable; default: any)')
-          .argParser((value, previous: string[] = []) => collect(value, previous))
-          .conflicts('kubernetes'),
-      )
-      .option('--memory <size>', 'memory of each member', '2Gi')
-      .option('--kubernetes <release>', 'run the members in pods, in the project of this Helm release')
-      .option('--kubeconfig <file>', "kubeconfig for --kubernetes (default: the pod's service account)")
-      .option('--storage-class <name>', 'StorageClass for --kubernetes')
-      .option('--report <file>', 'write the JSON report to this file')
-      .addOption(
-        new Option('--clean-up', "only delete the objects of the namespace's self-tests").conflicts([
-          'storage',
-          'version',
-          'host',
-          'storageClass',
-          'report',
-        ]),
-      )
-      .addOption(timeOption('--timeout <duration>', 'maximum time for each check', '10m'))
-      .addHelpText(
-        'after',
-        '\nExits with 0 if no check failed, 1 if one did, and 130 if it was interrupted.',
-      ),
-    'belay selftest --storage s3 --version 8.0 --report selftest.json',
-    'belay selftest --clean-up',
-  );
+    .option('--memory <size>', 'memory of each member', '2Gi')
+    .option('--kubernetes <release>', 'run the members in pods, in the project of this Helm release')
+    .option('--kubeconfig <file>', "kubeconfig for --kubernetes (default: the pod's service account)")
+    .option('--storage-class <name>', 'StorageClass for --kubernetes')
+    .option('--report <file>', 'write the JSON report to this file')
+    .addOption(
+      new Option('--clean-up', "only delete the objects of the namespace's self-tests").conflicts([
+        'storage',
+        'version',
+        'host',
+        'storageClass',
+        'report',
+      ]),
+    )
+    .addOption(timeOption('--timeout <duration>', 'maximum time for each check', '10m'))
+    .addHelpText('after', '\nExits with 0 if no check failed, 1 if one did, and 130 if it was interrupted.')
+    .examples('belay selftest --storage s3 --version 8.0 --report selftest.json', 'belay selftest --clean-up')
+    .run(async (context, options) => (await import('./commands.ts')).selftest(context, options));
 }

@@ -1,6 +1,5 @@
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
-import type { Io } from '../../core/io.ts';
+import type { CliCommand } from '../../core/command.ts';
 import type { Arguments } from './environmentFile.ts';
 
 /** The units set these, or take them from the environment because they can contain a secret. */
@@ -16,7 +15,7 @@ const NOT_OPTIONS = [
 ];
 
 /** `belay setup agent` and `belay setup server` take the options of those commands, which must be defined already. */
-export function setupCommands(program: Command, io: Io): void {
+export function setupCommands(program: CliCommand): void {
   const setup = program
     .command('setup')
     .description('install the agent or the control plane as a systemd service');
@@ -24,13 +23,13 @@ export function setupCommands(program: Command, io: Io): void {
     const command = setup.command(name).description(description);
     for (const option of program.commands.find((daemon) => daemon.name() === name)?.options ?? [])
       if (!NOT_OPTIONS.includes(option.long ?? '')) command.addOption(option);
-    command.action(async () => (await import('./commands.ts'))[action](givenTo(command), io));
+    command.action(async () => (await import('./commands.ts'))[action](givenTo(command), program.io));
   };
   define('agent', 'setUpAgent', 'create the user and units, join with BELAY_JOIN_TOKEN and start the agent');
   define('server', 'setUpServer', 'create the user, master key and unit, and start the control plane');
 }
 
-const givenTo = (command: Command): Arguments =>
+const givenTo = (command: CliCommand): Arguments =>
   new Map(
     command.options
       .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')

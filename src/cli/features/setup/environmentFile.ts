@@ -1,6 +1,7 @@
 /** The environment files of the systemd units. Pure. */
 import { parseEnv } from 'node:util';
-import { BelayError } from '../../../base/error.ts';
+import type { BelayError } from '../../../base/error.ts';
+import { usage } from '../../core/exit.ts';
 
 /** Option, with its dashes, to its values. */
 export type Arguments = ReadonlyMap<string, readonly string[]>;
@@ -45,7 +46,7 @@ export function withVariables(file: string, variables: Readonly<Record<string, s
 }
 
 const unwritable = (name: string, rule: string): BelayError =>
-  new BelayError('Usage', `in a systemd unit, the value of ${name} cannot ${rule}`, {
-    retry: 'never',
-    fix: 'choose another value; in a URL, percent-encode the character',
-  });
+  usage(
+    `in a systemd unit, the value of ${name} cannot ${rule}`,
+    'choose another value; in a URL, percent-encode the character',
+  );

@@ -4,10 +4,10 @@ import { stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { BelayError } from '../../../base/error.ts';
 import { loadMasterKey } from '../../../security/master-key.ts';
 import { masterKeyFile, storeUrlOf } from '../../../server/auth/masterKey.ts';
 import { adoptState, backUpState, restoreState, withTemporaryFile } from '../../../server/stateBackup.ts';
+import { usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 
 const APPLY = 'plan and apply your current documents';
@@ -28,10 +28,10 @@ export async function backup(file: string, { data, store }: Options, io: Io): Pr
 
 async function backUpToOutput(storeUrl: string, io: Io): Promise<void> {
   if (io.outIsTty)
-    throw new BelayError('Usage', 'a state backup cannot be written to a terminal', {
-      retry: 'never',
-      fix: 'redirect the output to a file, and run kubectl exec without -t',
-    });
+    throw usage(
+      'a state backup cannot be written to a terminal',
+      'redirect the output to a file, and run kubectl exec without -t',
+    );
   await withTemporaryFile(tmpdir(), async (file) => {
     await backUpState(storeUrl, file);
     await pipeline(createReadStream(file), process.stdout, { end: false });
@@ -48,10 +48,10 @@ export async function restore(
     return withTemporaryFile(dataDir, async (input) => {
       await writeFile(input, io.stdin());
       if ((await stat(input)).size === 0)
-        throw new BelayError('Usage', 'standard input is empty', {
-          retry: 'never',
-          fix: 'redirect the backup file to it, and run kubectl exec with -i',
-        });
+        throw usage(
+          'standard input is empty',
+          'redirect the backup file to it, and run kubectl exec with -i',
+        );
       await restore(input, options, io);
     });
   const masterKey = await loadMasterKey({

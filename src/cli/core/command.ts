@@ -1,0 +1,110 @@
+/** The class with which features declare their commands. */
+import { Command, Option } from 'commander';
+import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
+import { usage } from './exit.ts';
+import type { Io } from './io.ts';
+import type { Action, Options } from './options.ts';
+
+/** Every start loads all definitions, so a definition imports its action only when it runs. */
+export class CliCommand extends Command {
+  readonly io: Io;
+
+  constructor(name: string | undefined, io: Io) {
+    super(name);
+    this.io = io;
+  }
+
+  override createCommand(name?: string): CliCommand {
+    return new CliCommand(name, this.io);
+  }
+
+  /** Adds a subcommand that accepts the common options. */
+  subcommand(spec: string, description: string): CliCommand {
+    return this.command(spec).description(description).commonOptions();
+  }
+
+  /** As in kubectl, these options can also precede the subcommand. */
+  commonOptions(): this {
+    return this.optionsGroup(COMMON)
+      .option('-n, --namespace <name>', 'namespace (default: BELAY_NAMESPACE, or "default")')
+      .addOption(outputOption())
+      .option('--server <url>', 'control plane URL (default: BELAY_SERVER, or the one started by belay up)')
+      .option('--token <token>', 'API token (prefer BELAY_TOKEN: flags are visible in the process list)')
+      .option('--ca-file <file>', 'CA certificate to verify the control plane (default: BELAY_CA_FILE)')
+      .option('--no-color', 'disable coloured output (or set NO_COLOR)')
+      .option('-q, --quiet', 'suppress progress and warnings')
+      .optionsGroup('Options:');
+  }
+
+  /** Adds examples to the help. */
+  examples(...lines: readonly string[]): this {
+    return this.addHelpText('after', `\nExamples:\n${lines.map((line) => `  ${line}`).join('\n')}`);
+  }
+
+  /** Sets the action of a subcommand, which receives a context built from the common options. */
+  run(action: Action): this {
+    return this.action(async (...received: unknown[]) => {
+      const options = optionsOf(this);
+      const words = received
+        .slice(0, -2)
+        .flat()
+        .filter((word) => word !== undefined) as string[];
+      if (options['output'] === 'name') checkNameOutput(this);
+      let context = makeContext(options as GlobalOptions, this.io);
+      if (JSONPATH.test(context.output))
+        context = (await import('./display/jsonpath.ts')).withJsonpath(
+          context,
+          context.output.replace(JSONPATH, ''),
+        );
+      await action(context, options, words);
+    });
+  }
+}
+
+export const COMMON = 'Common options:';
+
+const JSONPATH = /^jsonpath(=|$)/;
+
+function outputOption(): Option {
+  const option = new Option('-o, --output <format>', 'output format, or jsonpath=TEMPLATE').choices([
+    ...OUTPUTS,
+  ]);
+  const choose = option.parseArg;
+  return option.argParser((value: string) => (JSONPATH.test(value) ? value : choose?.(value, value)));
+}
+
+/** A subcommand's options override its parents'. `--no-color` applies in any position. */
+function optionsOf(command: Command): Options {
+  const own = command.opts() as Options;
+  let inherited: Options = {};
+  for (let at = command.parent; at !== null; at = at.parent)
+    inherited = { ...(at.opts() as Options), ...inherited };
+  return { ...inherited, ...own, color: own['color'] !== false && inherited['color'] !== false };
+}
+
+/** The subcommands that do not support `-o name`. */
+const WITHOUT_NAME_OUTPUT: ReadonlySet<string> = new Set([
+  'version',
+  'doctor',
+  'selftest',
+  'adopt',
+  'connect',
+  'queries',
+  'current-ops',
+  'kill-op',
+  'host token',
+  'host drain',
+  'host lost',
+  'certificate issue',
+  'token create',
+  'console',
+  'audit',
+]);
+
+/** Refuses `-o name` where it would be ignored. */
+function checkNameOutput(command: Command): void {
+  const parent = command.parent?.parent === null ? '' : `${command.parent?.name()} `;
+  const name = `${parent}${command.name()}`;
+  if (!WITHOUT_NAME_OUTPUT.has(name)) return;
+  throw usage(`belay ${name} does not support -o name`, 'use -o json or -o yaml, or omit -o');
+}

@@ -1,0 +1,32 @@
+import { loopbackWarning } from '../../../base/address.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
+
+interface JoinToken {
+  readonly token: string;
+  readonly expiresAt: string;
+  readonly urls: readonly string[];
+  readonly caFingerprint: string;
+}
+
+/** `belay host token`: prints the command that joins a host, with a single-use token. */
+export async function hostToken(
+  context: Context,
+  host: string | undefined,
+  ttlMillis: number,
+  setup: boolean,
+): Promise<void> {
+  const joinToken = await context.client.request<JoinToken>('POST', '/api/v1/join-tokens', {
+    body: { ...(host === undefined ? {} : { host }), ttlSeconds: Math.round(ttlMillis / 1000) },
+  });
+  if (structured(context)) return printData(context, joinToken);
+  const command = setup
+    ? 'sudo --preserve-env=BELAY_JOIN_TOKEN belay setup agent'
+    : 'belay agent --data /var/lib/belay/agent';
+  const name = host === undefined ? '' : ` --name ${host}`;
+  const warning = loopbackWarning(joinToken.urls);
+  if (warning !== null) context.terminal.err(`warning: ${warning}`);
+  context.terminal.err(`single-use token, valid until ${joinToken.expiresAt}; on the host, run:`);
+  context.terminal.out(
+    `BELAY_JOIN_TOKEN=${joinToken.token} ${command} --server ${joinToken.urls.join(' ')} --ca-fingerprint ${joinToken.caFingerprint}${name}`,
+  );
+}

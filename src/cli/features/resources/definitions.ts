@@ -1,0 +1,105 @@
+/** Declares the commands that read and change objects of any kind. */
+import type { CliCommand } from '../../core/command.ts';
+import { fileOption, files, flag, parseCount, parseTimeout, text, timeOption } from '../../core/options.ts';
+
+export function readCommands(program: CliCommand): void {
+  program
+    .subcommand('get <kind> [names...]', 'list objects, or get them by name')
+    .option('-w, --watch', 'watch for changes')
+    .option('-A, --all-namespaces', 'list objects in all namespaces')
+    .option('-l, --selector <labels>', 'label selector: a=b,c!=d,e in (x,y)')
+    .examples(
+      'belay get mongodb -o wide',
+      'belay get mongodb orders -w',
+      'belay get mongodb/orders -o yaml',
+      "belay get mongodb orders -o jsonpath='{.status.primary}'",
+      'belay get all -A',
+    )
+    .run(async (c, o, words) =>
+      (await import('./get.ts')).get(c, words, {
+        watch: flag(o, 'watch'),
+        allNamespaces: flag(o, 'allNamespaces'),
+        selector: text(o, 'selector'),
+      }),
+    );
+  program
+    .subcommand('describe <kind> [name]', 'show the details of an object and suggested next steps')
+    .run(async (c, _, words) => (await import('./describe.ts')).describe(c, words));
+  program
+    .subcommand('events [kind] [name]', 'list events, oldest first')
+    .option('--limit <number>', 'maximum number of events', parseCount, 100)
+    .option('-w, --watch', 'watch for new events')
+    .option('-A, --all-namespaces', 'list events in all namespaces')
+    .run(async (c, o, words) =>
+      (await import('./events.ts')).events(c, words, {
+        limit: o['limit'] as number,
+        watch: flag(o, 'watch'),
+        allNamespaces: flag(o, 'allNamespaces'),
+      }),
+    );
+}
+
+export function waitCommand(program: CliCommand): void {
+  program
+    .subcommand('wait <kind> [names...]', 'wait for a condition, phase or deletion')
+    .option(
+      '--for <condition>',
+      'Ready, condition=NAME[=False], phase=NAME or delete; for an operation, backup, restore or drill, a state (default: Succeeded)',
+    )
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '2m'))
+    .examples(
+      'belay wait mongodb orders --for Ready --timeout 5m',
+      'belay wait mongodb orders --for delete',
+      'belay wait operation orders-restart-x7k2 --timeout 10m',
+    )
+    .run(async (c, o, words) =>
+      (await import('./wait.ts')).waitFor(c, words, text(o, 'for'), o['timeout'] as number),
+    );
+}
+
+export function changeCommands(program: CliCommand): void {
+  program
+    .subcommand('apply', 'create or update objects from files')
+    .addOption(fileOption())
+    .option('-y, --yes', 'skip the confirmation prompt for a Restore, or for a change that deletes backups')
+    .option('--dry-run', 'validate on the server without saving')
+    .option(
+      '--wait',
+      'wait until objects are Ready, backups and restores have finished, and maintenance tasks are granted',
+    )
+    .option('--timeout <duration>', 'timeout for --wait, per object (default: 5m)', parseTimeout)
+    .examples('belay apply -f orders.yaml --wait', 'belay apply -f clusters/ --dry-run')
+    .run(async (c, o) => {
+      const { apply, WAIT_DEFAULT } = await import('./apply.ts');
+      const timeout = o['timeout'] as number | undefined;
+      const waitMillis = flag(o, 'wait') ? (timeout ?? WAIT_DEFAULT) : null;
+      await apply(c, { files: files(o), dryRun: flag(o, 'dryRun'), yes: flag(o, 'yes'), waitMillis });
+    });
+  program
+    .subcommand('edit <kind> [name]', 'change an object in your editor')
+    .option('-y, --yes', 'skip the confirmation prompt for a disruptive change')
+    .examples('belay edit mongodb orders')
+    .run(async (c, o, words) => (await import('./edit.ts')).edit(c, words, { yes: flag(o, 'yes') }));
+}
+
+export function deleteCommand(program: CliCommand): void {
+  program
+    .subcommand('delete [kind] [names...]', "delete objects, including a database's data")
+    .addOption(fileOption())
+    .option('--keep-backups', 'leave the backups on their storage')
+    .option('--keep-volumes', 'remove the processes but keep data and credentials')
+    .option('-y, --yes', 'skip the confirmation prompt')
+    .option('--no-wait', 'do not wait for the deletion to finish')
+    .addOption(timeOption('--timeout <duration>', 'maximum time to wait', '5m'))
+    .examples('belay delete mongodb orders --keep-volumes', 'belay delete -f orders.yaml --yes')
+    .run(async (c, o, words) =>
+      (await import('./delete.ts')).remove(c, words, {
+        keepVolumes: flag(o, 'keepVolumes'),
+        keepBackups: flag(o, 'keepBackups'),
+        yes: flag(o, 'yes'),
+        wait: o['wait'] !== false,
+        timeoutMillis: o['timeout'] as number,
+        files: o['filename'] as readonly string[],
+      }),
+    );
+}

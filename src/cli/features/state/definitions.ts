@@ -1,0 +1,61 @@
+/** Declares the commands that open the control plane's store directly. */
+
+import { Option } from 'commander';
+import type { CliCommand } from '../../core/command.ts';
+import type { Io } from '../../core/io.ts';
+
+export const storeOption = (): Option =>
+  new Option(
+    '--store <url>',
+    'sqlite:PATH or postgres://… (default: SQLite in the data directory); prefer BELAY_STORE: flags are visible in the process list',
+  );
+
+/** Falls back to BELAY_STORE, which keeps the password out of the process list. */
+export function withStore<T extends { readonly store?: string }>(options: T, io: Io): T {
+  const store = options.store ?? (io.env['BELAY_STORE'] || undefined);
+  return store === undefined ? options : { ...options, store };
+}
+
+export function stateCommands(program: CliCommand): void {
+  const state = program.command('state').description('back up and restore the control plane');
+  const command = (name: 'backup' | 'restore', description: string): CliCommand =>
+    state
+      .command(name)
+      .description(description)
+      .argument('<file>', `the backup file, or - for standard ${name === 'backup' ? 'output' : 'input'}`)
+      .requiredOption('--data <dir>', 'data directory of the control plane')
+      .addOption(storeOption())
+      .action(async (file, o) =>
+        (await import('./commands.ts'))[name](file, withStore(o, program.io), program.io),
+      );
+  command(
+    'backup',
+    'copy the store to a new file, without the master key; the control plane can keep running',
+  );
+  command('restore', 'restore a backup into an empty store and pause its databases')
+    .option('--master-key-file <file>', 'the master key of the backup (default: DATA/master.key)')
+    .option(
+      '--replace',
+      'move the SQLite store in the data directory aside; the control plane must be stopped',
+    );
+  state
+    .command('adopt')
+    .description('accept a store that went back in time, and pause its databases')
+    .requiredOption('--data <dir>', 'data directory of the control plane')
+    .addOption(storeOption())
+    .option('--force', 'adopt the store even if no rollback has been detected')
+    .action(async (o) => (await import('./commands.ts')).adopt(withStore(o, program.io), program.io));
+}
+
+export function keyCommands(program: CliCommand): void {
+  const key = program.command('key').description('manage the master key that encrypts secrets');
+  key
+    .command('rotate')
+    .description('re-encrypt all secrets with a new master key (the control plane must be stopped)')
+    .requiredOption('--data <dir>', 'data directory of the control plane')
+    .addOption(storeOption())
+    .option('--master-key-file <file>', 'key file to replace (default: DATA/master.key)')
+    .action(async (o: { data: string; store?: string; masterKeyFile?: string }) =>
+      (await import('./key.ts')).rotateKey(withStore(o, program.io), (line) => program.io.out(`${line}\n`)),
+    );
+}
