@@ -46,7 +46,9 @@ const alerts = ({ requests }: Receiver): readonly string[] =>
   requests.flatMap(({ body }) => body.alerts.map(({ type, state }) => `${type} ${state}`));
 const trueConditions = ({ status }: Resource): readonly unknown[] =>
   listAt(status, 'conditions').flatMap((one) =>
-    textAt(one, 'status') === 'True' ? textAt(one, 'type') : [],
+    textAt(one, 'status') === 'True'
+      ? ['Ready', 'Available', 'Reconciling', 'Stalled'].filter((type) => type === textAt(one, 'type'))
+      : [],
   );
 const healthOf = async (resource: unknown): Promise<string | undefined> =>
   (await argoHealth([resource]))[0]?.status;

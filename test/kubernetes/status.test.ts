@@ -53,10 +53,10 @@ async function expectSuspended(message: string): Promise<void> {
   expect((await belay.get('mdb/orders')).status).toMatchObject({
     phase: 'Pending',
     message: expect.stringContaining(message),
-    conditions: [
-      { type: 'Ready', status: 'False', reason: 'Suspended' },
-      { type: 'Available', status: 'False' },
-    ],
+    conditions: expect.arrayContaining([
+      expect.objectContaining({ type: 'Ready', status: 'False', reason: 'Suspended' }),
+      expect.objectContaining({ type: 'Available', status: 'False' }),
+    ]),
   });
 }
 

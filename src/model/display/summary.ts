@@ -53,7 +53,7 @@ export const needsAttention = (label: StatusLabel): boolean => label === 'Blocke
 const NOT_IN_USE = ['NotConfigured', 'NotCreated', 'Private', 'Suspended', 'Deleting', 'Restoring'];
 
 /** Ready and Progressing only repeat the phase. */
-export function isProblem({ type, status, reason }: Condition): boolean {
+export function isProblem({ type, status, reason }: Pick<Condition, 'type' | 'status' | 'reason'>): boolean {
   if (type === 'Blocked') return status === 'True';
   return status === 'False' && type !== 'Ready' && type !== 'Progressing' && !NOT_IN_USE.includes(reason);
 }
@@ -103,7 +103,12 @@ function messageOf(label: StatusLabel, { phase, message }: Partial<MongoDBStatus
 }
 
 /** Backups are not expected to work until the database is Ready. */
-function warningsOf({ phase, conditions = [], drills, warnings = [] }: Partial<MongoDBStatus>): string[] {
+export function warningsOf({
+  phase,
+  conditions = [],
+  drills,
+  warnings = [],
+}: Partial<MongoDBStatus>): string[] {
   const failing = conditions.filter(
     (one) => isProblem(one) && one.type !== 'Blocked' && (phase === 'Ready' || one.type !== 'BackupReady'),
   );

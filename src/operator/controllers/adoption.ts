@@ -4,13 +4,14 @@ import { booleanAt, type Loose, textAt, valueAt } from '../../model/schema/paths
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { compared, type Finding, isUnfinished, reportSchema, stageOf } from '../plan/adoption.ts';
-import { type Goal, hostnamesOf, otherDeployment } from '../plan/automationConfig.ts';
+import { hostnamesOf, otherDeployment } from '../plan/automationConfig.ts';
 import type { Certificates } from '../plan/certificates.ts';
 import type { Database } from '../plan/database.ts';
 import { merge } from '../plan/merge.ts';
 import { idOf, ownedBy } from '../plan/objects.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { reconnect } from './connect.ts';
+import { copyDiagnosis } from './diagnosis.ts';
 import type { Scope } from './scope.ts';
 
 /** Halts until the adoption may start. Returns the key of the replica set for as long as the control plane needs it. */
@@ -83,11 +84,11 @@ async function refuseTakenNames(scope: Scope, { resource, groups }: Database): P
  * Aborts the unfinished adoption of a deleted MongoDB, and halts until it has ended: the pods may have the only votes.
  * It never gives up on an unreachable control plane. Returns whether the adoption was aborted.
  */
-export async function giveBack(scope: Scope, statusOf: (goal: Goal) => Loose): Promise<boolean> {
+export async function giveBack(scope: Scope): Promise<boolean> {
   const recorded = stageOf(scope.resource);
   if (recorded !== undefined && !isUnfinished(recorded)) return recorded === 'Aborted';
   if (recorded === undefined && scope.resource.spec?.['adoption'] == null) return false;
-  return abort(scope, statusOf).catch((error) => {
+  return abort(scope).catch((error) => {
     if (hasStatus(error, 409, 412) || (error instanceof Halt && /Abort/.test(error.outcome.reason)))
       throw error;
     const risk =
@@ -98,7 +99,7 @@ export async function giveBack(scope: Scope, statusOf: (goal: Goal) => Loose): P
   });
 }
 
-async function abort(scope: Scope, statusOf: (goal: Goal) => Loose): Promise<boolean> {
+async function abort(scope: Scope): Promise<boolean> {
   const { resource, namespace } = scope;
   const { name, uid } = resource.metadata;
   const project = await reconnect(scope, resource);
@@ -107,8 +108,9 @@ async function abort(scope: Scope, statusOf: (goal: Goal) => Loose): Promise<boo
   if (otherDeployment(stored.config, resource) !== undefined) return false;
   const goal = await project.goal();
   const stage = goal.belay?.adoption?.stage ?? stageOf(resource);
+  copyDiagnosis(scope, goal);
   // Saved, because the control plane forgets the stage with the database.
-  await scope.saveStatus(statusOf(goal));
+  await scope.saveStatus({ adoption: scope.status['adoption'] });
   if (!isUnfinished(stage)) return stage === 'Aborted';
 
   const writer = scope.asLeader(project);

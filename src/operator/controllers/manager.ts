@@ -5,7 +5,7 @@ import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { WorkQueue } from '../../engine/queue.ts';
 import { isRiskWarning } from '../../model/kinds/risk.ts';
-import { listAt, valueAt } from '../../model/schema/paths.ts';
+import { valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
@@ -13,13 +13,16 @@ import type { Metrics } from '../metrics.ts';
 import { Multimap } from '../multimap.ts';
 import { healthEvent, healthIn, otherObjectEvents, withOutage, withRemedy } from '../plan/health.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
+import { failingConditions, newlyFailing, reportedIn } from '../plan/reported.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
+import { connect, projectRefOf } from './connect.ts';
+import { withDiagnosis } from './diagnosis.ts';
 import { reconcileDrill } from './drills.ts';
-import { finalizeMongoDB, reconcileMongoDB, withHealth } from './mongodb.ts';
+import { finalizeMongoDB, reconcileMongoDB } from './mongodb.ts';
 import { reconcileOperation } from './operations.ts';
-import { whyPassive } from './ownership.ts';
-import type { Context } from './reader.ts';
+import { belongsToAnother, whyPassive } from './ownership.ts';
+import { type Context, Reader } from './reader.ts';
 import { withRecoveryRecord } from './recoveryRecord.ts';
 import { withRisks } from './risks.ts';
 import { Scope } from './scope.ts';
@@ -33,7 +36,7 @@ interface Controller {
 
 const CONTROLLERS: Partial<Record<Kind, Controller>> = {
   MongoDB: {
-    reconcile: withRisks(withHealth(withRecoveryRecord(reconcileMongoDB))),
+    reconcile: withRisks(withDiagnosis(withRecoveryRecord(reconcileMongoDB))),
     finalize: finalizeMongoDB,
   },
   MongoDBUser: { reconcile: reconcileUser, finalize: removeUser },
@@ -141,7 +144,7 @@ export class Manager {
     if (resource === undefined || controller === undefined || !this.#context.election.isLeader) {
       this.#changedAt.delete(key);
       this.#passive.delete(key);
-      return null;
+      return resource?.kind === 'MongoDB' ? this.#standBy(resource) : null;
     }
     const scope = new Scope(this.#context, resource, (dependency) => {
       this.#dependents.add(dependency, key);
@@ -162,6 +165,16 @@ export class Manager {
       if (isRace(error)) return Date.now() + DEBOUNCE + Math.random() * SECOND;
       throw error;
     }
+  }
+
+  /** A standby reads the API key in advance, so that it can check evictions and take over while Vault is sealed. */
+  async #standBy(database: KubeObject): Promise<Millis | null> {
+    const reader = new Reader(this.#context);
+    if (this.#context.vault === undefined || belongsToAnother(reader, database)) return null;
+    const isPublished = projectRefOf(database).id !== undefined;
+    // The leader reports a failure.
+    const session = isPublished ? await connect(reader, database).catch(() => undefined) : undefined;
+    return Date.now() + (session === undefined ? 10 * SECOND : MINUTE);
   }
 
   /** Writes an Event and no status, which belongs to the other operator. */
@@ -207,10 +220,17 @@ async function report(scope: Scope, result: Outcome): Promise<boolean> {
       reason,
       type === 'Warning' ? withRemedy(message, scope.status['remedies']) : message,
     );
-  const added = warnings.filter(
-    (warning) => !isRiskWarning(warning) && !listAt(before, 'warnings').includes(warning),
-  );
-  if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
+  await announceWarnings(scope, before);
   const wording = (text: unknown): string => String(text).replace(/\d+/g, '');
   return events.length > 0 || wording(before?.['message']) !== wording(outcome.message);
+}
+
+/** A failing condition and a risk have Events of their own, and the other new warnings share one. */
+async function announceWarnings(scope: Scope, previous: KubeObject['status']): Promise<void> {
+  const [before, now] = [reportedIn(previous), reportedIn(scope.resource.status)];
+  for (const { type, reason, message } of newlyFailing(before, now))
+    await scope.event('Warning', reason, withRemedy(message, now.remedies, type));
+  const known = [...before.warnings, ...failingConditions(now).map(({ message }) => message)];
+  const added = now.warnings.filter((warning) => !isRiskWarning(warning) && !known.includes(warning));
+  if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
 }

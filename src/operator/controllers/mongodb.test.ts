@@ -4,7 +4,8 @@ import { goalSchema } from '../plan/automationConfig.ts';
 import * as next from '../plan/next.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import * as connection from './connect.ts';
-import { reconcileMongoDB, withHealth } from './mongodb.ts';
+import { withDiagnosis } from './diagnosis.ts';
+import { reconcileMongoDB } from './mongodb.ts';
 import type { Context } from './reader.ts';
 import { Scope } from './scope.ts';
 
@@ -50,6 +51,6 @@ test.each([
   const project = { goal: async () => ({ belay: { health: { state: 'Down', problems: [] } } }) };
   const sessions = new Map([[resource.metadata.uid, { project }]]);
   const scope = new Scope({ sessions } as unknown as Context, resource, () => {});
-  await expect(withHealth(() => Promise.reject(error))(scope)).rejects.toBe(error);
+  await expect(withDiagnosis(() => Promise.reject(error))(scope)).rejects.toBe(error);
   expect(scope.status).toMatchObject({ health: { state } });
 });

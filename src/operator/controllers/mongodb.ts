@@ -2,23 +2,15 @@
 
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
-import { listAt, mapAt, textAt, withoutNulls } from '../../model/schema/paths.ts';
-import { ApiError, hasStatus } from '../http.ts';
+import { listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { ApiError } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { adoptionStatus } from '../plan/adoption.ts';
 import { architectureOf } from '../plan/architecture.ts';
-import {
-  type Goal,
-  hostnamesOf,
-  otherDeployment,
-  roleId,
-  withoutDeployment,
-} from '../plan/automationConfig.ts';
+import { hostnamesOf, otherDeployment, roleId, withoutDeployment } from '../plan/automationConfig.ts';
 import { buildsInUse, versionReport, withPublishedVersion } from '../plan/binaries.ts';
 import { filesOf } from '../plan/certificates.ts';
 import { type Database, describeDatabase } from '../plan/database.ts';
 import { defaultsStatus, defaultsWarnings } from '../plan/defaults.ts';
-import { healthIn, UNREAD_HEALTH } from '../plan/health.ts';
 import { deferredX509Warnings, isX509Deferred } from '../plan/internalCluster.ts';
 import { configuredSettings } from '../plan/mergeOpsManager.ts';
 import { type Action, nextConfig, type Observed, planWorkloads } from '../plan/next.ts';
@@ -27,13 +19,14 @@ import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
 import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
-import { failed, Halt, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { giveBack, prepareAdoption } from './adoption.ts';
 import { ensureAgentKey } from './agentKey.ts';
 import { connect, reconnect } from './connect.ts';
 import { resolveDataSource } from './dataSource.ts';
+import { copyDiagnosis } from './diagnosis.ts';
 import { provideScratch } from './drills.ts';
 import { decodeSecret, type Reader } from './reader.ts';
 import { deleteRecord, readWithRecord } from './recoveryRecord.ts';
@@ -143,7 +136,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
   }
 
   const plan = planWorkloads(database, context.pods, agent, observed);
-  scope.warnings.push(...(observed.goal.belay?.warnings ?? []));
+  copyDiagnosis(scope, observed.goal);
   Object.assign(scope.status, {
     projectId: project.id,
     link: isBelay ? baseUrl : `${baseUrl}/v2/${project.id}`,
@@ -151,8 +144,6 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     pvc: unlessEmpty(
       plan.resizing.map((statefulsetName) => ({ phase: 'PVC Resize - PVC Is Resizing', statefulsetName })),
     ),
-    backup: withoutNulls(observed.goal.belay?.backup ?? undefined),
-    ...diagnosis(scope, observed.goal),
   });
   for (const action of plan.actions) await perform(scope, action, observed);
   // The maintenance service can only choose the order if it is told about all outdated pods.
@@ -181,34 +172,6 @@ function reportVersions(scope: Scope, database: Database, observed: Observed): v
   scope.status['runningVersions'] = runningVersions;
   scope.warnings.push(...warnings);
 }
-
-const diagnosis = ({ resource }: Scope, { belay }: Goal): Record<string, unknown> => ({
-  adoption: adoptionStatus(resource, belay?.adoption),
-  health: withoutNulls(belay?.health ?? undefined),
-  blocks: withoutNulls(belay?.blocks ?? undefined),
-  remedies: belay?.remedies ?? undefined,
-  otherObjects: unlessEmpty(belay?.otherObjects ?? []),
-});
-
-/** Keeps the health current when a reconcile ends before it reads the project, as it does for an invalid spec. */
-export const withHealth =
-  (reconcile: (scope: Scope) => Promise<Outcome>) =>
-  async (scope: Scope): Promise<Outcome> => {
-    const refresh = async (error?: unknown): Promise<void> => {
-      if ('health' in scope.status || healthIn(scope.resource.status) === undefined) return;
-      // Another request to an unreachable server would only delay the status.
-      const answered = error === undefined || error instanceof Halt || hasStatus(error, 400, 409, 412, 422);
-      const project = answered ? scope.context.sessions.get(scope.resource.metadata.uid)?.project : undefined;
-      const goal = await project?.goal().catch(() => undefined);
-      Object.assign(scope.status, goal === undefined ? { health: UNREAD_HEALTH } : diagnosis(scope, goal));
-    };
-    const outcome = await reconcile(scope).catch(async (error) => {
-      await refresh(error);
-      throw error;
-    });
-    await refresh();
-    return outcome;
-  };
 
 /** For a MongoDB that has not been deployed. What Ops Manager's rules refuse, Belay's refuse too. */
 async function discoverServer(scope: Scope): Promise<Server> {
@@ -301,8 +264,7 @@ export async function finalizeMongoDB(scope: Scope): Promise<void> {
   const claims = scope.related('PersistentVolumeClaim', idOf(resource));
   // The copy of an aborted adoption is outdated, and would keep the next one from starting.
   const deleteVolumes =
-    (await giveBack(scope, (goal) => diagnosis(scope, goal))) ||
-    resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION] === 'true';
+    (await giveBack(scope)) || resource.metadata.annotations?.[DELETE_VOLUMES_ANNOTATION] === 'true';
   const deleteData = deleteVolumes || (resource.spec?.['persistent'] === false && claims.length === 0);
   await scope.cleanUp(async () => {
     const project = await reconnect(scope, resource);

@@ -23,7 +23,7 @@ export const goalSchema = z.object({
     }),
   ),
   belay: z
-    .object({
+    .looseObject({
       databaseReady: z.boolean(),
       blocked: z.boolean().nullish(),
       reason: z.string().nullish(),
@@ -39,6 +39,8 @@ export const goalSchema = z.object({
       phase: z.string().nullish(),
       health: reportedHealthSchema.nullish(),
       blocks: z.unknown().optional(),
+      conditions: z.unknown().optional(),
+      memberStates: z.unknown().optional(),
       remedies: z.unknown().optional(),
       risks: z.unknown().optional(),
       otherObjects: z.array(z.unknown()).optional(),

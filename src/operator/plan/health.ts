@@ -1,7 +1,8 @@
 /** The health that the control plane reports for a MongoDB, as a status field, a condition and Events. */
 import { z } from 'zod';
-import { nextStepText, urgentRemedies } from '../../model/display/summary.ts';
+import { nextStepText } from '../../model/display/summary.ts';
 import { listAt, textAt } from '../../model/schema/paths.ts';
+import { reportedIn } from './reported.ts';
 
 /** Loose, because a newer control plane may add fields and values. */
 export const reportedHealthSchema = z.looseObject({
@@ -11,21 +12,22 @@ export const reportedHealthSchema = z.looseObject({
 });
 export type ReportedHealth = z.output<typeof reportedHealthSchema>;
 
-/** Replaces the last known health while the operator cannot read the current one. */
-export const UNREAD_HEALTH: ReportedHealth = {
-  state: 'Unknown',
-  reads: 'Unknown',
-  writes: 'Unknown',
-  replicaSets: [],
-  problems: [
-    {
-      cause: 'NotObserved',
-      members: [],
-      expected: false,
-      message: 'the operator cannot read the status from the control plane',
-    },
-  ],
-};
+/** Replaces what was last known while the operator cannot read the current state. */
+export function unreadStatus(status: object | undefined): Readonly<Record<string, unknown>> {
+  const [reason, message] = ['NotObserved', 'the operator cannot read the status from the control plane'];
+  const problems = [{ cause: reason, members: [], expected: false, message }];
+  return {
+    health: { state: 'Unknown', reads: 'Unknown', writes: 'Unknown', replicaSets: [], problems },
+    conditions: reportedIn(status).conditions.map(({ type }) => ({
+      type,
+      status: 'Unknown',
+      reason,
+      message,
+    })),
+    primary: undefined,
+    memberStates: undefined,
+  };
+}
 
 export const healthIn = (status: Readonly<Record<string, unknown>> | undefined): ReportedHealth | undefined =>
   reportedHealthSchema.safeParse(status?.['health']).data;
@@ -108,18 +110,9 @@ export function otherObjectEvents(
 /** Longer messages are cut. */
 export const EVENT_MESSAGE_LIMIT = 1_000;
 
-const remediesSchema = z.array(
-  z.object({
-    source: z.string().optional(),
-    description: z.string(),
-    command: z.string().optional(),
-    losesData: z.boolean().default(false),
-  }),
-);
-
-/** Adds the safest remedy to an Event's message, unless its command would be cut. */
-export function withRemedy(message: string, remedies: unknown): string {
-  const [first] = urgentRemedies(remediesSchema.safeParse(remedies).data);
+/** Adds the safest remedy for a fault, or for the condition `source`, to an Event's message, unless its command would be cut. */
+export function withRemedy(message: string, remedies: unknown, source?: string): string {
+  const first = reportedIn({ remedies }).remedies.find((remedy) => remedy.source === source);
   if (first === undefined) return message;
   const text = `${message}. First of status.remedies: ${nextStepText(first)}`;
   return text.length <= EVENT_MESSAGE_LIMIT ? text : `${message}. See status.remedies`;

@@ -3,6 +3,7 @@ import { formatMoment, type Millis } from '../../base/units.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { availability, healthIn } from './health.ts';
 import type { KubeObject } from './objects.ts';
+import { reportedIn } from './reported.ts';
 import { riskCondition } from './risks.ts';
 
 export interface Outcome {
@@ -66,6 +67,9 @@ export function statusOf(
       ...(health === undefined ? [] : [condition('Available', availability(health))]),
       ...(risk === undefined ? [] : [condition('DataAtRisk', risk)]),
       ...(progress === undefined ? [] : [condition(progress, progressing)]),
+      ...reportedIn({ ...status, ...fields }).conditions.map((reported) =>
+        condition(reported.type, reported),
+      ),
     ],
   };
 }

@@ -2,17 +2,25 @@
 import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import {
+  type CopiedField,
+  copiedFields,
+  type MemberSummary,
+  memberSummary,
+} from '../../model/display/resourceStatus.ts';
+import {
   activityOf,
   blocksOf,
   isUnhealthy,
   nextStepText,
   summarize,
   urgentRemedies,
+  warningsOf,
 } from '../../model/display/summary.ts';
 import type { Health } from '../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
+import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import type { ApiDeps } from '../deps.ts';
 import type { ProcessAddress, Project } from '../features/projects/projects.ts';
 import { isSuspendedOutsideConfig } from '../features/projects/suspension.ts';
@@ -66,17 +74,12 @@ export interface AutomationStatus {
   readonly belay: Obstacle &
     Pick<
       MongoDBStatus,
-      | 'phase'
-      | 'blocks'
-      | 'version'
-      | 'featureCompatibilityVersion'
-      | 'backup'
-      | 'remedies'
-      | 'warnings'
-      | 'adoption'
+      'phase' | CopiedField | 'version' | 'featureCompatibilityVersion' | 'remedies' | 'warnings' | 'adoption'
     > & {
       /** A fault has a message: its effect on applications, then its cause. */
       readonly health: (Health & Pick<MongoDBStatus, 'message'>) | undefined;
+      readonly conditions: MongoDBStatus['conditions'] | undefined;
+      readonly memberStates: readonly MemberSummary[] | undefined;
       readonly binaries: Binaries;
       readonly ready: boolean;
       /** The goal is reached, apart from users. */
@@ -138,6 +141,7 @@ const isStopped = (database: StoredObject<'MongoDB'> | null): boolean =>
 export function automationStatus(observation: ProjectObservation): AutomationStatus {
   const { project, database, suspendedOutsideConfig } = observation;
   const status = knownStatus(database?.status);
+  const shown = { ...status, ...drillSummary(database?.metadata.annotations ?? {}) };
   const users = observation.users.map((user) => userStatus(project, user));
   const ofDatabase = suspendedOutsideConfig
     ? SUSPENDED
@@ -166,18 +170,19 @@ export function automationStatus(observation: ProjectObservation): AutomationSta
       ready: obstacle === null,
       databaseReady: ofDatabase === null,
       ...(obstacle ?? REACHED),
-      warnings: [...project.goal.warnings, ...(status?.warnings ?? [])],
+      warnings: [...project.goal.warnings, ...warningsOf(shown)],
+      ...copiedFields(shown),
+      conditions: status?.conditions,
+      memberStates: status?.members.map(memberSummary),
       phase: status?.phase,
       version: status?.version,
       featureCompatibilityVersion: status?.featureCompatibilityVersion,
       binaries: binariesOf(project, database),
-      backup: status?.backup,
       adoption: status?.adoption,
       health: status?.health && {
         ...status.health,
         ...(isFaulty(status.health) && { message: status.message }),
       },
-      blocks: status?.blocks,
       remedies,
       users,
     },
