@@ -29,6 +29,9 @@ data:
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
     end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
+    end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
     end
@@ -71,6 +74,9 @@ data:
     end
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
+    end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
     end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
@@ -115,6 +121,9 @@ data:
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
     end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
+    end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
     end
@@ -157,6 +166,9 @@ data:
     end
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
+    end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
     end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
@@ -201,6 +213,9 @@ data:
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
     end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
+    end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
     end
@@ -243,6 +258,9 @@ data:
     end
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
+    end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
     end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
@@ -287,6 +305,9 @@ data:
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
     end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
+    end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}
     end
@@ -329,6 +350,9 @@ data:
     end
     if isTrue("DataAtRisk") then
       return {status = "Degraded", message = conditions.DataAtRisk.message}
+    end
+    if isTrue("DataMissing") then
+      return {status = "Degraded", message = conditions.DataMissing.message}
     end
     if status.phase == "Failed" or status.phase == "Unsupported" then
       return {status = "Degraded", message = status.message}

@@ -22,6 +22,9 @@ end
 if isTrue("DataAtRisk") then
   return {status = "Degraded", message = conditions.DataAtRisk.message}
 end
+if isTrue("DataMissing") then
+  return {status = "Degraded", message = conditions.DataMissing.message}
+end
 if status.phase == "Failed" or status.phase == "Unsupported" then
   return {status = "Degraded", message = status.message}
 end

@@ -31,6 +31,7 @@ export const ALERT_TYPES = [
   'DiskSpaceLow',
   'CertificateExpiring',
   'DataAtRisk',
+  'DataMissing',
   'ReplicationLag',
   'OplogWindowShort',
   'Test',

@@ -264,7 +264,12 @@ export const storageCommand = union('kind', {
     ...withoutSnapshots,
   },
   /** Finds PBM directories at or below the prefix. */
-  list: { storage, snapshots },
+  list: {
+    storage,
+    snapshots,
+    /** Directories whose names start otherwise may be left out. */
+    startingWith: text.exactOptional(),
+  },
   /** Checks the files of a backup, and the oplog that a restore would replay. `skipChecks` only checks that they exist. */
   verify: {
     storage,

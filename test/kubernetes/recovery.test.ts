@@ -147,14 +147,15 @@ describe.skipIf(ownCluster() === undefined)('recovery from backups', () => {
     expect(await written()).toEqual(expected);
   });
 
-  test('a dataSource that matches nothing or two databases creates no pod, and a listed backup is restored by name', async () => {
+  test('a dataSource that matches nothing or outdated data creates no pod, and a listed backup is restored by name', async () => {
     await backUp('new');
     const refusal = async (dataSource: object): Promise<string | undefined> => {
       await belay.apply(mongodb('copy', { members: 1, dataSource: { storage: 'main', ...dataSource } }));
       return (await belay.phase('mdb/copy', 'Failed')).status?.message;
     };
     expect(await refusal({})).toContain('has no backup of copy; it has backups of orders in');
-    expect(await refusal({ database: 'orders' })).toContain('set directory to');
+    const directory = await field('backupstorage/main', 'contents[-1].directory');
+    expect(await refusal({ database: 'orders', directory })).toContain('no longer has the newest data');
     expect(await belay.kubectl('get', 'statefulsets', '-o=name')).not.toContain('copy');
 
     const backup = await field('backupstorage/main', 'contents[-1].name');

@@ -48,10 +48,11 @@ export const storedBackup = (meta: BackupMetadata): PbmBackup =>
   backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
 
 /** The non-empty files, except those in the directories of PBM's backups. */
-async function* outline(files: StorageFiles, directory: string): AsyncGenerator<StoredFile> {
+async function* outline(files: StorageFiles, directory: string, start = ''): AsyncGenerator<StoredFile> {
   for await (const file of files.list(directory, { shallow: !LISTED_WHOLE.test(directory) }))
     if (file.size > 0) yield file;
-    else if (file.key.endsWith('/') && !BACKUP_DIRECTORY.test(file.key)) yield* outline(files, file.key);
+    else if (file.key.startsWith(start) && file.key.endsWith('/') && !BACKUP_DIRECTORY.test(file.key))
+      yield* outline(files, file.key);
 }
 
 /** `check` examines the snapshots directly at the prefix. */
@@ -59,9 +60,10 @@ export async function listBackups(
   files: StorageFiles,
   check?: (sizes: ReadonlyMap<string, number>) => Promise<Verdict>,
   cache = new ListingCache(),
+  startingWith = '',
 ): Promise<readonly StoredBackups[]> {
   const listed = new Map<string, StoredFile>();
-  for await (const file of outline(files, '')) listed.set(file.key, file);
+  for await (const file of outline(files, '', startingWith)) listed.set(file.key, file);
   cache.begin(listed);
   const sizes = sizesByKey([...listed.values()]);
   const match = (key: string): RegExpExecArray | null =>

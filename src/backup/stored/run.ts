@@ -123,6 +123,7 @@ async function dispatch(
         files,
         repository && ((sizes) => checkSnapshots(tools, repository, sizes)),
         listingCacheOf(storageLocation(command.storage)),
+        command.startingWith,
       ),
     };
   if (command.kind === 'check') await check(files);

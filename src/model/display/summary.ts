@@ -54,7 +54,7 @@ const NOT_IN_USE = ['NotConfigured', 'NotCreated', 'Private', 'Suspended', 'Dele
 
 /** Ready and Progressing only repeat the phase. */
 export function isProblem({ type, status, reason }: Pick<Condition, 'type' | 'status' | 'reason'>): boolean {
-  if (type === 'Blocked') return status === 'True';
+  if (type === 'Blocked' || type === 'DataMissing') return status === 'True';
   return status === 'False' && type !== 'Ready' && type !== 'Progressing' && !NOT_IN_USE.includes(reason);
 }
 

@@ -21,7 +21,7 @@ export function changeProblems(before: Loose, after: Loose): Found {
   const [old, next] = [mapAt(before, 'spec'), mapAt(after, 'spec')];
   if (isWatched(before) || isWatched(after))
     return { ...found, problems: [...watchChangeProblems(before, next)] };
-  checkImmutable(old, next, found.problems);
+  checkImmutable(old, mayStartAgain(before) ? { ...next, dataSource: undefined } : next, found.problems);
   checkShards(before, old, next, found.problems);
   checkShrinking(before, old, next, found.problems);
   checkVersionChange(before, old, next, found);
@@ -32,6 +32,11 @@ export function changeProblems(before: Loose, after: Loose): Found {
   found.warnings.push(...laterFcvWarnings(before, after));
   return found;
 }
+
+/** Its Kubernetes resource was deleted, and perhaps its volumes too. */
+const mayStartAgain = (before: Loose): boolean =>
+  valueAt(before, ['spec', 'kubernetes']) !== undefined &&
+  valueAt(before, ['metadata', 'annotations', 'belay.dev/kept-by-delete']) !== undefined;
 
 function checkBackupRemoval(old: Loose, next: Loose, warnings: Warning[]): void {
   if (valueAt(old, ['backup', 'enabled']) !== true || next['backup'] !== undefined) return;

@@ -114,6 +114,7 @@ export const operationSpecSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('AbortAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('ResumeAdoption').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('ResumeExpiry').describe(TYPE_TEXT), ...target }),
+  z.strictObject({ type: z.literal('AcceptDataLoss').describe(TYPE_TEXT), ...target }),
   z.strictObject({ type: z.literal('StartBalancer').describe(TYPE_TEXT), ...target }),
   z.strictObject({
     type: z.literal('StopBalancer').describe(TYPE_TEXT),
@@ -148,6 +149,7 @@ export const KUBERNETES_OPERATIONS = [
   'StartBalancer',
   'StopBalancer',
   'ResumeExpiry',
+  'AcceptDataLoss',
   'FinishAdoption',
   'AbortAdoption',
   'ResumeAdoption',

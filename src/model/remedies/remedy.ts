@@ -26,6 +26,7 @@ type Action =
   | { readonly action: 'CreateBackup'; readonly backupType: 'logical' | 'snapshot' }
   | { readonly action: 'DeleteRestore'; readonly restore: string }
   | { readonly action: 'ResumeExpiry' }
+  | { readonly action: 'AcceptDataLoss' }
   | { readonly action: 'RotateCA' }
   | { readonly action: 'OverrideWindows' }
   | { readonly action: 'MoveMember'; readonly member: string }
@@ -61,6 +62,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   CreateBackup: 0,
   DeleteRestore: 3,
   ResumeExpiry: 3,
+  AcceptDataLoss: 4,
   RotateCA: 0,
   OverrideWindows: 0,
   MoveMember: 0,
@@ -158,6 +160,8 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
       return belay(namespace, 'delete', 'restores', remedy.restore);
     case 'ResumeExpiry':
       return belay(namespace, 'resume-expiry', name);
+    case 'AcceptDataLoss':
+      return belay(namespace, 'accept-data-loss', name);
     case 'RotateCA':
       return belay(namespace, 'rotate', 'ca', name);
     case 'OverrideWindows':
@@ -196,6 +200,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'AbortAdoption':
     case 'ResumeAdoption':
     case 'ResumeExpiry':
+    case 'AcceptDataLoss':
       return operation(remedy.action);
     case 'OverrideWindows':
       return operation('OverrideWindows', { reason: OVERRIDE_REASON });

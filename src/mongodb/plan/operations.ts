@@ -24,6 +24,7 @@ import type { Desired, Observed, OperationRequest, RunningOperation, State } fro
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';
+import { ACCEPT_DATA_LOSS } from './protection/backup/missingData.ts';
 import { RESUME_EXPIRY } from './protection/restore/ttlExpiry.ts';
 import { frozenTargets, KILL } from './repair/operations/kill.ts';
 import { MOVE } from './repair/operations/move.ts';
@@ -48,6 +49,7 @@ const BY_TYPE: Readonly<Partial<Record<OperationType, OperationRule>>> = {
   AbortAdoption: ABORT_ADOPTION,
   ResumeAdoption: RESUME_ADOPTION,
   ResumeExpiry: RESUME_EXPIRY,
+  AcceptDataLoss: ACCEPT_DATA_LOSS,
   StartBalancer: START_BALANCER,
   StopBalancer: STOP_BALANCER,
 };

@@ -4,12 +4,13 @@ import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';
 import type { Database } from '../plan/database.ts';
+import { idOf, isDeleting } from '../plan/objects.ts';
 import { hasStorageSource } from '../plan/recoveryResources.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { publishStorage } from './backups.ts';
 import type { Scope } from './scope.ts';
 
-/** Replaces the field by the Backup and time that it selects. The choice is made once, when the database is created. */
+/** Replaces the field by the Backup and time that it selects. It chooses each time that the resource is created without claims. */
 export async function resolveDataSource(
   scope: Scope,
   project: Project,
@@ -34,10 +35,17 @@ export async function resolveDataSource(
 }
 
 async function choose(scope: Scope, project: Project, wanted: Loose): Promise<unknown> {
+  const id = idOf(scope.resource);
+  const emptyVolumes = scope.related('PersistentVolumeClaim', id).every(isDeleting);
+  // They may still save oplog.
+  if (emptyVolumes && scope.related('Pod', id).length > 0)
+    throw new Halt(pending('Waiting', 'Waiting for the pods of the deleted MongoDB to end'));
   await publishStorage(scope, project, String(wanted['storage']));
   try {
     return (
-      (await scope.asLeader(project).call('POST', 'belay/dataSource', wanted))['dataSource'] ?? undefined
+      (await scope.asLeader(project).call('POST', `belay/dataSource?emptyVolumes=${emptyVolumes}`, wanted))[
+        'dataSource'
+      ] ?? undefined
     );
   } catch (error) {
     if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));

@@ -28,7 +28,7 @@ import { pbmProblems } from './pbmVersions.ts';
 import { presentObject } from './present.ts';
 import { newRehearsalProblems } from './rehearsals.ts';
 import { restoreSettingsWarnings } from './restoreSettings.ts';
-import { newRestoreProblems, refuseRunningRestore } from './restores.ts';
+import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret } from './secretDocuments.ts';
 import {
@@ -265,7 +265,7 @@ async function checkRestore(
   current: StoredObject | null,
 ): Promise<void> {
   const problems = [
-    ...(current === null ? await newRestoreProblems(deps, key, object) : []),
+    ...(hasNewSource(object.spec, current) ? await newRestoreProblems(deps, key, object) : []),
     ...(current === null && object.kind === 'Rehearsal'
       ? await newRehearsalProblems(deps, key, object.spec)
       : []),

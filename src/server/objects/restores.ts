@@ -1,5 +1,6 @@
 /** Checks a new Restore or clone against its backup and its database. */
 
+import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { BelayError } from '../../base/error.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
@@ -8,6 +9,7 @@ import type { ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import type { BelayObject, MongoDBSpec } from '../../model/index.ts';
 import type { Restore } from '../../model/kinds/backup.ts';
+import { valueAt } from '../../model/schema/paths.ts';
 import { UserSecrets } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { Storages } from '../../mongodb/effects/protection/backup/storages.ts';
 import {
@@ -39,7 +41,11 @@ export const restoreTarget = (
   name: target.name,
 });
 
-/** For new objects only: applying an existing one again must work after its backup is gone. */
+/** A retained database in pods can get another `spec.dataSource`. */
+export const hasNewSource = (spec: unknown, current: StoredObject | null): boolean =>
+  current === null || !equalValues(valueAt(spec, ['dataSource']), valueAt(current.spec, ['dataSource']));
+
+/** For new sources only: applying an existing object again must work after its backup is gone. */
 export async function newRestoreProblems(
   deps: ApiDeps,
   key: ObjectKey,

@@ -8,6 +8,7 @@ import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { knownStatus } from '../../mongodb/plan/index.ts';
 import type { ProcessAddress, Project } from '../features/projects/projects.ts';
 import { managerOf } from '../objects/managed.ts';
+import { hasNewSource } from '../objects/restores.ts';
 
 /** For selecting. Only the manager annotation proves ownership. */
 export const PROJECT_LABEL = 'belay.dev/project';
@@ -93,9 +94,9 @@ export async function referenceProblems(
   store: Store,
   owner: Owner,
   spec: unknown,
-  isNew: boolean,
+  current: StoredObject | null,
 ): Promise<readonly Problem[]> {
-  const source = isNew ? textAt(spec, 'dataSource', 'backup') : undefined;
+  const source = hasNewSource(spec, current) ? textAt(spec, 'dataSource', 'backup') : undefined;
   const found = await Promise.all([
     storageProblems(store, owner, 'spec.backup.storage', textAt(spec, 'backup', 'storage')),
     ...listAt(spec, 'backup', 'schedules').map((schedule, i) =>

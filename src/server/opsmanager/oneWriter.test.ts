@@ -181,6 +181,7 @@ const OPERATIONS: Readonly<Record<Exclude<OperationType, 'Suspend'>, readonly [o
   ForceReconfig: [{ acknowledge: 'LoseUnreplicatedWrites' }, null],
   OverrideWindows: [{ reason: 'test' }, null],
   ResumeExpiry: [{}, null],
+  AcceptDataLoss: [{}, null],
   StartBalancer: [{}, null],
   StopBalancer: [{}, null],
   Resume: [{}, 'not suspended'],

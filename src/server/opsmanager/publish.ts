@@ -184,7 +184,7 @@ async function checkAdmission(
   checkSequence(project, translation, current);
   const conditions = { dryRun: true, by: null, manager: managerFor(project, 'MongoDB'), exactVersion };
   // Admission would describe another tenant's backup, so references come first.
-  const references = await referenceProblems(deps.store, project, document['spec'], current === null);
+  const references = await referenceProblems(deps.store, project, document['spec'], current);
   let admitted: StoredObject<'MongoDB'> | null = null;
   let deletions: readonly Problem[] = [];
   const refused =

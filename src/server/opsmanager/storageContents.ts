@@ -6,10 +6,14 @@ import { MINUTE, SECOND } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
+import {
+  candidateOf,
+  importBackup,
+  type ListedBackup,
+} from '../../mongodb/effects/protection/backup/imports.ts';
 import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
 import type { ApiDeps } from '../deps.ts';
-import type { Entry } from '../features/backups/service.ts';
-import { importAll, listStorage, withExisting } from '../features/backups/service.ts';
+import { listStorage, withExisting } from '../features/backups/service.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
 import type { Json } from '../http/route.ts';
 import { backupsOn } from '../objects/backups.ts';
@@ -41,7 +45,7 @@ async function contentsOf(
   storage: StoredObject<'BackupStorage'>,
   maxAge: Millis,
   revision: string,
-): Promise<readonly Entry[]> {
+): Promise<readonly ListedBackup[]> {
   const { store, clock } = deps;
   const { uid, name, generation } = storage.metadata;
   const known = listings.get(store) ?? new Map<string, Listing>();
@@ -88,8 +92,6 @@ async function storageNamed(
   return storage;
 }
 
-const nameOf = ({ existing, name }: Entry): string => existing?.metadata.name ?? name;
-
 async function listContents(call: ProjectCall): Promise<Json> {
   const { deps, query } = call;
   const storage = await storageNamed(call, call.param('name'));
@@ -120,27 +122,19 @@ async function listContents(call: ProjectCall): Promise<Json> {
   return { totalCount: all.length, results: all.slice(0, MAX_SHOWN) };
 }
 
-/** A database that exists keeps its source, so that applying its resource again restores nothing. */
+/** A database that still has its volumes keeps its source, so that applying its resource again restores nothing. */
 async function resolveDataSource(call: ProjectCall): Promise<Json> {
   const { deps, project, audit } = call;
   const wanted = parse(storageSourceSchema.required({ database: true }), call.body);
   const database = await databaseOf(deps.store, project);
   audit.changed = false;
-  if (database?.metadata.deletionTimestamp === null) return { dataSource: database.spec.dataSource ?? null };
+  if (database?.metadata.deletionTimestamp === null && call.query['emptyVolumes'] !== 'true')
+    return { dataSource: database.spec.dataSource ?? null };
   const entries = await contentsOf(deps, await storageNamed(call, wanted.storage), RESTORED_FOR, '');
-  const candidates = entries.map((entry) => ({
-    entry,
-    name: nameOf(entry),
-    // A drill's verdict is not in the storage.
-    status: {
-      ...entry.status,
-      problem: entry.status.problem ?? entry.existing?.status?.problem,
-    },
-  }));
-  const chosen = selectInStorage(candidates, wanted);
+  const chosen = selectInStorage(entries.map(candidateOf), wanted, project.namespace);
   if (!chosen.ok) throw invalidRequest([{ path: 'spec.dataSource', message: chosen.error }]);
   const { backup, pointInTime } = chosen.value;
-  audit.changed = (await importAll(deps, [backup.entry])).length > 0;
+  audit.changed = (await importBackup(deps.store, backup.listed)) !== null;
   audit.target = `Backup/${backup.name}`;
   return { dataSource: { backup: backup.name, pointInTime, pauseExpiry: wanted.pauseExpiry } };
 }
@@ -153,7 +147,7 @@ export async function importNamed({ deps, project }: ProjectCall, name: string |
     if (!owns(project, storage) || storage.status?.phase !== 'Ready') continue;
     const entries = await contentsOf(deps, storage, RESTORED_FOR, '');
     const entry = entries.find((one) => one.name === name);
-    if (entry !== undefined) return void (await importAll(deps, [entry]));
+    if (entry !== undefined) return void (await importBackup(deps.store, entry));
   }
 }
 

@@ -56,6 +56,7 @@ export class BackupFixture {
   /** What every member reports about its volume. */
   volume: VolumeFacts | null = null;
   waitingTask: string | null = null;
+  replacedAt = 0;
   features = FEATURES;
   /** False: no member has had a goal for PBM. */
   runsPbm = true;
@@ -136,6 +137,7 @@ export class BackupFixture {
     const backup = {
       backups: [...this.backups],
       storages: new Map([['main', main]]),
+      replacedAt: this.replacedAt,
       caPem: '',
       storageMarkers: [{ path: '/main', file: '/.belay-storage-1', main: true }],
       unsupportedHosts: [],
@@ -181,7 +183,14 @@ export class BackupFixture {
     const result =
       state === 'Waiting'
         ? {}
-        : { storage: 'main', pbmName: time, startedAt: time, restoreTo: time, finishedAt: time };
+        : {
+            storage: 'main',
+            prefix: this.state.backupPrefix,
+            pbmName: time,
+            startedAt: time,
+            restoreTo: time,
+            finishedAt: time,
+          };
     this.backups = [
       ...this.backups.filter((backup) => backup.name !== name),
       {

@@ -43,6 +43,7 @@ const NAME_COMMANDS: Readonly<Record<string, string>> = {
   tls: 'mongodb',
   'raise-fcv': 'mongodb',
   'resume-expiry': 'mongodb',
+  'accept-data-loss': 'mongodb',
   suspend: 'mongodb',
   resume: 'mongodb',
   on: 'mongodb',

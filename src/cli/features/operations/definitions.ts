@@ -103,6 +103,12 @@ function databaseCommands(program: CliCommand, operation: MakeOperation): void {
     'let TTL indexes delete documents again after a restore with --pause-expiry',
     () => ({ type: 'ResumeExpiry' }),
   );
+  operation(
+    program,
+    'accept-data-loss <name>',
+    'continue without the earlier data that the DataMissing condition names',
+    () => ({ type: 'AcceptDataLoss' }),
+  );
   operation(program, 'force-reconfig <name>', 'force a reconfiguration after losing the majority', (o) => ({
     type: 'ForceReconfig',
     acknowledge: acknowledged(o),

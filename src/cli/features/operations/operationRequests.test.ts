@@ -47,6 +47,7 @@ test.each<readonly [string, Readonly<Record<string, unknown>>]>([
   ['rotate users orders', { type: 'RotateUsers', users: [] }],
   ['rotate users orders --user clusterMonitor', { type: 'RotateUsers', users: ['clusterMonitor'] }],
   ['rotate tls orders', { type: 'RotateTLS' }],
+  ['accept-data-loss orders', { type: 'AcceptDataLoss' }],
   ['resume-expiry orders', { type: 'ResumeExpiry' }],
   ['raise-fcv orders', { type: 'RaiseFCV' }],
   ['raise-fcv orders --to 8.0', { type: 'RaiseFCV', version: '8.0' }],

@@ -13,7 +13,7 @@ import type { MembershipStep } from '../lifecycle/membership/types.ts';
 import type { ProvisioningStep } from '../lifecycle/provisioning/types.ts';
 import type { RemovalStep } from '../lifecycle/removal/types.ts';
 import type { ShardingStep } from '../lifecycle/sharding/types.ts';
-import type { BackupStep } from '../protection/backup/types.ts';
+import type { BackupStep, RecoveryPoint } from '../protection/backup/types.ts';
 import type { CollectionRestoreStep } from '../protection/collectionRestore/types.ts';
 import type { RehearsalStep } from '../protection/rehearsal/types.ts';
 import type { ActiveRestore, DataStep, RestoreStep } from '../protection/restore/types.ts';
@@ -251,6 +251,8 @@ export interface StepResult {
     ActiveRestore,
     'location' | 'balancer' | 'dropOnly' | 'restoredSettings' | 'warnings'
   >;
+  /** findEarlierData */
+  readonly recoveryPoints?: readonly RecoveryPoint[];
   /** stopBalancer: the previous settings. */
   readonly balancerWas?: boolean;
   readonly autoMergeWas?: boolean;

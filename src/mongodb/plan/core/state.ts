@@ -44,6 +44,7 @@ export function initialState(desired: Desired): State {
     balancer: null,
     operation: null,
     ended: [],
+    ...(desired.kubernetes && !desired.adoption && { earlierData: {} }),
     ...(desired.adoption && { adoption: NEW_ADOPTION }),
     ...(desired.adoption?.keyFileSecretRef && { keyfile: ADOPTION_KEYFILE }),
   };

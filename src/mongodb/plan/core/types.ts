@@ -17,7 +17,7 @@ import type { KillHalt } from '../changes/rollout/types.ts';
 import type { AppliedUser, DesiredUser } from '../changes/users/types.ts';
 import type { AdoptionState, ObservedAdoption } from '../external/adoption/types.ts';
 import type { Placement, PlacementError } from '../lifecycle/provisioning/types.ts';
-import type { BackupState, DesiredBackup, ObservedBackups } from '../protection/backup/types.ts';
+import type { BackupState, DesiredBackup, EarlierData, ObservedBackups } from '../protection/backup/types.ts';
 import type { CollectionRequest, CollectionRestoreState } from '../protection/collectionRestore/types.ts';
 import type { RehearsalRequest, RehearsalState } from '../protection/rehearsal/types.ts';
 import type { RestoreRequest, RestoreState } from '../protection/restore/types.ts';
@@ -314,8 +314,11 @@ export interface Goal {
 export interface State extends ExposureState {
   readonly schema: 1;
   readonly uid: string;
+  /** The directory for the backups of the current data. */
   readonly backupPrefix: string;
   readonly backup?: BackupState;
+  /** In pods: present until it is known that the database lacks no data that was backed up under its name. */
+  readonly earlierData?: EarlierData;
   readonly phase: 'creating' | 'running' | 'suspended' | 'deleting';
   /** Incremented for every new goal. */
   readonly configVersion: number;
@@ -348,6 +351,8 @@ export interface State extends ExposureState {
   readonly resumingSince?: Millis;
   /** The Kubernetes resource was deleted, and no member has run on its data since. */
   readonly retained?: true;
+  /** The generation that had a `dataSource`, and found the data still on its volumes. */
+  readonly sourceIgnoredIn?: number;
   readonly secretsDeleted: boolean;
   /** Set while a rollout needs the balancer stopped, even if it was already off. */
   readonly balancer: SavedBalancer | null;
@@ -419,6 +424,7 @@ export type OperationWork =
   | { readonly kind: 'Kill'; readonly pids: Readonly<Record<string, number>> }
   | { readonly kind: 'Resync' }
   | { readonly kind: 'ResumeExpiry' }
+  | { readonly kind: 'AcceptDataLoss' }
   /** The progress is in `State.adoption`. */
   | { readonly kind: 'Adoption' }
   /** `sentAt`: when the last attempt began. */

@@ -4,11 +4,15 @@ import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { MINUTE } from '../../../base/units.ts';
-import { keyOf } from '../../../engine/informer.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import {
+  importBackup,
+  type ListedBackup,
+  withObjects,
+} from '../../../mongodb/effects/protection/backup/imports.ts';
 import { storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
 import { storageHosts } from '../../../mongodb/effects/protection/backup/storageHosts.ts';
 import {
@@ -18,7 +22,6 @@ import {
   succeeded,
   withoutMarker,
 } from '../../../mongodb/effects/protection/backup/storages.ts';
-import type { DiscoveredBackup } from '../../../mongodb/plan/protection/backup/discovery.ts';
 import { discoveredBackups, withOriginalNames } from '../../../mongodb/plan/protection/backup/discovery.ts';
 import type { PbmStorage, StoredBackups } from '../../../protocol/pbm.ts';
 import { storageLocation } from '../../../protocol/pbm.ts';
@@ -34,11 +37,6 @@ import { LOCAL_ACCESS } from './storageAccess.ts';
 const LIST_LIMIT: Millis = 4 * MINUTE;
 const ORIGINAL_NAMES = query('originalNames', 'If true, a backup gets its original name where that is free.');
 const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
-
-export interface Entry extends DiscoveredBackup {
-  readonly namespace: string;
-  readonly existing: StoredObject<'Backup'> | undefined;
-}
 
 export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
   {
@@ -71,12 +69,12 @@ export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
   },
 ];
 
-const present = ({ existing, namespace, name, spec, status }: Entry): Json =>
+const present = ({ existing, namespace, name, spec, status }: ListedBackup): Json =>
   existing === undefined
     ? { apiVersion: API_VERSION, kind: 'Backup', metadata: { namespace, name }, spec, status }
     : presentObject(existing);
 
-async function scan(deps: ApiDeps, call: Call): Promise<readonly Entry[]> {
+async function scan(deps: ApiDeps, call: Call): Promise<readonly ListedBackup[]> {
   const [namespace, name] = [call.param('ns'), call.param('name')];
   const storage = await getObject(deps, { kind: 'BackupStorage', namespace, name });
   const found = await listStorage(deps, storage);
@@ -134,29 +132,20 @@ export async function withExisting(
   { store }: ApiDeps,
   storage: StoredObject<'BackupStorage'>,
   found: readonly StoredBackups[],
-): Promise<readonly Entry[]> {
+): Promise<readonly ListedBackup[]> {
   const { namespace, name } = storage.metadata;
   const { spec } = storage;
-  const idOf = ({ prefix, pbmName }: Partial<Entry['status']>): string => `${prefix}/${pbmName}`;
-  const known = new Map(
-    (await backupsOn(store, storage.metadata)).map((backup) => [idOf(backup.status ?? {}), backup]),
+  const backups = found.flatMap((folder) =>
+    discoveredBackups(name, storageLocation(folderOf(spec, folder.prefix)), folder),
   );
-  return found
-    .flatMap((folder) => discoveredBackups(name, storageLocation(folderOf(spec, folder.prefix)), folder))
-    .map((backup) => ({ ...backup, namespace, existing: known.get(idOf(backup.status)) }));
+  return withObjects(backups, namespace, await backupsOn(store, storage.metadata));
 }
 
-/** Imported Backups have no finalizer, so deleting one leaves its files: another installation may still own them. */
-export async function importAll({ store }: ApiDeps, entries: readonly Entry[]): Promise<readonly Json[]> {
+async function importAll({ store }: ApiDeps, entries: readonly ListedBackup[]): Promise<readonly Json[]> {
   const created: Json[] = [];
-  for (const { existing, ...backup } of entries) {
-    if (existing === undefined)
-      created.push(presentObject(await store.create({ kind: 'Backup', ...backup })));
-    // The oplog of an earlier import may have grown.
-    else if (existing.status?.source?.uid === backup.status.source?.uid)
-      await store.commit({
-        status: [{ key: keyOf(existing), uid: existing.metadata.uid, value: backup.status }],
-      });
+  for (const entry of entries) {
+    const backup = await importBackup(store, entry);
+    if (backup !== null) created.push(presentObject(backup));
   }
   return created;
 }

@@ -90,7 +90,7 @@ export function databaseFindings(
   const database = { object, spec: object.spec, status, now, limits, measured };
   const rules: readonly Rule[] =
     status.phase === 'Suspended'
-      ? [dataAtRisk]
+      ? [dataAtRisk, dataMissing]
       : status.phase === 'Deleting'
         ? [blocked, () => UNKNOWN.undecided.filter((type) => type !== 'Blocked')]
         : [
@@ -103,6 +103,7 @@ export function databaseFindings(
             diskSpace,
             certificate,
             dataAtRisk,
+            dataMissing,
             replicationLag,
             oplogWindow,
           ];
@@ -440,6 +441,13 @@ const dataAtRisk: Rule = ({ object }) => {
     message,
     remedies,
   }));
+};
+
+const dataMissing: Rule = (database) => {
+  const condition = conditionOf(database, 'DataMissing');
+  return condition === undefined
+    ? []
+    : [{ ...fromCondition('DataMissing', 0, condition), remedies: statusRemedies(database, condition.type) }];
 };
 
 const certificate: Rule = (database) => {

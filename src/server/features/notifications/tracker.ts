@@ -41,6 +41,7 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
   DiskSpaceLow: 'disk space is no longer low',
   CertificateExpiring: 'no certificate is near its expiry',
   DataAtRisk: 'no deletion in Kubernetes is pending',
+  DataMissing: 'the earlier data was restored, or its loss was accepted',
   ReplicationLag: 'no member lags by more than the threshold',
   OplogWindowShort: 'no oplog window is below the threshold',
   Test: '',
@@ -53,7 +54,7 @@ const subjectOf = (key: string): Subject => key.slice(key.indexOf('/') + 1);
 
 function identityOf(key: string): Pick<Alert, 'key' | 'type' | 'severity' | 'kind' | 'namespace' | 'name'> {
   const [type, kind, namespace, name] = key.split('/') as [AlertType, Alert['kind'], string, string];
-  const severity = type === 'NotWritable' || type === 'DataAtRisk' ? 'critical' : 'warning';
+  const severity = ['NotWritable', 'DataAtRisk', 'DataMissing'].includes(type) ? 'critical' : 'warning';
   return { key, type, severity, kind, namespace, name };
 }
 

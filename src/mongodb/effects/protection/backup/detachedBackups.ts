@@ -6,6 +6,7 @@ import { keyOf } from '../../../../engine/informer.ts';
 import type { Reconciler } from '../../../../engine/provider.ts';
 import type { StoredObject } from '../../../../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../../../../protocol/pbm.ts';
+import type { State } from '../../../plan/index.ts';
 import { isUnfinished, timeText, withChecks } from '../../../plan/protection/backup/catalog.ts';
 import { withListedRange, withRange } from '../../../plan/protection/backup/ranges.ts';
 import { expiryOf } from '../../../plan/protection/backup/retention.ts';
@@ -15,6 +16,7 @@ import { BACKUP_FINALIZER, CANCEL_ANNOTATION } from '../../core/names.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, isBackupOf } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
 import { failuresOf, updateMark } from './restoreMarks.ts';
+import { recordExpiry } from './retentionEvents.ts';
 import { storageHosts } from './storageHosts.ts';
 import { succeeded } from './storages.ts';
 
@@ -43,9 +45,10 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
     store.commit({ fence, status: [{ key, uid, value: completeStatus(value, deleting) }] });
   const neededBy = backupIndex.neededBy(backup);
   if (deleting) {
+    const writer = attached && (await writesTo(deps, database, backup)) ? database : null;
     const obstacle =
       neededBy === null
-        ? (pruneWait(backup, attached ? database : null) ?? (await deleteFiles(deps, backup, attached)))
+        ? (pruneWait(backup, writer) ?? (await deleteFiles(deps, backup, writer !== null)))
         : `${neededBy} needs it`;
     if (obstacle === null)
       await store.commit({ fence, releases: [{ key, uid, finalizer: BACKUP_FINALIZER }] });
@@ -53,10 +56,21 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
     return obstacle === null ? null : clock.now() + RETRY;
   }
   const expiry = expiryOf({ spec: backup.spec, status });
-  if (expiry <= clock.now() && neededBy === null)
+  if (expiry <= clock.now() && neededBy === null) {
+    await recordExpiry(deps, backup, backup);
     await store.update(key, { delete: true }, backup.metadata.resourceVersion);
-  else await report(detachedStatus(deps, backup));
+  } else await report(detachedStatus(deps, backup));
   return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
+}
+
+/** The database still saves backups and oplog in the folder of this backup. */
+async function writesTo(
+  { store }: ReconcilerDeps,
+  database: StoredObject,
+  { status }: StoredObject<'Backup'>,
+): Promise<boolean> {
+  const state = (await store.loadState(database.metadata.uid))?.value as State | undefined;
+  return state === undefined || state.backupPrefix === status?.prefix;
 }
 
 function detachedStatus(
@@ -88,11 +102,11 @@ function pruneWait(backup: StoredObject<'Backup'>, database: StoredObject<'Mongo
   return hasSnapshots([backup]) && member !== undefined ? `waiting for snapshot ${running}` : null;
 }
 
-/** Returns the error, if any. The oplog of a deleted database goes with its last backup. */
+/** Returns the error, if any. The oplog in a folder that is no longer in use goes with its last backup. */
 async function deleteFiles(
   { storages, backupIndex }: ReconcilerDeps,
   backup: StoredObject<'Backup'>,
-  attached: boolean,
+  inUse: boolean,
 ): Promise<string | null> {
   const { storage: name, prefix, pbmName } = backup.status ?? {};
   if (name === undefined || prefix === undefined || pbmName === undefined) return null;
@@ -108,7 +122,7 @@ async function deleteFiles(
       storages.run(command, hosts, DELETE_LIMIT);
     const deleted = await run({ kind: 'deleteBackup', storage, backup: pbmName, ...access });
     // The repository goes with the last snapshot, even if its password is lost.
-    if (!attached && (deleted.ok || (access && !deleted.pending))) {
+    if (!inUse && (deleted.ok || (access && !deleted.pending))) {
       const { found } = succeeded(await run({ kind: 'list', ...folder }));
       if (found.every(({ backups }) => backups.length === 0)) {
         succeeded(await run({ kind: 'purge', ...folder }));

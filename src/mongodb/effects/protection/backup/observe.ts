@@ -1,6 +1,7 @@
 /** The backup part of a database's observation. It is read from memory. */
 
 import type { Clock } from '../../../../base/clock.ts';
+import type { Millis } from '../../../../base/units.ts';
 import type { Agents } from '../../../../channel/agents.ts';
 import type { Informer } from '../../../../engine/informer.ts';
 import type { Subject } from '../../../../engine/provider.ts';
@@ -9,6 +10,7 @@ import type { TaskView } from '../../../../maintenance/service/ports.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation } from '../../../../protocol/pbm.ts';
 import type { Desired, State } from '../../../plan/index.ts';
+import { timeOf } from '../../../plan/protection/backup/catalog.ts';
 import type {
   BackupRequest,
   ObservedBackups,
@@ -75,6 +77,7 @@ export async function observeBackups(
     backup: {
       backups,
       storages,
+      replacedAt: replacedAt(informer, restoreObjects, state),
       caPem: [...new Set(cas)].sort().join('\n'),
       ...storagePathsOf(deps, state, own),
       storageMarkers: storageMarkersOf(informer, state, own, desired.backup?.storage),
@@ -86,6 +89,19 @@ export async function observeBackups(
         ) ?? null,
     },
   };
+}
+
+function replacedAt(
+  informer: Informer,
+  restores: readonly StoredObject<'Restore'>[],
+  { backupPrefix }: State,
+): Millis {
+  const last = restores.findLast((restore) => {
+    const key =
+      restore.status?.state === 'Succeeded' && restore.spec.namespaces.length === 0 && sourceKeyOf(restore);
+    return key && (informer.get(key)?.status?.prefix ?? backupPrefix) !== backupPrefix;
+  });
+  return timeOf(last?.status?.finishedAt);
 }
 
 function sourceStorageOf(

@@ -12,7 +12,9 @@ import { command } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
 import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { done, type EffectTable, type Work } from '../../core/work.ts';
+import { findEarlierData } from './earlierData.ts';
 import { backupsAmong, hasSnapshots, isBackupOf } from './objects.ts';
+import { recordExpiry, recordPruning } from './retentionEvents.ts';
 import { storageHosts } from './storageHosts.ts';
 import { succeeded, usableOn } from './storages.ts';
 
@@ -21,13 +23,18 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
     command(work, via, { kind: 'claimPbm', owner: work.state.uid, replace }),
   pbmGoal: async (work, step) =>
     command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
-  pbmJob: async (work, { via, requestId, task }) =>
-    command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) }),
+  pbmJob: async (work, { via, requestId, task }) => {
+    if (task.kind === 'deletePitr') await recordPruning(work, work.object, task.olderThan);
+    return command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) });
+  },
   lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),
   cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
+  findEarlierData,
   createBackup,
   adoptBackup,
   expireBackup: async (work, step) => {
+    const backup = work.informer.byUid(step.uid, 'Backup');
+    if (backup !== null) await recordExpiry(work, work.object, backup);
     await changeBackup(work, step, { delete: true });
     return done({});
   },
@@ -122,13 +129,14 @@ async function createBackup(
   return done({});
 }
 
-/** The Backups whose files are in the database's own folder on a storage, including imported ones. */
+/** The Backups whose files are in a folder on a storage, including imported ones. */
 const backupsInFolder = (
   { backupIndex, desired, state }: Work,
   name: string,
+  folder = state.backupPrefix,
 ): readonly StoredObject<'Backup'>[] =>
   backupsAmong(backupIndex.usersOf({ namespace: desired.namespace, name })).filter(
-    ({ status }) => status?.prefix === state.backupPrefix,
+    ({ status }) => status?.prefix === folder,
   );
 
 async function adoptBackup(work: Work, { storage, backup }: StepOf<'adoptBackup'>): Promise<Effect> {
@@ -167,22 +175,25 @@ async function changeBackup(
   else informer.upsert(changed);
 }
 
-/** Addresses the database's own folder directly. PBM's config may still point at the folder of a clone's source. */
+/** Addresses the database's own folders directly. PBM's config may still point at the folder of a clone's source. */
 async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'>): Promise<Effect> {
   const { storages, desired, state, object, backupIndex } = work;
+  const own = backupIndex
+    .backupsNaming(desired)
+    .filter((backup) => isBackupOf(backup, object) && (backup.status?.storage ?? name) === name);
+  const folders = [...new Set([state.backupPrefix, ...own.flatMap(({ status }) => status?.prefix ?? [])])];
   try {
-    const storage = await storages.resolve(desired.namespace, name, state.backupPrefix);
-    const snapshots = hasSnapshots(backupsInFolder(work, name)) && { snapshots: {} };
-    succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, storageHosts({ state })));
+    for (const folder of folders) {
+      const storage = await storages.resolve(desired.namespace, name, folder);
+      const snapshots = hasSnapshots(backupsInFolder(work, name, folder)) && { snapshots: {} };
+      succeeded(await storages.run({ kind: 'purge', storage, ...snapshots }, storageHosts({ state })));
+    }
   } catch (failure) {
     const { code, message } = asBelayError(failure);
     // A BackupStorage can only be deleted when it holds no backups.
     if (code !== 'StorageNotFound') return { outcome: { kind: 'failed', code, message, retry: 'later' } };
   }
-  const own = backupIndex
-    .backupsNaming(desired)
-    .filter((backup) => isBackupOf(backup, object) && (backup.status?.storage ?? name) === name);
-  for (const backup of new Set([...own, ...backupsInFolder(work, name)]))
+  for (const backup of new Set([...own, ...folders.flatMap((folder) => backupsInFolder(work, name, folder))]))
     await changeBackup(work, backup.metadata, { finalizers: [], delete: true });
   return done({});
 }

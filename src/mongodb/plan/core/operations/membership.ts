@@ -18,6 +18,7 @@ const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
   Kill: false,
   ForceReconfig: false,
   ResumeExpiry: false,
+  AcceptDataLoss: false,
   Adoption: false,
 };
 

@@ -1,6 +1,8 @@
 /** Keeps one member for each listed process. Pods have fixed names, and come and go without Belay's consent. */
 import type { Millis } from '../../../../base/units.ts';
 import { isAdoptionAt } from '../../core/activity/adoption.ts';
+import { awaitsClone } from '../../core/activity/restore.ts';
+import { nextDirectory } from '../../core/backupDirectory.ts';
 import { isAboutToRestart, isHealthy, isOutsideSet, primaryOf, views } from '../../core/interpret.ts';
 import {
   initialState,
@@ -58,14 +60,15 @@ export function updatePods(state: State, desired: Desired, observed: Observed, n
   if (!startsEmpty(next, desired, observed)) return next;
   const fresh = initialState(desired);
   // The new oplog must not continue the backups of the old data.
-  const backupPrefix = `${fresh.backupPrefix}-${Math.trunc(now).toString(36)}`;
+  const backupPrefix = nextDirectory(next.backupPrefix, now);
   return { ...fresh, backupPrefix, configVersion: next.configVersion + 1, ended: next.ended };
 }
 
 function trackRetention(state: State, desired: Desired, observed: Observed): State {
   const { retained, ...rest } = state;
   if (desired.kubernetes?.retained) return retained ? state : { ...state, retained: true };
-  return retained && views(state, observed).some((v) => v.database?.initiated) ? rest : state;
+  if (!retained || !views(state, observed).some((v) => v.database?.initiated)) return state;
+  return desired.clone && !awaitsClone(state) ? { ...rest, sourceIgnoredIn: desired.generation } : rest;
 }
 
 /** A pod that is no longer wanted may never return, so it is not waited for. Its volume stays as it is. */

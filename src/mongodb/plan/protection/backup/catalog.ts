@@ -136,11 +136,19 @@ export function backupsOf(input: PlannerInput): readonly BackupRequest[] {
 export const unfinishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input).filter(({ status }) => isUnfinished(status));
 
+/** It belongs to an earlier history: the database has since continued with other data. */
+export const isEarlier = ({ state }: PlannerInput, { status }: BackupRequest): boolean =>
+  (status.prefix ?? state.backupPrefix) !== state.backupPrefix;
+
 /** Successful backups whose files exist, oldest data first. */
-export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>
+export const allStoredBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input)
     .filter(({ status, deleting }) => status.state === 'Succeeded' && !deleting)
     .sort((a, b) => timeOf(a.status.restoreTo) - timeOf(b.status.restoreTo));
+
+/** Those of the current history. */
+export const storedBackups = (input: PlannerInput): readonly BackupRequest[] =>
+  allStoredBackups(input).filter((backup) => !isEarlier(input, backup));
 
 /** Those without a known problem. */
 export const goodBackups = (input: PlannerInput): readonly BackupRequest[] =>

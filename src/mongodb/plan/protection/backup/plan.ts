@@ -15,6 +15,7 @@ import { claimSteps } from './existingPbm.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
 import { reportOf } from './jobs.ts';
+import { searchSteps } from './missingData.ts';
 import { policyOf } from './policy.ts';
 import type { QueueInput } from './queue.ts';
 import {
@@ -86,6 +87,9 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
       (step, i, all) => step.kind !== 'cancelBackup' || i === all.findIndex(({ kind }) => kind === step.kind),
     );
   if (restoreOwnsPbm(input.state) || input.desired.suspend) return due(following);
+  // Its result can change the directory.
+  const search = job === null ? due(searchSteps(input)) : [];
+  if (search.length > 0) return search;
   // A changed goal restarts pbm-agent, so goals and jobs never overlap.
   const goals = job === null ? due(goalSteps(input)) : [];
   return due([

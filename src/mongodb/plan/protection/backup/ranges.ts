@@ -8,7 +8,7 @@ import {
   type PbmRange,
 } from '../../../../protocol/pbm.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { goodBackups, storageOf, storedBackups, timeOf, timeText } from './catalog.ts';
+import { allStoredBackups, isEarlier, storageOf, timeOf, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
@@ -61,15 +61,16 @@ export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd
   // A backup between the two began another range, and that is the one which the restore ended.
   const isBetween = ({ status }: BackupRequest): boolean =>
     timeOf(status.startedAt) > end && timeOf(status.startedAt) < (restore ?? 0);
-  return restore === undefined || storedBackups(input).some(isBetween)
+  return restore === undefined || allStoredBackups(input).some(isBetween)
     ? range
     : { ...range, rangeEndReason: 'the database was restored' };
 }
 
 /** From PBM or, while it cannot report, from the storage. */
-function reportedRangeEnd(input: PlannerInput, { uid, spec, status }: BackupRequest): RangeEnd {
+function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd {
+  const { uid, spec, status } = backup;
   if (status.state !== 'Succeeded') return {};
-  const pitr = inventoryOn(input, status.storage)?.pitr;
+  const pitr = isEarlier(input, backup) ? undefined : inventoryOn(input, status.storage)?.pitr;
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
   const reported = rangeAfter(rangesFor(pitr, spec.type), timeOf(status.restoreTo));
@@ -95,8 +96,10 @@ function isCloneOnly({ state, desired }: PlannerInput, { spec, status }: BackupR
 
 export function restorableRanges(input: PlannerInput): readonly Range[] {
   const ranges: Range[] = [];
-  for (const backup of goodBackups(input)) {
-    const { restorableUntil: to, rangeEndReason: endReason } = rangeEndOf(input, backup);
+  for (const backup of allStoredBackups(input).filter(({ status }) => status.problem === undefined)) {
+    const { restorableUntil: to, rangeEndReason } = rangeEndOf(input, backup);
+    const endReason =
+      rangeEndReason ?? (isEarlier(input, backup) && 'the database continued with other data');
     const { restoreTo: from = '' } = backup.status;
     if (to === undefined) continue;
     const cloneOnly = isCloneOnly(input, backup);

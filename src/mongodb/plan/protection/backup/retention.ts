@@ -7,6 +7,7 @@ import {
   BASE_SCHEDULE,
   backupsOf,
   goodBackups,
+  isEarlier,
   mainBackups,
   storedBackups,
   timeOf,
@@ -42,7 +43,12 @@ export interface Safeguards {
 /** A backup replaces an older one only after a storage check has found its files. */
 const safeguardsOf = (input: PlannerInput): Safeguards => ({
   confirmed: goodBackups(input).filter((backup) => wasChecked(input, backup)),
-  held: [...pitrBases(input), ...backupsOf(input).filter(({ neededBy }) => neededBy !== null)],
+  held: [
+    ...pitrBases(input),
+    ...backupsOf(input).filter(
+      (backup) => backup.neededBy !== null || (input.state.earlierData && isEarlier(input, backup)),
+    ),
+  ],
 });
 
 export function expiredBackups(

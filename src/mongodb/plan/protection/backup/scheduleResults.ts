@@ -1,12 +1,13 @@
 /** The results of each schedule, so that the successes of one do not hide the failures of another. */
 import type { PlannerInput } from '../../core/planner.ts';
-import { backupsOf, goodBackups, isUnfinished, timeOf } from './catalog.ts';
+import { backupsOf, goodBackups, isEarlier, isUnfinished, timeOf } from './catalog.ts';
 import type { BackupRequest } from './types.ts';
 
 /** In the order in which they ended, without cancelled ones. */
 export const finishedBackups = (input: PlannerInput): readonly BackupRequest[] =>
   backupsOf(input)
     .filter(({ status, deleting }) => !isUnfinished(status) && status.state !== 'Cancelled' && !deleting)
+    .filter((backup) => !isEarlier(input, backup))
     .sort((a, b) => timeOf(a.status.finishedAt) - timeOf(b.status.finishedAt));
 
 /** An unscheduled backup of the same type on the same storage counts as a run, so that a failed run can be repeated. */

@@ -34,6 +34,9 @@ export const latestTimeOf = (backup: Candidate): string | undefined =>
 
 export const reachOf = (backup: Candidate): Millis => Math.max(startOf(backup), endOf(backup) || 0);
 
+export const byReach = (a: Candidate, b: Candidate): number =>
+  reachOf(a) - reachOf(b) || startOf(a) - startOf(b);
+
 /** The named backup, or the newest one of the database that can reach `time`. */
 export function selectBackup(
   all: readonly Candidate[],
@@ -45,7 +48,7 @@ export function selectBackup(
         status.state === 'Succeeded' && status.phase !== 'Deleting' && status.source?.name === database,
     )
     .filter(({ name }) => backup === undefined || name === backup)
-    .sort((a, b) => (latest && reachOf(a) - reachOf(b)) || startOf(a) - startOf(b));
+    .sort(latest ? byReach : (a, b) => startOf(a) - startOf(b));
   const own = named.filter(({ status }) => status.source?.uid === uid);
   const second = Math.floor((time ?? 0) / SECOND) * SECOND;
   const reaches = (each: Candidate): boolean =>

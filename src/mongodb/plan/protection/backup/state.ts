@@ -46,6 +46,7 @@ export const withUsedStorage = (state: State, storage: string): State =>
 export const FAILED_JOB = 'pbmTask';
 
 const ACTIONS: ReadonlySet<string> = new Set<BackupStep['kind'] | typeof FAILED_JOB>([
+  'findEarlierData',
   'claimPbm',
   'pbmGoal',
   'pbmJob',

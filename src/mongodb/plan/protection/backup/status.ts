@@ -13,6 +13,7 @@ import {
   backupsOf,
   goodBackups,
   hasBase,
+  isEarlier,
   isUnfinished,
   storageNameOf,
   timeOf,
@@ -23,7 +24,9 @@ import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './confi
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
 import { foreignAgents } from './existingPbm.ts';
 import { inventoryOf } from './goals.ts';
+import { historyWarnings } from './histories.ts';
 import { reportOf, startedStatus } from './jobs.ts';
+import { missingDataConditions, searchWarnings, sourceWarnings } from './missingData.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
 import { pbmPolicyRefusal } from './pbmVersions.ts';
 import { activeBackup, deletionTask } from './plan.ts';
@@ -118,7 +121,7 @@ function progressOf(input: PlannerInput): { progress: string; doneBytes: number;
 
 function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
   if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
-  if (isSnapshot(backup) || bypassesPbm(input, backup)) return null;
+  if (isSnapshot(backup) || isEarlier(input, backup) || bypassesPbm(input, backup)) return null;
   if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
     return null;
   const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
@@ -226,6 +229,9 @@ function unreachableStorage(input: PlannerInput): Notice | null {
 export const backupWarnings = (input: PlannerInput): readonly StatusWarning[] => [
   ...protectionWarnings(input),
   ...stallWarnings(input),
+  ...historyWarnings(input),
+  ...searchWarnings(input),
+  ...sourceWarnings(input),
   ...encryptionWarnings(input),
 ];
 
@@ -381,6 +387,9 @@ export function backupEvents(
         reason: 'BackupSkipped',
         message: `schedule ${name} skipped a run: its previous backup has not finished`,
       });
+  if (!before?.conditions.some(({ type }) => type === 'DataMissing'))
+    for (const { reason, message } of missingDataConditions(input))
+      events.push({ type: 'Warning', reason, message });
   const [was, is] = [before, after].map((status) =>
     status?.conditions.find(({ type }) => type === 'BackupReady'),
   );

@@ -20,9 +20,10 @@ import {
   unchanged,
 } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
-import { backupsOf, storageOf, storedBackups } from './catalog.ts';
+import { allStoredBackups, backupsOf, storageOf } from './catalog.ts';
 import { CLAIM_TARGET, claimSteps, withPbmClaim } from './existingPbm.ts';
 import { inventoryOf } from './goals.ts';
+import { withSearchResult } from './missingData.ts';
 import { policyOf } from './policy.ts';
 import { withRenewal } from './renewal.ts';
 import { expiredBackups, oplogPruning } from './retention.ts';
@@ -52,6 +53,12 @@ const withoutUnsentLock = (state: State, { member, resend }: StepOf<'lockSnapsho
   resend ? state : withSentJob(state, member, { locked: false });
 
 export const BACKUP_STEPS: StepTable<BackupStep> = {
+  findEarlierData: {
+    ...COMMON,
+    target: clusterTarget,
+    onSuccess: (state, { database }, { recoveryPoints = [] }, { now }) =>
+      withSearchResult(state, database, recoveryPoints, now),
+  },
   claimPbm: {
     ...COMMON,
     target: () => CLAIM_TARGET,
@@ -140,7 +147,7 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
     onSuccess: (state, { storage }) =>
       withBackup(state, { used: backupState(state).used.filter((name) => name !== storage) }),
     describe: ({ storage }, cluster) => {
-      const names = storedBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
+      const names = allStoredBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
         .filter(({ status }) => status.storage === storage)
         .map(({ name }) => name);
       return {

@@ -1,15 +1,56 @@
 /** Chooses among the backups that were found in a storage. */
 import { err, ok, type Result } from '../../../../base/result.ts';
+import { formatMoment, type Millis } from '../../../../base/units.ts';
 import type { StorageSource } from '../../../../model/kinds/storageSource.ts';
-import { type Candidate, latestTimeOf, selectBackup } from './selection.ts';
+import { parseDirectory } from '../../core/backupDirectory.ts';
+import { type Candidate, latestTimeOf, reachOf, selectBackup } from './selection.ts';
 
 const distinct = (values: readonly (string | undefined)[]): readonly string[] =>
   [...new Set(values.flatMap((value) => value ?? []))].sort();
+
+/** The backups in one directory, and the latest time that they restore. */
+interface History<T> {
+  readonly directory: string;
+  readonly time: Millis;
+  readonly backups: readonly T[];
+}
+
+const isUnrestored = (directory: string): boolean => parseDirectory(directory).kind === 'unrestored';
+
+export const describeHistory = ({ directory, time }: Omit<History<unknown>, 'backups'>): string =>
+  `${directory} (${isUnrestored(directory) ? 'begun without the earlier data, ' : ''}as of ${formatMoment(time)})`;
+
+/** A history with backups from after the other began belongs to a database that still ran elsewhere. */
+function replaces(later: History<unknown>, earlier: History<unknown>): boolean {
+  const [next, previous] = [parseDirectory(later.directory), parseDirectory(earlier.directory)];
+  return (
+    next.kind === 'continued' && next.since > (next.first === previous.first ? previous.since : earlier.time)
+  );
+}
+
+/** The histories of one name that no database in `namespace` has replaced, likeliest first. */
+export function latestHistories<T extends Candidate>(
+  all: readonly T[],
+  namespace: string,
+): readonly History<T>[] {
+  const histories = [...Map.groupBy(all, ({ status }) => status.prefix ?? '')].map(
+    ([directory, backups]) => ({
+      directory,
+      backups,
+      time: Math.max(...backups.map(reachOf)),
+    }),
+  );
+  const own = histories.filter(({ directory }) => directory.startsWith(`${namespace}/`));
+  return histories
+    .filter((history) => !own.some((later) => replaces(later, history)))
+    .sort((a, b) => Number(isUnrestored(a.directory)) - Number(isUnrestored(b.directory)) || b.time - a.time);
+}
 
 /** Without a backup or a time, this is the latest state that can be restored. It never guesses between two databases. */
 export function selectInStorage<T extends Candidate>(
   all: readonly T[],
   { storage, database, directory, backup, pointInTime }: StorageSource & { readonly database: string },
+  namespace: string,
 ): Result<{ readonly backup: T; readonly pointInTime: string | undefined }, string> {
   const inside = all.filter(({ status }) => directory === undefined || status.prefix === directory);
   const matching = inside.filter(({ name, status }) =>
@@ -23,14 +64,23 @@ export function selectInStorage<T extends Candidate>(
       `BackupStorage ${storage} has no backup ${what}${directory === undefined ? '' : ` in ${directory}`}; ${found.length === 0 ? 'it is empty, so check its bucket and prefix' : `it has backups of ${found.slice(0, 10).join(', ')}`}`,
     );
   }
-  const directories = distinct(matching.map(({ status }) => status.prefix));
-  if (directories.length > 1)
-    return err(
-      `several databases named ${database} have used ${storage}; set directory to ${directories.join(' or ')}`,
-    );
   const time = pointInTime === undefined ? undefined : Date.parse(pointInTime);
   const latest = backup === undefined && time === undefined;
-  const chosen = selectBackup(matching, { database: first.status.source?.name ?? database, time, latest });
+  const histories = latestHistories(
+    all.filter(({ status }) => status.source?.name === database),
+    namespace,
+  );
+  const choices = histories.map(describeHistory).join(' or ');
+  if (backup === undefined && directory === undefined && histories.length > 1)
+    return err(`several databases named ${database} have used ${storage}; set directory to ${choices}`);
+  const candidates = latest
+    ? histories.find((history) => history.directory === (directory ?? history.directory))?.backups
+    : matching;
+  if (candidates === undefined)
+    return err(
+      `${directory} no longer has the newest data of ${database}; set directory to ${choices}, or select older data with backup or pointInTime`,
+    );
+  const chosen = selectBackup(candidates, { database: first.status.source?.name ?? database, time, latest });
   if (!chosen.ok) return chosen;
   return ok({ backup: chosen.value as T, pointInTime: latest ? latestTimeOf(chosen.value) : pointInTime });
 }

@@ -65,6 +65,8 @@ export interface ObservedBackups {
   /** Oldest first. */
   readonly backups: readonly BackupRequest[];
   readonly storages: ReadonlyMap<string, ObservedStorage>;
+  /** When the last Restore ended that replaced all data by a backup from another directory; 0 if none is known. */
+  readonly replacedAt?: Millis;
   /** The CAs of all storages that the database reads or writes. */
   readonly caPem: string;
   /** As in `PbmGoal`. */
@@ -209,7 +211,24 @@ export interface BackupState {
   readonly cataloguedUntil?: Millis;
 }
 
+/** The latest restorable state of one history. */
+export interface RecoveryPoint {
+  readonly directory: string;
+  readonly backup: string;
+  readonly time: Millis;
+  readonly replaysOplog: boolean;
+}
+
+export interface EarlierData {
+  /** What `spec.dataSource` restored. */
+  readonly source?: { readonly directory: string; readonly database: string };
+  /** The data that the database lacks, likeliest first. Absent until the storages have been searched. */
+  readonly missing?: readonly RecoveryPoint[];
+}
+
 export type BackupStep =
+  /** Searches the storages for earlier backups under the database's name, and imports the latest. */
+  | { readonly kind: 'findEarlierData'; readonly database: string; readonly storages: readonly string[] }
   /** Sets aside the PBM configuration of an adopted replica set. */
   | { readonly kind: 'claimPbm'; readonly via: string; readonly replace: boolean }
   | {
@@ -247,5 +266,5 @@ export type BackupStep =
     }
   | { readonly kind: 'adoptBackup'; readonly storage: string; readonly backup: PbmBackup }
   | { readonly kind: 'expireBackup'; readonly uid: string; readonly name: string }
-  /** Deletes the database's own folder on a storage, and the Backup objects in it. */
+  /** Deletes the database's own folders on a storage, and the Backup objects in them. */
   | { readonly kind: 'purgeBackups'; readonly storage: string };

@@ -9,6 +9,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { bypassesPbm } from './config.ts';
+import { leaveMixedDirectory } from './histories.ts';
 import { followJob, withResult } from './jobs.ts';
 import { policyOf } from './policy.ts';
 import { queueReason, waitedFor } from './queue.ts';
@@ -28,6 +29,7 @@ const UPDATES = [
   forgetOld,
   updateCatalogued,
   followJob,
+  leaveMixedDirectory,
   updateGoalInputs,
   releaseConfig,
   endQueued,

@@ -1,8 +1,10 @@
 /** State updates for the result of a restore: holds, the kept data's expiry, and the release of the locks. */
 import { DAY, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
+import { parseDirectory } from '../../core/backupDirectory.ts';
 import { isRouter } from '../../core/topology.ts';
 import type { MemberState, State } from '../../core/types.ts';
+import { withNewHistory } from '../backup/histories.ts';
 import { describeSource, formatTime, selects } from './checks.ts';
 import { contentNotes } from './contents.ts';
 import { keptBy, keptFor, withActive, withExpiry, withKept, withRestore } from './state.ts';
@@ -123,9 +125,24 @@ function undoNotes(
   ];
 }
 
-export function finish(state: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
+/** After a successful restore. A return to an earlier time of the same data continues its history. */
+function withHistory(state: State, { source, namespaces, undo }: ActiveRestore, now: Millis): State {
+  if (namespaces.length > 0) return state;
+  if (awaitsClone(state))
+    return state.earlierData && source
+      ? { ...state, earlierData: { source: { directory: source.prefix, database: source.database } } }
+      : state;
+  const same =
+    source === null
+      ? (keptFor(state, undo)?.at ?? 0) >= parseDirectory(state.backupPrefix).since
+      : source.prefix === state.backupPrefix;
+  return same ? state : withNewHistory(state, 'continued', now);
+}
+
+export function finish(before: State, restore: ActiveRestore, outcome: RestoreOutcome): State {
   const { uid, startedAt, pbmName, touched, unverified, keepForMillis = 0 } = restore;
   const succeeded = outcome.state === 'Succeeded';
+  const state = succeeded ? withHistory(before, restore, outcome.at) : before;
   const until = Math.ceil((outcome.at + keepForMillis) / SECOND) * SECOND;
   const unwanted =
     !touched ||

@@ -17,7 +17,13 @@ import type { MemberFailure, MemberState } from '../../core/types.ts';
 import { FORCE_MANUALLY } from '../../external/adoption/checks.ts';
 import { sharedSetOf } from '../../external/adoption/sharedSet.ts';
 import { lostQuorum } from '../../lifecycle/membership/quorum.ts';
-import { backupsOf, goodBackups, storedBackups, timeOf } from '../../protection/backup/catalog.ts';
+import {
+  allStoredBackups,
+  backupsOf,
+  goodBackups,
+  storedBackups,
+  timeOf,
+} from '../../protection/backup/catalog.ts';
 import { NOT_MOUNTED } from '../../protection/backup/mounts.ts';
 import { rangeEndOf } from '../../protection/backup/ranges.ts';
 import { backupState } from '../../protection/backup/state.ts';
@@ -121,12 +127,17 @@ interface RestorePoint {
   readonly fcv: string | undefined;
 }
 
-/** The latest state that a backup and its oplog can restore. A drill may have failed for reasons of its own. */
+/** A drill may have failed for reasons of its own. Earlier data is the last resort. */
+const usableBackups = (input: PlannerInput): ReturnType<typeof goodBackups> =>
+  [
+    goodBackups(input),
+    storedBackups(input).filter(({ status }) => status.problem?.reason === 'DrillFailed'),
+    allStoredBackups(input).filter(({ status }) => status.problem === undefined),
+  ].find(({ length }) => length > 0) ?? [];
+
+/** The latest state that a backup and its oplog can restore. */
 const restorePoint = (input: PlannerInput): RestorePoint | undefined =>
-  (goodBackups(input).length > 0
-    ? goodBackups(input)
-    : storedBackups(input).filter(({ status }) => status.problem?.reason === 'DrillFailed')
-  )
+  usableBackups(input)
     .map((backup) => {
       const taken = timeOf(backup.status.restoreTo);
       const time = Math.max(taken, timeOf(rangeEndOf(input, backup).restorableUntil));

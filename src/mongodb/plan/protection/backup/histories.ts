@@ -1,0 +1,38 @@
+/** Moves the backups to a new directory when a database continues with other data. Retention works within one directory. */
+import { formatBytes, formatCount, type Millis } from '../../../../base/units.ts';
+import { restoreOwnsPbm } from '../../core/activity/restore.ts';
+import { type HistoryKind, nextDirectory } from '../../core/backupDirectory.ts';
+import type { StatusWarning } from '../../core/notices.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
+import { allStoredBackups, isEarlier, storedBackups, timeOf } from './catalog.ts';
+import { backupState, withBackup } from './state.ts';
+
+/** More suggest a routine, such as a nightly restore from production, that would fill the storage. */
+const HISTORIES_WITHOUT_WARNING = 5;
+
+/** No PBM job may be running. */
+export function withNewHistory({ earlierData: _, ...state }: State, kind: HistoryKind, now: Millis): State {
+  const next = { ...state, backupPrefix: nextDirectory(state.backupPrefix, now, kind) };
+  return state.backup ? withBackup(next, { applied: null, profiles: {}, oplogPrunedTo: 0 }) : next;
+}
+
+/** Earlier releases kept the directory after a restore from another database. */
+export function leaveMixedDirectory(input: PlannerInput): State {
+  const { state, observed, now } = input;
+  const replacedAt = observed.backup?.replacedAt;
+  if (!replacedAt || backupState(state).job !== null || restoreOwnsPbm(state)) return state;
+  const mixed = storedBackups(input).some(
+    ({ spec, status }) => spec.schedule !== undefined && timeOf(status.finishedAt) < replacedAt,
+  );
+  return mixed ? withNewHistory(state, 'continued', now) : state;
+}
+
+export function historyWarnings(input: PlannerInput): readonly StatusWarning[] {
+  const earlier = allStoredBackups(input).filter((backup) => isEarlier(input, backup));
+  if (new Set(earlier.map(({ status }) => status.prefix)).size <= HISTORIES_WITHOUT_WARNING) return [];
+  const size = formatBytes(earlier.reduce((sum, { status }) => sum + (status.sizeBytes ?? 0), 0));
+  return [
+    `${formatCount(earlier.length, 'backup')} of replaced data (${size}), up to ${earlier.at(-1)?.name}, do not expire; delete those that you no longer need`,
+  ];
+}
