@@ -22,7 +22,11 @@ export default defineConfig({
           // Importing the product takes longer than most test files run, so files share a worker's modules.
           isolate: false,
           restoreMocks: true,
-          setupFiles: ['test/support/seedProperties.ts', 'test/support/restoreTls.ts'],
+          setupFiles: [
+            'test/support/seedProperties.ts',
+            'test/support/restoreTls.ts',
+            'test/support/checkResponses.ts',
+          ],
           unstubEnvs: true,
           testTimeout: 120_000,
           hookTimeout: 60_000,

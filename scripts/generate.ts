@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { documentJsonSchema, referenceMarkdown } from '../src/model/index.ts';
-import type { ApiDeps } from '../src/server/deps.ts';
+import type { ServerDeps } from '../src/server/features/pods/pods.ts';
 import { openApiDocument } from '../src/server/http/openapi.ts';
 import { apiRoutes } from '../src/server/routes.ts';
 import { chartFiles } from './chart.ts';
@@ -66,7 +66,7 @@ const json = (value: unknown): string =>
   });
 
 /** Routes are only described here; none is called. */
-const UNUSED = { version } as ApiDeps;
+const UNUSED = { version } as ServerDeps;
 
 const CHART_FILE = 'packaging/helm/belay/Chart.yaml';
 

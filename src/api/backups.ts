@@ -3,6 +3,8 @@
 import { listOf } from './objects.ts';
 import { routes, textParameter } from './route.ts';
 
+const originalNames = textParameter('If true, a backup gets its original name where that is free.');
+
 export const BACKUPS = routes('BackupStorage', {
   listBackupStorageContents: {
     route: 'GET namespaces/{ns}/backupstorages/{name}/contents',
@@ -12,6 +14,7 @@ export const BACKUPS = routes('BackupStorage', {
       source: textParameter(
         'Only this directory (status.prefix). Not found if it has neither backups nor oplog.',
       ),
+      originalNames,
     },
     responses: { 200: ['Backups that are not imported have no uid', listOf('Backup')] },
   },
@@ -19,7 +22,10 @@ export const BACKUPS = routes('BackupStorage', {
     route: 'POST namespaces/{ns}/backupstorages/{name}/import',
     summary: 'Create a Backup for each successful backup on the storage that has none',
     role: 'operator',
-    query: { source: textParameter('Import only the backups in this directory (status.prefix).') },
+    query: {
+      source: textParameter('Import only the backups in this directory (status.prefix).'),
+      originalNames,
+    },
     responses: { 200: ['The new Backups', listOf('Backup')] },
   },
 });

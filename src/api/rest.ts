@@ -16,7 +16,7 @@ import type { QUERIES } from './queries.ts';
 import type { KindRoutes, RESOURCES } from './resources.ts';
 import type { SECRETS } from './secrets.ts';
 
-type Values<Table> = Table extends unknown ? Table[keyof Table] : never;
+export type Values<Table> = Table extends unknown ? Table[keyof Table] : never;
 
 /** Every route of the REST API. */
 export type RestRoute = Values<

@@ -53,8 +53,9 @@ export type ParamsOf<Path> = Path extends `${string}{${infer Name}}${infer Rest}
   : never;
 
 type BodyOf<Response> = Response extends readonly [string, infer Schema] ? z.output<Schema> : undefined;
-export type ResponseOf<R extends Pick<Route, 'responses'>> = BodyOf<
-  R['responses'][Exclude<keyof R['responses'], 304>]
+/** Only a client that sends If-None-Match can get 304, so it is left out by default. */
+export type ResponseOf<R extends Pick<Route, 'responses'>, Except = 304> = BodyOf<
+  R['responses'][Exclude<keyof R['responses'], Except>]
 >;
 
 export const DATABASE = 'namespaces/{ns}/mongodb/{name}';

@@ -1,4 +1,4 @@
-/** The body of a generic webhook, and the REST API's view of a destination. */
+/** The body of a generic webhook, and the defaults of a destination. */
 
 export const DESTINATION_FORMATS = ['generic', 'slack', 'email', 'pagerduty', 'heartbeat'] as const;
 export type DestinationFormat = (typeof DESTINATION_FORMATS)[number];
@@ -67,52 +67,4 @@ export interface Notification {
   /** The same in every attempt to deliver it. */
   readonly id: string;
   readonly alerts: readonly Alert[];
-}
-
-export interface DeliveryStatus {
-  /** Reported problems that have not resolved. */
-  readonly firing: number;
-  /** Alerts that the receiver has not accepted yet. */
-  readonly queued: number;
-  /** Present while the oldest notification cannot be delivered. */
-  readonly failure?: {
-    readonly message: string;
-    readonly attempts: number;
-    readonly since: string;
-    readonly retryAt: string;
-  };
-  /** The latest delivered notifications, newest first. */
-  readonly delivered: readonly {
-    readonly id: string;
-    readonly at: string;
-    readonly summary: string;
-    /** The recipients that the mail server refused. */
-    readonly warning?: string;
-  }[];
-}
-
-export interface Destination {
-  readonly name: string;
-  readonly format: DestinationFormat;
-  /** The URL's domain, without the subdomains, which may be secret. */
-  readonly domain: string;
-  /** Absent for the whole installation. */
-  readonly namespaces?: readonly string[];
-  /** The sender and the recipients of e-mail. */
-  readonly from?: string;
-  readonly to?: readonly string[];
-  /** Between heartbeats. */
-  readonly interval?: string;
-  readonly remindEvery?: string;
-  readonly thresholds?: Thresholds;
-  /** It comes from the control plane's configuration, and the API cannot change it. */
-  readonly declared?: true;
-  /** Why a declared destination has no URL or routing key. Its alerts stay queued. */
-  readonly problem?: string;
-  readonly status: DeliveryStatus;
-}
-
-export interface TestResult {
-  readonly delivered: boolean;
-  readonly message: string;
 }

@@ -14,8 +14,6 @@ import type { Secrets } from '../security/types.ts';
 import type { AuditLog } from './auth/auditLog.ts';
 import type { CaRotation } from './auth/caRotation.ts';
 import type { OidcOptions } from './auth/oidc.ts';
-import type { McpInstallation } from './features/mcp/installation.ts';
-import type { Pods } from './features/pods/pods.ts';
 
 export type { Identity };
 
@@ -41,11 +39,11 @@ export interface ApiDeps {
   /** A one-time join token for a host name or `*`, with the agent's connection settings. */
   readonly createJoinToken: (host: string, ttlMillis: number) => Promise<JoinInvitation>;
   readonly tokens: Tokens;
-  readonly pods: Pods;
   /** Absent unless a Zerops project is configured. */
   readonly zerops?: { readonly namespaces: readonly string[]; readProject(): Promise<void> } | undefined;
   readonly audit: AuditLog;
-  readonly mcp?: Pick<McpInstallation, 'entry'>;
+  /** Installs the MCP server if needed, and returns the path of its script. */
+  readonly mcp?: { entry(): Promise<string> };
   /** Grants maintenance locks. */
   readonly maintenance: MaintenanceService;
   /** The CAs of the control plane and of the databases in these namespaces, or in all. */

@@ -25,16 +25,18 @@ import { type ControlPlane, openControlPlane } from './controlplane.ts';
 import type { Address } from './core/address.ts';
 import { systemClock } from './core/clock.ts';
 import { HostMembers } from './core/hostMembers.ts';
-import type { ApiDeps, SignInOptions } from './deps.ts';
+import type { SignInOptions } from './deps.ts';
 import { installOnDemand, type McpInstaller } from './features/mcp/installation.ts';
 import { makeMetrics } from './features/metrics/controlPlane.ts';
 import { DatabaseMetrics } from './features/metrics/databases.ts';
 import { declareDestinations } from './features/notifications/declared.ts';
+import type { ServerDeps } from './features/pods/pods.ts';
 import type { Endpoint } from './grpc/index.ts';
 import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
+import type { ServerFactory } from './http/app.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
-import { buildApi, type ServerFactory } from './routes.ts';
+import { buildApi } from './routes.ts';
 import type { ZeropsOptions } from './zerops.ts';
 
 export interface ServerOptions {
@@ -246,7 +248,7 @@ function apiDeps(
   options: ServerOptions,
   controlPlane: ControlPlane,
   trust: TrustBundle,
-): Omit<ApiDeps, 'masterKey'> {
+): Omit<ServerDeps, 'masterKey'> {
   const { store, secrets, agents, clock, log, tokens, engine, provider, caRotation, maintenance } =
     controlPlane;
   const members = new HostMembers(engine.informer);

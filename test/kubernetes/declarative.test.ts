@@ -2,8 +2,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { Destination } from '../../src/api/notifications.ts';
 import { listAt, textAt } from '../../src/model/schema/paths.ts';
-import type { Destination } from '../../src/protocol/notifications.ts';
 import { argoHealth } from '../support/argocd/health.ts';
 import { makeCertificate, tlsFiles } from '../support/certificates.ts';
 import { Installation, mongodb, type Resource, SMALL } from '../support/kubernetes/installation.ts';

@@ -1,10 +1,12 @@
 /** Notifiers on one in-memory store with a manual clock. Tests write the databases' status. */
+
+import type { Destination } from '../../src/api/notifications.ts';
 import type { Log } from '../../src/base/log.ts';
 import { DAY } from '../../src/base/units.ts';
 import { Engine } from '../../src/engine/engine.ts';
 import type { Store } from '../../src/engine/store.ts';
 import { mongodbSchema } from '../../src/model/kinds/mongodb.ts';
-import type { Alert, Destination, Notification } from '../../src/protocol/notifications.ts';
+import type { Alert, Notification } from '../../src/protocol/notifications.ts';
 import { masterKeyFrom } from '../../src/security/seal.ts';
 import { openSecrets } from '../../src/security/secrets.ts';
 import type { CertificateAuthority, Secrets } from '../../src/security/types.ts';

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { findKind, flatMongodbSchema, KINDS } from '../kinds/registry.ts';
+import { mapAt } from '../schema/paths.ts';
 import { shareSchemas } from '../schema/sharedSchemas.ts';
 
 /** A JSON Schema as a plain object. */
@@ -29,15 +30,23 @@ export function documentJsonSchema(): JsonSchema {
   };
 }
 
-/** Components of the OpenAPI 3.1 document: every kind, its list, and the form of problems. */
+/** Components of the OpenAPI 3.1 document: every kind, with its list and its status. */
 export function openApiComponents(): { readonly schemas: Readonly<Record<string, JsonSchema>> } {
   const schemas: Record<string, JsonSchema> = {};
   for (const info of KINDS) {
     schemas[info.kind] = { ...bare(toJson(info.schema)), description: info.description };
     schemas[`${info.kind}List`] = listSchema(info.kind);
   }
-  schemas['Problem'] = PROBLEM;
-  return { schemas: shareSchemas(schemas, '#/components/schemas/') };
+  const shared = shareSchemas(schemas, '#/components/schemas/');
+  for (const { kind } of KINDS) {
+    const { status, ...fields } = mapAt(shared[kind], 'properties');
+    shared[`${kind}Status`] = mapAt(status);
+    shared[kind] = {
+      ...shared[kind],
+      properties: { ...fields, status: { $ref: `#/components/schemas/${kind}Status` } },
+    };
+  }
+  return { schemas: shared };
 }
 
 function toJson(schema: z.ZodType): JsonSchema {
@@ -76,26 +85,3 @@ function listSchema(kind: string): JsonSchema {
     },
   };
 }
-
-const PROBLEM: JsonSchema = {
-  type: 'object',
-  description: 'An error (application/problem+json).',
-  required: ['title', 'status', 'code', 'detail'],
-  properties: {
-    type: { type: 'string' },
-    title: { type: 'string' },
-    status: { type: 'integer' },
-    code: { type: 'string', description: 'Machine-readable error code.' },
-    detail: { type: 'string', description: 'Human-readable description of the error.' },
-    fix: { type: 'string', description: 'Suggested fix.' },
-    errors: {
-      type: 'array',
-      description: 'Validation errors in the document.',
-      items: {
-        type: 'object',
-        required: ['path', 'message'],
-        properties: { path: { type: 'string' }, message: { type: 'string' } },
-      },
-    },
-  },
-};

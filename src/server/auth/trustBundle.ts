@@ -1,11 +1,16 @@
 /** Publishes the CA files: `control-plane-ca.pem` for API clients, and `ca.pem`, which also verifies every database. */
+
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import type { Clock } from '../../base/clock.ts';
 import { asBelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
+import type { Engine } from '../../engine/engine.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import type { ReplaceableAuthority } from '../../security/ca.ts';
 import { atomicWriteFile } from '../../security/files.ts';
-import type { ControlPlane } from '../controlplane.ts';
+import type { StoredDatabaseCas } from './databaseCas.ts';
 
 const RETRY: Millis = 5 * SECOND;
 /** The pause before a rewrite grows with the file, to about a second for 1,500 databases. */
@@ -13,7 +18,13 @@ const CHARACTERS_PER_MILLI = 1000;
 /** The database's status reports these, and reading again does not help. */
 const LOST_CA: readonly string[] = ['SecretMissing', 'CertificateAuthorityDamaged'];
 
-type Deps = Pick<ControlPlane, 'ca' | 'databaseCas' | 'engine' | 'clock' | 'log'>;
+interface Deps {
+  readonly ca: ReplaceableAuthority;
+  readonly databaseCas: StoredDatabaseCas;
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly log: Log;
+}
 
 export class TrustBundle {
   readonly controlPlaneFile: string;

@@ -17,3 +17,10 @@ export const derivedId = (...parts: readonly unknown[]): string =>
 
 export const hasCode = (error: unknown, code: string): error is BelayError =>
   error instanceof BelayError && error.code === code;
+
+/** A rejection handler that ignores errors with this code. */
+export const ignoring =
+  (code: string) =>
+  (error: unknown): undefined => {
+    if (!(error instanceof BelayError && error.code === code)) throw error;
+  };

@@ -1,18 +1,17 @@
 /** Turns a REST request into an audit record, which commits with the change and is complete before the response is sent. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Route } from '../../api/route.ts';
 import { isMap } from '../../model/schema/paths.ts';
 import type { PendingAudit } from '../../store/pendingAudit.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
 import type { ApiDeps } from '../deps.ts';
-import { identityOf, isDryRun, isRead, namespaceOf, type RoutePolicy } from './authorize.ts';
+import { identityOf, isDryRun, isRead, namespaceOf } from './authorize.ts';
 
-export interface AuditedRoute extends RoutePolicy {
+export interface AuditedRoute extends Route {
   readonly id: string;
-  readonly tag: string;
-  /** By default a successful request is recorded as a change, unless it is a GET or a dry run. Denials are always recorded. */
-  readonly audit?: 'secret-read' | 'sign-in' | 'none';
-  /** Clients repeat the request while they wait for a lock. */
-  readonly polled?: true;
+  /** The kind of the object that the path names. It defaults to the tag. */
+  readonly kind?: string;
 }
 
 type Note = Partial<AuditEntry> & { readonly skip?: boolean };
@@ -79,10 +78,7 @@ function entryOf(request: FastifyRequest, route: AuditedRoute, type: AuditEntry[
     address: request.ip,
     action: route.id,
     namespace: namespaceOf(request, route),
-    target:
-      name === undefined
-        ? request.url.split('?')[0]
-        : `${route.tag === 'maintenance' ? 'MaintenanceTask' : route.tag}/${name}`,
+    target: name === undefined ? request.url.split('?')[0] : `${route.kind ?? route.tag}/${name}`,
     detail: recordedFields(request),
     ...note,
   };

@@ -1,32 +1,12 @@
 /** Authenticates a request by bearer token or session cookie, and checks the route's role and scope. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { Route } from '../../api/route.ts';
 import { BelayError } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
-import {
-  type Identity,
-  includesRole,
-  namespacesWith,
-  type Role,
-  requireRole,
-} from '../../security/grants.ts';
+import { type Identity, includesRole, namespacesWith, requireRole } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
 import { readCookie, requireCsrfToken } from './cookies.ts';
-
-export interface RoutePolicy {
-  /** In OpenAPI's form: `/api/v1/namespaces/{ns}/mongodb/{name}`. */
-  readonly path: string;
-  readonly summary: string;
-  /** Minimum role; `anyone` needs no token. A dry run needs only `viewer`. */
-  readonly role: Role | 'anyone';
-  /**
-   * Where the role is needed: in the `{ns}` of the path (the default if there is one), for the whole installation (the default
-   * otherwise), or in any namespace, with the handler checking or filtering by namespace.
-   */
-  readonly scope?: 'namespace' | 'cluster' | 'handler';
-  /** The token of `--metrics-token-file` is accepted too. */
-  readonly acceptsMetricsToken?: true;
-  readonly parameters?: readonly { readonly name: string }[];
-}
 
 /** Polled, because another control plane may revoke the credential. */
 const RECHECK_EVERY: Millis = 5 * SECOND;
@@ -38,10 +18,10 @@ const identities = new WeakMap<FastifyRequest, Identity>();
 /** Null before authentication. */
 export const identityOf = (request: FastifyRequest): Identity | null => identities.get(request) ?? null;
 
-export const scopeOf = ({ scope, path }: RoutePolicy): NonNullable<RoutePolicy['scope']> =>
-  scope ?? (path.includes('{ns}') ? 'namespace' : 'cluster');
+export const scopeOf = ({ scope, route }: Route): NonNullable<Route['scope']> =>
+  scope ?? (route.includes('{ns}') ? 'namespace' : 'cluster');
 
-export const namespaceOf = (request: FastifyRequest, route: RoutePolicy): string | null =>
+export const namespaceOf = (request: FastifyRequest, route: Route): string | null =>
   (scopeOf(route) === 'namespace' && (request.params as { readonly ns?: string }).ns) || null;
 
 export const bearerOf = (request: FastifyRequest): string | undefined =>
@@ -49,9 +29,9 @@ export const bearerOf = (request: FastifyRequest): string | undefined =>
 
 export const isRead = ({ method }: FastifyRequest): boolean => method === 'GET' || method === 'HEAD';
 
-export function isDryRun(request: FastifyRequest, route: RoutePolicy): boolean {
+export function isDryRun(request: FastifyRequest, route: Route): boolean {
   const asked = (request.query as Readonly<Record<string, unknown>>)['dryRun'];
-  return asked !== undefined && route.parameters?.some((p) => p.name === 'dryRun') === true;
+  return asked !== undefined && route.query?.['dryRun'] !== undefined;
 }
 
 /** The identity may be limited to namespaces. */
@@ -69,7 +49,7 @@ export async function authenticate(deps: ApiDeps, request: FastifyRequest): Prom
   return identity;
 }
 
-export async function authorize(deps: ApiDeps, reply: FastifyReply, route: RoutePolicy): Promise<void> {
+export async function authorize(deps: ApiDeps, reply: FastifyReply, route: Route): Promise<void> {
   if (route.role === 'anyone') return;
   const { request } = reply;
   const bearer = route.acceptsMetricsToken && bearerOf(request);

@@ -1,4 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { ProblemDocument } from '../../api/problem.ts';
 import { asBelayError, BelayError } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { MIB } from '../../base/units.ts';
@@ -32,17 +33,6 @@ const STATUS: Readonly<Record<string, number>> = {
 
 /** Sent with 503. */
 const RETRY_AFTER_SECONDS = 5;
-
-/** An error as problem+json (RFC 9457): code, detail, fix and every problem with its field path. */
-export interface ProblemDocument {
-  readonly type: string;
-  readonly title: string;
-  readonly status: number;
-  readonly code: string;
-  readonly detail: string;
-  readonly fix?: string;
-  readonly errors?: readonly { readonly path: string; readonly message: string }[];
-}
 
 /** An unexpected error may contain secrets, so the response has only its log id. */
 export function problemDocument(failure: unknown, log: Log, id: string): ProblemDocument {

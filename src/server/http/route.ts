@@ -1,73 +1,64 @@
-/** Route definitions, which drive registration, authorization, query validation and /openapi.json. */
+/** Joins the routes that `api/` declares with their handlers, and serves them. */
+
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { z } from 'zod';
+import type { z } from 'zod';
+import { splitRoute } from '../../api/client.ts';
+import type { Method, ResponseOf, Route, Routes } from '../../api/route.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
+import type { ObjectKey } from '../../engine/store.ts';
 import { problemsFromIssues } from '../../model/index.ts';
 import type { ApiDeps, Identity } from '../deps.ts';
 import { type AuditedRoute, auditRequest, noteAudit, withAudit } from './auditRequest.ts';
 import { authorize, identityOf } from './authorize.ts';
-
-export type Json = Readonly<Record<string, unknown>>;
-
-/** Undeclared query parameters are refused, so that a misspelt `dryRun` cannot cause a write. */
-export interface Parameter {
-  readonly name: string;
-  readonly in: 'query' | 'header';
-  readonly description: string;
-  readonly schema: Json;
-}
-
-/** `check` validates the body before the handler runs. */
-export interface Body {
-  readonly schema: Json;
-  readonly types: readonly string[];
-  readonly required: boolean;
-  readonly check?: z.ZodType;
-}
-
-export const query = (name: string, description: string, schema: Json = { type: 'string' }): Parameter => ({
-  name,
-  in: 'query',
-  description,
-  schema,
-});
-
-/** A JSON body that one schema validates and describes. */
-export const jsonBody = (check: z.ZodType, required = true): Body => ({
-  check,
-  required,
-  types: ['application/json'],
-  schema: z.toJSONSchema(check, { io: 'input' }) as Json,
-});
-
-export interface Route extends AuditedRoute {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  readonly parameters?: readonly Parameter[];
-  /** Accepts undeclared query parameters, for a URL that another system builds. */
-  readonly anyQuery?: true;
-  readonly body?: Body;
-  /** Overrides the default limit, in bytes. */
-  readonly bodyLimit?: number;
-  /** Success responses. Errors are always problem+json. */
-  readonly answers: Readonly<Record<number, { readonly description: string; readonly schema?: Json }>>;
-  /** Returns the response body, or the reply if already sent. */
-  readonly handle: (call: Call) => unknown;
-}
 
 export interface Call {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
   /** Null on public routes. */
   readonly identity: Identity | null;
-  readonly query: Readonly<Record<string, string>>;
-  readonly body: unknown;
   /** Value of `{name}` in the path. */
   param(name: string): string;
+  /** The key of the object that the path names. */
+  key<Kind extends string>(kind: Kind): ObjectKey<Kind>;
   header(name: string): string | undefined;
 }
 
-export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): void {
+interface TypedCall<Body, Query> extends Call {
+  readonly body: Body;
+  /** Throws `Malformed` for an invalid value. */
+  query<Name extends keyof Query & string>(name: Name): z.output<Query[Name]>;
+}
+export type CallOf<R extends Route> = TypedCall<z.output<R['body']>, R['query']>;
+
+export type Returned<Body> = Body | Promise<Body> | ([Body] extends [undefined] ? Promise<void> : never);
+
+/** A handler returns the response body, or the reply if it sends text or a stream. The default status is the lowest declared. */
+export type Handlers<Table extends Routes> = {
+  readonly [Key in keyof Table]: (
+    call: CallOf<Table[Key]>,
+  ) => FastifyReply | Returned<ResponseOf<Table[Key], never>>;
+};
+
+export interface Endpoint extends AuditedRoute {
+  readonly method: Method;
+  readonly path: string;
+  readonly handle: (call: CallOf<Required<Route>>) => unknown;
+}
+
+/** A route without a handler is a type error. */
+export const implement = <Table extends Routes>(
+  table: Table,
+  handlers: NoInfer<Handlers<Table>>,
+): readonly Endpoint[] =>
+  Object.entries(table).map(([id, route]) => ({
+    id,
+    ...route,
+    ...splitRoute(route.route),
+    handle: handlers[id] as Endpoint['handle'],
+  }));
+
+export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Endpoint): void {
   app.route({
     method: route.method,
     ...(route.bodyLimit === undefined ? {} : { bodyLimit: route.bodyLimit }),
@@ -82,24 +73,27 @@ export function addRoute(app: FastifyInstance, deps: ApiDeps, route: Route): voi
     onSend: (_request, reply) => auditRequest(deps, reply, route),
     handler: async (request, reply) => {
       const params = request.params as Readonly<Record<string, string>>;
-      const call: Call = {
+      const given = request.query as typeof params;
+      const call: CallOf<Required<Route>> = {
         request,
         reply,
         identity: identityOf(request),
-        query: request.query as Readonly<Record<string, string>>,
+        query: (name) => route.query?.[name] && parseQuery(route.query[name], given[name], name),
         body: checkBody(request.body, route),
         param: (name) => params[name] ?? '',
+        key: (kind) => ({ kind, namespace: call.param('ns'), name: call.param('name') }),
         header: (name) => request.headers[name] as string | undefined,
       };
-      return withAudit(deps, request, route, () => route.handle(call));
+      reply.status(Number(Object.keys(route.responses)[0]));
+      const body = await withAudit(deps, request, route, () => route.handle(call));
+      // Fastify would not send an empty response to a client that has gone, and the audit record would stay incomplete.
+      return body === undefined && reply.statusCode !== 200 ? reply.send() : body;
     },
   });
 }
 
-// ── validation ───────────────────────────────────────────────────────────────────────────────────────────────
-
 function checkQuery(request: FastifyRequest, route: Route): void {
-  const known = (route.parameters ?? []).filter((p) => p.in === 'query').map((p) => p.name);
+  const known = Object.keys(route.query ?? {});
   for (const [name, value] of Object.entries(request.query as Readonly<Record<string, unknown>>)) {
     if (!known.includes(name)) {
       throw new BelayError('Malformed', `unknown query parameter ${name}`, {
@@ -113,8 +107,8 @@ function checkQuery(request: FastifyRequest, route: Route): void {
 }
 
 function checkBody(body: unknown, route: Route): unknown {
-  if (route.body?.check === undefined) return body;
-  const parsed = route.body.check.safeParse(body ?? {});
+  if (route.body === undefined || route.documentTypes !== undefined) return body;
+  const parsed = route.body.safeParse(body ?? {});
   if (parsed.success) return parsed.data;
   const problems = problemsFromIssues(parsed.error.issues, body, { namesAt: () => [] });
   throw new BelayError('Invalid', `the request has ${formatCount(problems.length, 'problem')}`, {
@@ -123,29 +117,10 @@ function checkBody(body: unknown, route: Route): unknown {
   });
 }
 
-// ── helpers for handlers ───────────────────────────────────────────────────────────────────────────────────────────
-
-export function flag(call: Call, name: string): boolean {
-  const value = call.query[name];
-  if (value === undefined || value === 'false') return false;
-  if (value === 'true') return true;
-  throw new BelayError('Malformed', `${name} must be true or false`, { retry: 'never' });
-}
-
-export const PAGE_LIMIT = 1000;
-const PAGE_DEFAULT = 100;
-
-export function limitOf(call: Call): number {
-  const text = call.query['limit'];
-  const limit = text === undefined ? PAGE_DEFAULT : Number(text);
-  if (Number.isInteger(limit) && limit >= 1 && limit <= PAGE_LIMIT) return limit;
-  throw new BelayError('Malformed', `limit must be an integer from 1 to ${PAGE_LIMIT}`, {
-    retry: 'never',
-  });
-}
-
-export function dryRunOf(call: Call): 'validate' | 'plan' | null {
-  const value = call.query['dryRun'];
-  if (value === undefined || value === 'validate' || value === 'plan') return value ?? null;
-  throw new BelayError('Malformed', 'dryRun must be validate or plan', { retry: 'never' });
+/** Parses the whole query, or the parameter `name`. */
+export function parseQuery<T>(schema: z.ZodType<T>, value: unknown, name?: string): T {
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const problems = parsed.error.issues.map(({ path, message }) => `${name ?? path.join('.')} ${message}`);
+  throw new BelayError('Malformed', problems.join('; '), { retry: 'never' });
 }

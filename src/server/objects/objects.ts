@@ -106,7 +106,7 @@ export function patchObject(
   return untilSettled(async () => {
     const current = await getObject(deps, key);
     const { status: _, ...whole } = presentObject(current);
-    const { resourceVersion: __, ...metadata } = whole['metadata'] as Readonly<Record<string, unknown>>;
+    const { resourceVersion: __, ...metadata } = whole.metadata;
     const merged = mergePatch({ ...whole, metadata }, change);
     const about = keyOf(merged, key.namespace);
     if (about?.kind !== key.kind || about.namespace !== key.namespace || about.name !== key.name)

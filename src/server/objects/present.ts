@@ -1,5 +1,6 @@
 /** Serializes objects in Kubernetes form, omitting nulls. */
 
+import type { ApiList, ApiObject } from '../../api/objects.ts';
 import type { Millis } from '../../base/units.ts';
 import type { HostReport } from '../../channel/agents.ts';
 import type { StoredEvent, StoredObject } from '../../engine/store.ts';
@@ -8,9 +9,7 @@ import type { Holder } from '../../maintenance/service/ports.ts';
 import { API_VERSION } from '../../model/index.ts';
 import { agentKeysOf } from '../auth/hostKeys.ts';
 
-type Json = Readonly<Record<string, unknown>>;
-
-export function presentObject(object: StoredObject): Json {
+export function presentObject<Stored extends StoredObject>(object: Stored): ApiObject<Stored['kind']> {
   const { deletionTimestamp, labels, annotations, finalizers, ...rest } = object.metadata;
   // A dry-run object has no uid or timestamp.
   const known = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== ''));
@@ -26,15 +25,15 @@ export function presentObject(object: StoredObject): Json {
     },
     spec: object.spec,
     ...(object.status === null ? {} : { status: object.status }),
-  };
+  } as ApiObject<Stored['kind']>;
 }
 
-export function presentList(
+export function presentList<Item>(
   kind: string,
-  items: readonly Json[],
+  items: readonly Item[],
   resourceVersion: string,
   next: string | null,
-): Json {
+): ApiList<Item> {
   return {
     apiVersion: API_VERSION,
     kind: `${kind}List`,
@@ -44,7 +43,7 @@ export function presentList(
 }
 
 /** An event's resourceVersion is its time, from which a watch resumes. */
-export function presentEvent(event: StoredEvent): Json {
+export function presentEvent(event: StoredEvent): ApiObject<'Event'> {
   return {
     apiVersion: API_VERSION,
     kind: 'Event',
@@ -74,7 +73,7 @@ export function presentHost(
   report: HostReport | null,
   members: readonly string[],
   held: Holder | null,
-): Json {
+): ApiObject {
   const base = presentObject(object);
   const until = held?.until == null ? {} : { until: new Date(held.until).toISOString() };
   const maintenance = held === null ? {} : { maintenance: { task: held.task, owner: held.owner, ...until } };
@@ -116,7 +115,7 @@ export function presentHost(
 }
 
 /** Conditions are computed on read, because reported health expires. */
-export function presentTopology(object: StoredObject<'Topology'>, now: Millis): Json {
+export function presentTopology(object: StoredObject<'Topology'>, now: Millis): ApiObject {
   const { name, generation, creationTimestamp: createdAt } = object.metadata;
   const { spec, status } = object;
   return {

@@ -1,10 +1,11 @@
 /** `v1` Secrets. Each value is encrypted separately; the API returns only names and keys. */
+
+import type { SecretKeys } from '../../api/secrets.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
-import type { Json } from '../http/route.ts';
 import { snapshotUsing } from './backups.ts';
 import { refuseManagedSecret } from './managed.ts';
 
@@ -86,7 +87,10 @@ async function changedKeys(deps: SecretDeps, secret: SecretDocument): Promise<re
 }
 
 /** Names and keys of the secrets of a namespace, or of all. */
-export async function listSecrets(deps: SecretDeps, namespace: string | undefined): Promise<readonly Json[]> {
+export async function listSecrets(
+  deps: SecretDeps,
+  namespace: string | undefined,
+): Promise<readonly SecretKeys[]> {
   const paths = await deps.secrets.list(namespace === undefined ? ALL : `${ALL}${namespace}/`);
   const found = new Map<string, { namespace: string; name: string; keys: string[] }>();
   for (const path of paths) {
@@ -99,7 +103,7 @@ export async function listSecrets(deps: SecretDeps, namespace: string | undefine
 }
 
 /** One secret's keys. `NotFound`. */
-export async function readSecret(deps: SecretDeps, namespace: string, name: string): Promise<Json> {
+export async function readSecret(deps: SecretDeps, namespace: string, name: string): Promise<SecretKeys> {
   const keys = await keysOf(deps, namespace, name);
   if (keys.length === 0)
     throw new BelayError('NotFound', `secrets ${namespace}/${name} does not exist`, { retry: 'never' });
@@ -149,7 +153,7 @@ async function refuseOwned(
   );
 }
 
-const view = (secret: { namespace: string; name: string; keys: readonly string[] }): Json => ({
+const view = (secret: { namespace: string; name: string; keys: readonly string[] }): SecretKeys => ({
   apiVersion: 'v1',
   kind: 'Secret',
   metadata: { namespace: secret.namespace, name: secret.name },

@@ -1,7 +1,7 @@
 /** Agents and their versions. One agent has the functions of Ops Manager's three. */
 
+import type { Json } from '../../api/schema.ts';
 import { ApiError } from '../features/projects/errors.ts';
-import type { Json } from '../http/route.ts';
 import { type ProjectCall, type ProjectRoute, type PublicRoute, page, urlOf } from './route.ts';
 
 const TYPES = ['AUTOMATION', 'MONITORING', 'BACKUP'];

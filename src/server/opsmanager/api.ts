@@ -1,11 +1,12 @@
 /** The Ops-Manager-compatible API: authentication, authorization, auditing and errors. */
+
 import { randomBytes } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiKey } from '../../api/projects.ts';
 import type { Secret } from '../../base/secret.ts';
 import { INPUT_LIMITS } from '../../model/input/limits.ts';
 import type { AuditEntry } from '../auth/auditLog.ts';
-import type { ApiDeps } from '../deps.ts';
+import type { ServerDeps } from '../features/pods/pods.ts';
 import { ApiError, errorBody, fromProblem, invalidRequest, notFound } from '../features/projects/errors.ts';
 import { allowsProject, readKey } from '../features/projects/keys.ts';
 import { projectNotFound, readProject } from '../features/projects/projects.ts';
@@ -14,13 +15,11 @@ import { AGENT_ROUTES, VERSIONS_ROUTE } from './agentRoutes.ts';
 import { AUTOMATION_ROUTES } from './automationRoutes.ts';
 import { BACKUP_ADMIN_ROUTES, BACKUP_CONFIG_ROUTES } from './backupConfigRoutes.ts';
 import { BACKUP_ROUTES } from './backupRoutes.ts';
+import { BELAY_ROUTES, IMPORT_RECORD_ROUTE } from './belayRoutes.ts';
 import { challenge, isFreshNonce, parseDigest, verifyDigest } from './digest.ts';
-import { DISCOVERY_ROUTE } from './discoveryRoute.ts';
-import { DISRUPTION_ROUTE } from './disruptionRoute.ts';
 import { GROUP_ROUTES, ORGANIZATION_ROUTES } from './groupRoutes.ts';
 import { INVENTORY_ROUTES } from './inventoryRoutes.ts';
-import { EXPORT_RECORD_ROUTE, IMPORT_RECORD_ROUTE } from './recordRoutes.ts';
-import { RISKS_ROUTE } from './risksRoute.ts';
+import { OPERATION_ROUTES } from './operationRoutes.ts';
 import type { ProjectRoute, PublicCall, PublicRoute } from './route.ts';
 import { SNAPSHOT_ROUTES } from './snapshotRoutes.ts';
 
@@ -37,10 +36,8 @@ const PROJECT_ROUTES: readonly ProjectRoute[] = [
   ...SNAPSHOT_ROUTES,
   ...BACKUP_CONFIG_ROUTES,
   ...BACKUP_ROUTES,
-  DISCOVERY_ROUTE,
-  DISRUPTION_ROUTE,
-  RISKS_ROUTE,
-  EXPORT_RECORD_ROUTE,
+  ...OPERATION_ROUTES,
+  ...BELAY_ROUTES,
 ];
 
 export const PUBLIC_ROUTES: readonly PublicRoute[] = [
@@ -62,7 +59,7 @@ export function normalizeUrl(url: string): string {
 const keys = new WeakMap<FastifyRequest, ApiKey>();
 const audits = new WeakMap<FastifyRequest, PublicCall['audit']>();
 
-export function addOpsManagerApi(parent: FastifyInstance, deps: ApiDeps): void {
+export function addOpsManagerApi(parent: FastifyInstance, deps: ServerDeps): void {
   let nonceKey: Secret<string> | undefined;
   const plugin = async (app: FastifyInstance): Promise<void> => {
     app.addHook('onRequest', async (request, reply) => {
@@ -98,7 +95,7 @@ const requestLine = ({ method, url }: FastifyRequest): string => `${method} ${ur
 const CHALLENGE = 'AUTHENTICATION_REQUIRED';
 
 async function authenticate(
-  deps: ApiDeps,
+  deps: ServerDeps,
   nonceKey: Secret<string>,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -149,7 +146,7 @@ function inProject(base: string, route: ProjectRoute): PublicRoute {
 }
 
 async function handle(
-  deps: ApiDeps,
+  deps: ServerDeps,
   route: PublicRoute,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -198,7 +195,7 @@ function actorOf(request: FastifyRequest) {
 }
 
 async function sendError(
-  deps: ApiDeps,
+  deps: ServerDeps,
   failure: unknown,
   request: FastifyRequest,
   reply: FastifyReply,

@@ -3,8 +3,9 @@ import { z } from 'zod';
 import { risksOf } from '../../model/kinds/risk.ts';
 import { isMap, type Loose } from '../../model/schema/paths.ts';
 import { ApiError, invalidRequest, parse } from '../features/projects/errors.ts';
+import { type Published, readLatest } from '../features/projects/published.ts';
 import { otherObjects } from './otherObjects.ts';
-import { type Published, type PublishResult, publish, readLatest } from './publish.ts';
+import { type PublishResult, publish } from './publish.ts';
 import type { ProjectCall, ProjectRoute } from './route.ts';
 import { automationStatus, observeProject } from './status.ts';
 

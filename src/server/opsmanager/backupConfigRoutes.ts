@@ -1,12 +1,12 @@
 /** Ops Manager's backup settings. They read and edit `belay.spec.backup` of the automation config. */
 import { z } from 'zod';
+import type { Json } from '../../api/schema.ts';
 import { isMap, type Loose, mapAt, withoutNulls } from '../../model/schema/paths.ts';
 import { ApiError, parse } from '../features/projects/errors.ts';
-import type { Json } from '../http/route.ts';
+import { type Published, readLatest } from '../features/projects/published.ts';
 import { editConfig } from './automationRoutes.ts';
 import { cluster, clusterId, clusters } from './inventoryRoutes.ts';
 import { ownObject } from './objects.ts';
-import { type Published, readLatest } from './publish.ts';
 import { type ProjectCall, type ProjectRoute, page } from './route.ts';
 import { backupPolicy, snapshotScheduleSchema } from './snapshotSchedule.ts';
 

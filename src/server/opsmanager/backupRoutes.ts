@@ -1,76 +1,56 @@
 /** A project's BackupStorages, Backups, Restores and RestoreDrills, for clients that have only an Ops Manager key. */
 
 import { z } from 'zod';
+import type { ApiObject } from '../../api/objects.ts';
+import { jobSchema, type PROJECT, projectObjectRoutes, storageSchema } from '../../api/opsManager.ts';
+import type { ResponseOf } from '../../api/route.ts';
 import { equalValues } from '../../base/equal.ts';
+import { check } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
 import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
-import type { StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type StoredObject } from '../../engine/store.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
-import { someText, timestampText } from '../../model/schema/fields.ts';
-import type { Loose } from '../../model/schema/paths.ts';
-import { listAt, textAt } from '../../model/schema/paths.ts';
+import { timestampText } from '../../model/schema/fields.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
-import type { Json } from '../http/route.ts';
 import { applyDocument, deleteObject } from '../objects/objects.ts';
 import { presentObject } from '../objects/present.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
 import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
-import { OPERATION_ROUTES } from './operationRoutes.ts';
-import type { ProjectCall, ProjectRoute } from './route.ts';
-import { page } from './route.ts';
-import { CONTENT_ROUTES, importNamed } from './storageContents.ts';
+import { type ProjectCall, type ProjectRoute, page, serveInProject } from './route.ts';
+import { importNamed } from './storageContents.ts';
 
-const jobSchema = z.object({ spec: z.record(z.string(), z.unknown()).default({}) });
-const storageSchema = jobSchema.extend({
-  credentials: z.strictObject({ accessKeyId: someText(), secretAccessKey: someText() }).optional(),
-  /** Of the snapshots. */
-  password: someText().optional(),
-});
 /** Strict, so that a misspelt option deletes no files. */
 const deletionSchema = z.strictObject({ keepFiles: z.enum(['true', 'false']).optional() });
 
 export const BACKUP_ROUTES: readonly ProjectRoute[] = [
-  ...['BackupStorage', 'Backup', 'Restore', 'RestoreDrill'].flatMap(routesOf),
-  { method: 'GET', path: '/belay/drillStatus', action: 'getDrillStatus', handle: drillStatus },
-  ...CONTENT_ROUTES,
-  ...OPERATION_ROUTES,
-];
-
-function routesOf(kind: string): readonly ProjectRoute[] {
-  const list = `/belay/${kind.toLowerCase()}s`;
-  const path = `${list}/:name`;
-  return [
-    {
-      method: 'GET',
-      path: list,
-      action: `list${kind}s`,
-      handle: async (call) => {
-        const all = await listAll(call.deps.store, kind, { namespace: call.project.namespace });
-        return page(call, (await visible(call, all)).map(presentObject));
-      },
+  'BackupStorage',
+  'Backup',
+  'Restore',
+  'RestoreDrill',
+].flatMap((kind): ProjectRoute[] => [
+  {
+    method: 'GET',
+    path: `/belay/${kind.toLowerCase()}s`,
+    action: `list${kind}s`,
+    handle: async (call) => {
+      const all = await listAll(call.deps.store, kind, { namespace: call.project.namespace });
+      return page(call, (await visible(call, all)).map(presentObject));
     },
-    {
-      method: 'GET',
-      path,
-      action: `get${kind}`,
-      handle: async (call) => presentObject(await find(call, kind)),
-    },
-    {
-      method: 'PUT',
-      path,
-      action: `apply${kind}`,
-      handle: (call) => (kind === 'BackupStorage' ? applyStorage(call) : applyJob(call, kind)),
-    },
-    { method: 'DELETE', path, action: `delete${kind}`, handle: (call) => remove(call, kind) },
-  ];
-}
+  },
+  ...serveInProject(projectObjectRoutes(kind, kind === 'BackupStorage' ? storageSchema : jobSchema), {
+    get: async (call) => presentObject(await find(call, kind)),
+    put: (call) =>
+      kind === 'BackupStorage' ? applyStorage(call, call.body) : applyJob(call, kind, call.body),
+    delete: (call) => remove(call, kind),
+  }),
+]);
 
 /** The project's own objects, and the scheduled backups and drills of its database. */
 async function visible<Item extends StoredObject>(
@@ -87,7 +67,7 @@ async function visible<Item extends StoredObject>(
 }
 
 /** `active` is the drill that needs a scratch database from the operator. */
-async function drillStatus(call: ProjectCall): Promise<Json> {
+export async function drillStatus(call: ProjectCall): Promise<ResponseOf<typeof PROJECT.getDrillStatus>> {
   const { deps, project } = call;
   const database = await databaseOf(deps.store, project);
   const all = await listAll(deps.store, 'RestoreDrill', { namespace: project.namespace });
@@ -111,21 +91,22 @@ async function find(call: ProjectCall, kind: string): Promise<StoredObject> {
   return object;
 }
 
-async function apply(call: ProjectCall, kind: string, spec: Loose, dryRun = false): Promise<Json | null> {
+async function apply(call: ProjectCall, kind: string, spec: Loose, dryRun = false): Promise<ApiObject> {
   const { deps, project, audit } = call;
   const name = nameOf(call);
   const document = { apiVersion: API_VERSION, kind, metadata: { name }, spec };
   const conditions = { dryRun, by: null, manager: managerFor(project, kind) };
   const { object, outcome } = await applyDocument(deps, document, project.namespace, conditions);
   Object.assign(audit, { changed: outcome !== 'unchanged', target: `${kind}/${name}` });
-  return object && presentObject(object);
+  check(object !== null, 'opsmanager', 'only a Secret is applied without an object');
+  return presentObject(object);
 }
 
 const credentialsName = (call: ProjectCall): string =>
   `storage-${derivedId(call.project.orgId, nameOf(call))}`;
 
-async function applyStorage(call: ProjectCall): Promise<Json | null> {
-  const { spec: given, credentials, password } = parse(storageSchema, call.body);
+async function applyStorage(call: ProjectCall, body: z.output<typeof storageSchema>): Promise<ApiObject> {
+  const { spec: given, credentials, password } = body;
   const name = credentialsName(call);
   if (credentials === undefined && given['credentialsSecretRef'] !== undefined)
     throw invalidRequest([
@@ -139,7 +120,7 @@ async function applyStorage(call: ProjectCall): Promise<Json | null> {
     ...(password && { encryption: { passwordSecretKeyRef: { name } } }),
   };
   const values = Object.entries({ ...credentials, ...(password && { password }) });
-  const applySpec = (): Promise<Json | null> =>
+  const applySpec = (): Promise<ApiObject> =>
     credentials === undefined ? applyWithHostAccess(call, spec) : apply(call, 'BackupStorage', spec);
   if (values.length === 0) return applySpec();
   // The secret is stored only for a spec that is accepted.
@@ -160,20 +141,23 @@ async function applyStorage(call: ProjectCall): Promise<Json | null> {
 }
 
 /** Shared hosts check and list storages too, and their directories and cloud identity reach other namespaces' backups. */
-async function applyWithHostAccess(call: ProjectCall, spec: Loose): Promise<Json | null> {
+async function applyWithHostAccess(call: ProjectCall, spec: Loose): Promise<ApiObject> {
   const { deps, project, key, audit } = call;
   if (key.namespaces === null) return apply(call, 'BackupStorage', spec);
   const wanted = await apply(call, 'BackupStorage', spec, true);
   const stored = await ownObject(deps.store, project, 'BackupStorage', nameOf(call));
   audit.changed = false;
-  if (stored !== null && equalValues(stored.spec, wanted?.['spec'])) return presentObject(stored);
+  if (stored !== null && equalValues(stored.spec, wanted.spec)) return presentObject(stored);
   const detail = `API key ${key.publicKey} is limited to namespaces, so its storages must be S3 with credentials; add credentials, or have this storage created with an unlimited key`;
   throw new ApiError(403, 'USER_UNAUTHORIZED', detail);
 }
 
-async function applyJob(call: ProjectCall, kind: string): Promise<Json | null> {
+async function applyJob(
+  call: ProjectCall,
+  kind: string,
+  { spec }: z.output<typeof jobSchema>,
+): Promise<ApiObject> {
   const { deps, project } = call;
-  const { spec } = parse(jobSchema, call.body);
   // The spec of an existing job is immutable, and its references may be gone.
   const existing = await ownObject(deps.store, project, kind, nameOf(call));
   const omitsBackup = kind === 'Restore' && (spec['backup'] ?? spec['undo']) === undefined;
@@ -230,7 +214,7 @@ async function backupForTime(
   return chosen.value.name;
 }
 
-async function remove(call: ProjectCall, kind: string): Promise<Json | undefined> {
+async function remove(call: ProjectCall, kind: string): Promise<ApiObject | undefined> {
   const { deps, project, audit } = call;
   const keepBackups = parse(deletionSchema, call.query).keepFiles === 'true';
   const object = await find(call, kind);

@@ -1,6 +1,7 @@
 /** Organisations, projects, agent keys and feature policies. */
 import { z } from 'zod';
 import { shortText } from '../../api/projects.ts';
+import type { Json } from '../../api/schema.ts';
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { isDnsLabel } from '../../model/index.ts';
@@ -26,7 +27,6 @@ import {
   projectSecrets,
   updateProject,
 } from '../features/projects/projects.ts';
-import type { Json } from '../http/route.ts';
 import { clusterSummaries } from './inventoryRoutes.ts';
 import { ownObjects } from './objects.ts';
 import { deleteOrphanedUsers } from './reconciler.ts';

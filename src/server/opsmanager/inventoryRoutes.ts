@@ -1,5 +1,6 @@
 /** Hosts, their databases, and clusters. They are views of the project's deployment. */
 import { z } from 'zod';
+import type { Json } from '../../api/schema.ts';
 import { hostPort } from '../../base/address.ts';
 import type { Agents } from '../../channel/agents.ts';
 import type { Store } from '../../engine/store.ts';
@@ -9,7 +10,6 @@ import { AgentMonitor } from '../core/agentMonitor.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, notFound, parse } from '../features/projects/errors.ts';
 import { deploymentName, type Project } from '../features/projects/projects.ts';
-import type { Json } from '../http/route.ts';
 import { databaseOf, memberOf } from './objects.ts';
 import { type ProjectCall, type ProjectRoute, page } from './route.ts';
 

@@ -1,30 +1,22 @@
 /** Carries out restart and resync requests as Operations. */
 
-import type { Problem } from '../../base/error.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, type Problem } from '../../base/error.ts';
 import { keyOf } from '../../engine/informer.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import type { OperationSpec } from '../../model/index.ts';
 import type { MemberStatus } from '../../model/kinds/mongodbStatus.ts';
 import { hasEnded } from '../../mongodb/effects/core/operationObjects.ts';
 import { operationRefusal } from '../../mongodb/plan/index.ts';
-import { derivedId } from '../core/records.ts';
+import { derivedId, ignoring } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
-import { ignoring } from '../features/drills/objects.ts';
+import { createOperation } from '../features/operations/service.ts';
 import type {
   ProcessAddress,
   ProcessRequest,
   Project,
   ProjectStatus,
 } from '../features/projects/projects.ts';
-import {
-  admitOperation,
-  completed,
-  deletionOf,
-  newOperation,
-  pruneOperations,
-  sceneOf,
-} from '../objects/operationDocuments.ts';
+import { admitOperation, completed, deletionOf, sceneOf } from '../objects/operationDocuments.ts';
 import { databaseOf, managerFor, memberOf, metadataFor } from './objects.ts';
 import {
   describeRequests,
@@ -148,7 +140,7 @@ export async function runRequests(
     } else if (!isResync(job) || !resyncing || rankOf(job) === 0) {
       // Healthy members are resynced one at a time, and not after a failure. A repair never waits for them.
       resyncing ||= isResync(job);
-      const refusal = await createOperation(deps, project, job, checkLease);
+      const refusal = await startJob(deps, project, job, checkLease);
       if (refusal !== null) fail(job, refusal);
     }
   }
@@ -164,7 +156,7 @@ export async function runRequests(
 }
 
 /** Returns the reason if the Operation is refused. */
-async function createOperation(
+async function startJob(
   deps: ApiDeps,
   project: Project,
   { name, spec }: Job,
@@ -173,9 +165,7 @@ async function createOperation(
   try {
     const document = completed({ metadata: metadataFor(project, name), spec }, project.namespace);
     const admitted = await admitOperation(deps, document);
-    await pruneOperations(deps, admitted.cluster);
-    checkLease();
-    await deps.store.create(newOperation(admitted, managerFor(project, 'Operation')));
+    await createOperation(deps, admitted, managerFor(project, 'Operation'), { checkLease });
     return null;
   } catch (error) {
     if (error instanceof BelayError && error.code === 'Refused') return error.message;

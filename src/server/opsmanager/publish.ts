@@ -7,8 +7,7 @@ import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
 import { BelayError, type Problem } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
-import type { StoredObject } from '../../engine/store.ts';
-import { isKind } from '../../engine/store.ts';
+import { isKind, type StoredObject } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasCode, randomId } from '../core/records.ts';
@@ -19,12 +18,9 @@ import {
   type Goal,
   type ProcessRequest,
   type Project,
-  projectNotFound,
-  projectSecrets,
-  readProject,
   updateProject,
 } from '../features/projects/projects.ts';
-import { withRestoredMark } from '../features/projects/restored.ts';
+import { configSecret, type Published, readPublished } from '../features/projects/published.ts';
 import { admit } from '../objects/admission.ts';
 import { applyDocument } from '../objects/objects.ts';
 import { deletionWarnings } from '../objects/retention.ts';
@@ -36,48 +32,6 @@ import { nextRequests } from './processRequests.ts';
 import { atOrigin, type Translation, translate } from './translate.ts';
 import { LOG_ROTATION, unsupportedChanges } from './unsupported.ts';
 import { withHashedPasswords } from './users.ts';
-
-export interface Published {
-  readonly config: Loose;
-  /** Sub-resources by name, such as monitoringAgentConfig. */
-  readonly resources: Readonly<Record<string, Loose>>;
-}
-
-const configSecret = (id: string, { version, restored, revision }: Goal): string =>
-  `${projectSecrets(id)}${restored?.version ?? version}-${revision}`;
-
-/** Throws `Conflict` if a newer version has replaced the project's. */
-export async function readPublished(
-  { secrets }: Pick<ApiDeps, 'secrets'>,
-  { id, goal }: Project,
-): Promise<Published> {
-  if (goal.revision === null) return { config: withDefaults({}), resources: {} };
-  const stored = await secrets.get(configSecret(id, goal));
-  if (stored === null) throw new BelayError('Conflict', 'the automation config was changed concurrently');
-  return withRestoredMark(JSON.parse(stored.reveal()), goal);
-}
-
-export async function readLatest(
-  deps: Pick<ApiDeps, 'store' | 'secrets'>,
-  project: Project,
-): Promise<Published & { readonly version: number }> {
-  try {
-    return { ...(await readPublished(deps, project)), version: project.goal.version };
-  } catch (error) {
-    const latest = await readProject(deps.store, project.id);
-    if (latest === null) throw projectNotFound(project.id);
-    if (latest.goal.version === project.goal.version) throw error;
-    return readLatest(deps, latest);
-  }
-}
-
-/** Deletes replaced versions and those that lost a race. A higher version may be about to become current. */
-export async function pruneConfigs({ secrets }: ApiDeps, { id, goal }: Project): Promise<void> {
-  const prefix = projectSecrets(id);
-  for (const name of await secrets.list(prefix))
-    if (name !== configSecret(id, goal) && Number.parseInt(name.slice(prefix.length), 10) <= goal.version)
-      await secrets.delete(name);
-}
 
 export interface PublishResult extends Published {
   readonly version: number;

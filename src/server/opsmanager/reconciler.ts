@@ -10,9 +10,9 @@ import type { StoredObject } from '../../engine/store.ts';
 import { booleanAt, type Loose } from '../../model/schema/paths.ts';
 import { clusterKeyOf } from '../../mongodb/effects/changes/users/userObjects.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
-import { derivedId, hasCode } from '../core/records.ts';
+import { derivedId, hasCode, ignoring } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
-import { ignoring } from '../features/drills/objects.ts';
+import { createOperation } from '../features/operations/service.ts';
 import { ApiError, problemText } from '../features/projects/errors.ts';
 import {
   PROJECT_KIND,
@@ -22,12 +22,12 @@ import {
   projectOf,
   readProject,
 } from '../features/projects/projects.ts';
+import { pruneConfigs, readPublished } from '../features/projects/published.ts';
 import { applyDocument, deleteObject } from '../objects/objects.ts';
-import { admitOperation, completed, newOperation } from '../objects/operationDocuments.ts';
+import { admitOperation, completed } from '../objects/operationDocuments.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
 import { adoptedKeySecret, databaseOf, managerFor, ownObject, ownObjects, PROJECT_LABEL } from './objects.ts';
 import { runRequests } from './processOperations.ts';
-import { pruneConfigs, readPublished } from './publish.ts';
 import { automationStatus, observeProject, RAISE_FCV } from './status.ts';
 import { type Translation, translate } from './translate.ts';
 
@@ -208,6 +208,5 @@ async function raiseFcv({ deps, project, checkLease }: Work, { metadata }: Store
     version: goal.featureCompatibilityVersion,
   };
   const admitted = await admitOperation(deps, completed({ metadata: { name }, spec }, namespace));
-  checkLease();
-  await deps.store.create(newOperation(admitted, managerFor(project, 'Operation')));
+  await createOperation(deps, admitted, managerFor(project, 'Operation'), { limited: false, checkLease });
 }

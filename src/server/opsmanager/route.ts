@@ -1,14 +1,18 @@
 /** Route definitions and paging. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { splitRoute } from '../../api/client.ts';
 import type { ApiKey } from '../../api/projects.ts';
-import type { ApiDeps } from '../deps.ts';
+import type { Method, ResponseOf, Route, Routes } from '../../api/route.ts';
+import type { Json } from '../../api/schema.ts';
+import type { ServerDeps } from '../features/pods/pods.ts';
 import { parse } from '../features/projects/errors.ts';
 import type { Project } from '../features/projects/projects.ts';
-import type { Json } from '../http/route.ts';
+import type { Returned } from '../http/route.ts';
 
 export interface PublicCall {
-  readonly deps: ApiDeps;
+  readonly deps: ServerDeps;
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
   readonly key: ApiKey;
@@ -25,7 +29,7 @@ export interface ProjectCall extends PublicCall {
 }
 
 export interface PublicRoute<Call = PublicCall> {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly method: Method;
   readonly path: string;
   /** The name in the audit log. */
   readonly action: string;
@@ -39,6 +43,35 @@ export interface PublicRoute<Call = PublicCall> {
 
 /** A route below /groups/:groupId. The key's access to the project has been checked. */
 export type ProjectRoute = PublicRoute<ProjectCall>;
+
+export type ProjectCallOf<R extends Route> = ProjectCall & { readonly body: z.output<R['body']> };
+
+/** Serves a route that `api/` declares. The handler gets the validated body. */
+export function serve<R extends Route, Call extends PublicCall>(
+  action: string,
+  { route, id = action, body, audit, polled }: R,
+  handle: (call: Call & { readonly body: z.output<R['body']> }) => Returned<ResponseOf<R>>,
+): PublicRoute<Call> {
+  const { method, path } = splitRoute(route, '/');
+  return {
+    method,
+    path: path.replace(/\{(\w+)\}/g, ':$1'),
+    action: id,
+    ...(audit === 'secret-read' && { secret: true }),
+    ...(polled && { polled }),
+    handle: (call) => handle({ ...call, body: (body && parse(body, call.body)) as z.output<R['body']> }),
+  };
+}
+
+export const serveInProject = <Table extends Routes>(
+  table: Table,
+  handlers: NoInfer<{
+    [Key in keyof Table]: (call: ProjectCallOf<Table[Key]>) => Returned<ResponseOf<Table[Key]>>;
+  }>,
+): readonly ProjectRoute[] =>
+  Object.keys(table).map((key: keyof Table & string) =>
+    serve<Table[typeof key], ProjectCall>(key, table[key], handlers[key]),
+  );
 
 const DEFAULT_PAGE_SIZE = 100;
 const MAX_PAGE_SIZE = 500;

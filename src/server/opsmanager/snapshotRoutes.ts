@@ -1,18 +1,16 @@
 /** The database's Backups as Ops Manager's snapshots. */
 
 import { z } from 'zod';
+import type { Json } from '../../api/schema.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { parseDuration } from '../../model/index.ts';
 import { isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
 import { derivedId } from '../core/records.ts';
 import { notFound, parse } from '../features/projects/errors.ts';
-import type { Json } from '../http/route.ts';
-import type { Entity } from './inventoryRoutes.ts';
-import { cluster, clusters } from './inventoryRoutes.ts';
+import { cluster, clusters, type Entity } from './inventoryRoutes.ts';
 import { databaseOf } from './objects.ts';
-import type { ProjectCall, ProjectRoute } from './route.ts';
-import { page } from './route.ts';
+import { type ProjectCall, type ProjectRoute, page } from './route.ts';
 
 const listSchema = z.object({ completed: z.enum(['true', 'false', 'all']).default('true') });
 

@@ -1,11 +1,11 @@
 /** Lists the backups in a project's storages, and imports the one that a new database or a Restore names. */
 
+import type { PROJECT } from '../../api/opsManager.ts';
+import type { ResponseOf } from '../../api/route.ts';
 import { BelayError } from '../../base/error.ts';
-import type { Millis } from '../../base/units.ts';
-import { MINUTE, SECOND } from '../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { storageSourceSchema } from '../../model/kinds/storageSource.ts';
 import {
   candidateOf,
   importBackup,
@@ -14,11 +14,10 @@ import {
 import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listStorage, withExisting } from '../features/backups/service.ts';
-import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
-import type { Json } from '../http/route.ts';
+import { ApiError, invalidRequest, notFound } from '../features/projects/errors.ts';
 import { backupsOn } from '../objects/backups.ts';
 import { databaseOf, ownObject, owns } from './objects.ts';
-import type { ProjectCall, ProjectRoute } from './route.ts';
+import type { ProjectCall, ProjectCallOf } from './route.ts';
 
 /** Listing reads the metadata of every backup, so a result is reused: longer for display than for a restore. */
 const SHOWN_FOR: Millis = 10 * MINUTE;
@@ -92,7 +91,9 @@ async function storageNamed(
   return storage;
 }
 
-async function listContents(call: ProjectCall): Promise<Json> {
+export async function listContents(
+  call: ProjectCall,
+): Promise<ResponseOf<typeof PROJECT.listBackupStorageContents>> {
   const { deps, query } = call;
   const storage = await storageNamed(call, call.param('name'));
   const listed = await contentsOf(deps, storage, SHOWN_FOR, query['revision'] ?? '');
@@ -123,9 +124,10 @@ async function listContents(call: ProjectCall): Promise<Json> {
 }
 
 /** A database that still has its volumes keeps its source, so that applying its resource again restores nothing. */
-async function resolveDataSource(call: ProjectCall): Promise<Json> {
-  const { deps, project, audit } = call;
-  const wanted = parse(storageSourceSchema.required({ database: true }), call.body);
+export async function resolveDataSource(
+  call: ProjectCallOf<typeof PROJECT.resolveDataSource>,
+): Promise<ResponseOf<typeof PROJECT.resolveDataSource>> {
+  const { deps, project, audit, body: wanted } = call;
   const database = await databaseOf(deps.store, project);
   audit.changed = false;
   if (database?.metadata.deletionTimestamp === null && call.query['emptyVolumes'] !== 'true')
@@ -150,19 +152,3 @@ export async function importNamed({ deps, project }: ProjectCall, name: string |
     if (entry !== undefined) return void (await importBackup(deps.store, entry));
   }
 }
-
-export const CONTENT_ROUTES: readonly ProjectRoute[] = [
-  {
-    method: 'GET',
-    path: '/belay/backupstorages/:name/contents',
-    action: 'listBackupStorageContents',
-    handle: listContents,
-  },
-  {
-    method: 'POST',
-    path: '/belay/dataSource',
-    action: 'resolveDataSource',
-    polled: true,
-    handle: resolveDataSource,
-  },
-];

@@ -1,9 +1,9 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import type { Destination } from '../../api/notifications.ts';
 import {
   DEFAULT_INTERVAL,
   DEFAULT_THRESHOLDS,
-  type Destination,
   type DestinationFormat,
   defaultReminder,
   type Thresholds,

@@ -1,7 +1,7 @@
 import { Button } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import type { Destination, TestResult } from '../../api/notifications.ts';
 import { formatCount } from '../../base/units.ts';
-import type { Destination, TestResult } from '../../protocol/notifications.ts';
 import { request, useAction, useGet } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { List } from '../api/types.ts';

@@ -10,9 +10,8 @@ import { masterKeyFrom } from '../../../src/security/seal.ts';
 import { openTokens, type Role, type Tokens } from '../../../src/security/tokens.ts';
 import { openAuditLog } from '../../../src/server/auth/auditLog.ts';
 import { HostMembers } from '../../../src/server/core/hostMembers.ts';
-import type { ApiDeps } from '../../../src/server/deps.ts';
 import { DatabaseMetrics } from '../../../src/server/features/metrics/databases.ts';
-import { Pods } from '../../../src/server/features/pods/pods.ts';
+import { Pods, type ServerDeps } from '../../../src/server/features/pods/pods.ts';
 import { buildApi } from '../../../src/server/routes.ts';
 import { makeRig, type Rig, type Running } from '../effects/rig.ts';
 
@@ -38,7 +37,7 @@ export interface ApiRig extends Rig {
   readonly control: Running;
   readonly tokens: Tokens;
   readonly app: FastifyInstance;
-  readonly deps: ApiDeps;
+  readonly deps: ServerDeps;
   readonly lines: readonly string[];
   readonly token: Readonly<Record<Role, string>>;
   /** Sends one request, by default as an admin. */
@@ -54,7 +53,7 @@ const noAuthority = (): never => {
 
 /** `change` overrides parts of the control plane. */
 export async function makeApi(
-  change: (deps: ApiDeps) => Partial<ApiDeps> = () => ({}),
+  change: (deps: ServerDeps) => Partial<ServerDeps> = () => ({}),
   hosts?: readonly string[],
 ): Promise<ApiRig> {
   const rig = makeRig(hosts);
@@ -86,7 +85,7 @@ export async function makeApi(
     ca,
     log,
   });
-  const base: ApiDeps = {
+  const base: ServerDeps = {
     pods,
     store: rig.store,
     informer: objects,

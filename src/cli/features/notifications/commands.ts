@@ -1,8 +1,10 @@
 /** `belay notifications`. */
+
+import type { Destination, TestResult } from '../../../api/notifications.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
-import { DEFAULT_INTERVAL, type Destination, type TestResult } from '../../../protocol/notifications.ts';
+import { DEFAULT_INTERVAL } from '../../../protocol/notifications.ts';
 import { type Context, printData, printResult, structured } from '../../core/context.ts';
 import { usage } from '../../core/exit.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';

@@ -1,7 +1,6 @@
 /** Browser sessions, which begin with an API token, a sign-in link or OIDC. */
 
-import { z } from 'zod';
-import type { Session } from '../../../api/access.ts';
+import { SESSIONS, type Session } from '../../../api/access.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
 import type { Grants } from '../../../security/grants.ts';
@@ -12,108 +11,18 @@ import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { bearerOf } from '../../http/authorize.ts';
 import { clearCookie, csrfTokenOf, readCookie, requireSameOrigin, setCookie } from '../../http/cookies.ts';
-import { type Call, jsonBody, type Route } from '../../http/route.ts';
+import { type Call, type Endpoint, implement } from '../../http/route.ts';
 
-const SESSION = '/api/v1/session';
-const OIDC = `${SESSION}/oidc`;
+const OIDC = '/api/v1/session/oidc';
 const CALLBACK = `${OIDC}/callback`;
 const SESSION_LIFE = 12 * HOUR;
 const OIDC_FLOW_LIFE = 10 * MINUTE;
 
-/** Per client address and control plane. */
-export const SIGN_IN_RATE = { max: 20, timeWindow: MINUTE };
-
-const SIGN_IN = z.strictObject({
-  token: z.string({ error: 'is required: an API token, or the token of a sign-in link' }).trim(),
-});
-
-export function sessionRoutes(deps: ApiDeps): readonly Route[] {
-  const base = {
-    path: SESSION,
-    tag: 'access',
-    answers: { 200: { description: 'identity, csrfToken, expiresAt and oidcUrl' } },
-  };
-  return [
-    {
-      ...base,
-      method: 'GET',
-      id: 'readSession',
-      summary: 'Get the identity and roles of the browser session; identity is null when signed out',
-      role: 'anyone',
-      handle: (call) => present(deps, call, readCookie(deps, call.request, 'session')),
-    },
-    {
-      ...base,
-      method: 'POST',
-      id: 'signIn',
-      summary: 'Start a browser session',
-      role: 'anyone',
-      audit: 'sign-in',
-      body: jsonBody(SIGN_IN),
-      handle: async (call) => {
-        requireSameOrigin(call.request);
-        await limitRate(call);
-        const { token } = call.body as z.infer<typeof SIGN_IN>;
-        const kind = token.startsWith('belay_link_') ? 'link' : 'api';
-        const { identity, parent = identity.id } = await deps.tokens.identify(token, kind);
-        noteAudit(call.request, { detail: `with ${kind === 'link' ? 'a link from ' : ''}token ${parent}` });
-        return present(deps, call, await startSession(deps, call, identity, parent));
-      },
-    },
-    {
-      ...base,
-      method: 'DELETE',
-      id: 'signOut',
-      summary: 'End the browser session',
-      role: 'viewer',
-      scope: 'handler',
-      audit: 'sign-in',
-      answers: { 204: { description: 'Signed out' } },
-      handle: async (call) => {
-        noteAudit(call.request, { skip: !(await endSession(deps, call)) });
-        clearCookie(deps, call.reply, 'session');
-        return call.reply.status(204).send();
-      },
-    },
-    linkRoute(deps),
-    ...oidcRoutes(deps),
-  ];
-}
-
-const linkRoute = (deps: ApiDeps): Route => ({
-  method: 'POST',
-  path: '/api/v1/sign-in-links',
-  id: 'createSignInLink',
-  tag: 'access',
-  summary: 'Create a single-use console link with the rights of the bearer token',
-  role: 'viewer',
-  scope: 'handler',
-  audit: 'sign-in',
-  answers: { 200: { description: 'path, expiresAt, and url if the console URL is configured' } },
-  handle: async ({ request }) => {
-    const bearer = bearerOf(request);
-    // A session could otherwise prolong itself.
-    if (bearer === undefined)
-      throw new BelayError('Forbidden', 'a session cannot create sign-in links', {
-        retry: 'never',
-        fix: 'send an API token',
-      });
-    const link = await createSignInLink(deps.tokens, bearer);
-    return { ...link, url: deps.signIn?.consoleUrl?.concat(link.path) ?? null };
-  },
-});
-
-function oidcRoutes(deps: ApiDeps): readonly Route[] {
+export function sessionRoutes(deps: ApiDeps): readonly Endpoint[] {
   const oidc = deps.signIn?.oidc && new OidcClient(deps.signIn.oidc);
-  const base = {
-    method: 'GET',
-    tag: 'access',
-    role: 'anyone',
-    answers: { 303: { description: 'Redirect; to /#sign-in-error=CODE on failure' } },
-  } as const;
   const redirect =
     (step: (call: Call, client: OidcClient) => Promise<string>) =>
-    async (call: Call): Promise<unknown> => {
+    async (call: Call): Promise<void> => {
       if (oidc === undefined)
         throw new BelayError('NotFound', 'OIDC is not configured', {
           retry: 'never',
@@ -126,30 +35,41 @@ function oidcRoutes(deps: ApiDeps): readonly Route[] {
         noteAudit(call.request, { type: 'denial', detail: message });
         return `/#sign-in-error=${code}`;
       });
-      return call.reply.redirect(location, 303);
+      call.reply.header('location', location);
     };
-  return [
-    {
-      ...base,
-      path: OIDC,
-      id: 'beginOidcSignIn',
-      summary: 'Redirect the browser to the OIDC provider',
-      handle: redirect(async (call, client) => {
-        const { url, flow } = await client.begin(originOf(deps, call) + CALLBACK);
-        setCookie(deps, call.reply, 'oidc', flow, OIDC_FLOW_LIFE);
-        return url;
-      }),
+  return implement(SESSIONS, {
+    readSession: (call) => present(deps, call, readCookie(deps, call.request, 'session')),
+    signIn: async (call) => {
+      requireSameOrigin(call.request);
+      await limitRate(call);
+      const { token } = call.body;
+      const kind = token.startsWith('belay_link_') ? 'link' : 'api';
+      const { identity, parent = identity.id } = await deps.tokens.identify(token, kind);
+      noteAudit(call.request, { detail: `with ${kind === 'link' ? 'a link from ' : ''}token ${parent}` });
+      return present(deps, call, await startSession(deps, call, identity, parent));
     },
-    {
-      ...base,
-      path: CALLBACK,
-      id: 'finishOidcSignIn',
-      summary: 'The redirect URI to register with the OIDC provider',
-      audit: 'sign-in',
-      anyQuery: true,
-      handle: redirect((call, client) => finishOidc(deps, call, client)),
+    signOut: async (call) => {
+      noteAudit(call.request, { skip: !(await endSession(deps, call)) });
+      clearCookie(deps, call.reply, 'session');
     },
-  ];
+    createSignInLink: async ({ request }) => {
+      const bearer = bearerOf(request);
+      // A session could otherwise prolong itself.
+      if (bearer === undefined)
+        throw new BelayError('Forbidden', 'a session cannot create sign-in links', {
+          retry: 'never',
+          fix: 'send an API token',
+        });
+      const link = await createSignInLink(deps.tokens, bearer);
+      return { ...link, url: deps.signIn?.consoleUrl?.concat(link.path) ?? null };
+    },
+    beginOidcSignIn: redirect(async (call, client) => {
+      const { url, flow } = await client.begin(originOf(deps, call) + CALLBACK);
+      setCookie(deps, call.reply, 'oidc', flow, OIDC_FLOW_LIFE);
+      return url;
+    }),
+    finishOidcSignIn: redirect((call, client) => finishOidc(deps, call, client)),
+  });
 }
 
 async function finishOidc(deps: ApiDeps, call: Call, client: OidcClient): Promise<string> {

@@ -1,11 +1,11 @@
 /** Lists the backups on a storage and creates Backup objects for them, for example after the control plane was lost. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { Millis } from '../../../base/units.ts';
-import { MINUTE } from '../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
-import type { StoredObject } from '../../../engine/store.ts';
+import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { API_VERSION } from '../../../model/index.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
 import {
@@ -23,62 +23,35 @@ import {
   withoutMarker,
 } from '../../../mongodb/effects/protection/backup/storages.ts';
 import { discoveredBackups, withOriginalNames } from '../../../mongodb/plan/protection/backup/discovery.ts';
-import type { PbmStorage, StoredBackups } from '../../../protocol/pbm.ts';
-import { storageLocation } from '../../../protocol/pbm.ts';
+import { type PbmStorage, type StoredBackups, storageLocation } from '../../../protocol/pbm.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { ref } from '../../http/openapi.ts';
-import type { Call, Json, Route } from '../../http/route.ts';
-import { query } from '../../http/route.ts';
 import { backupsOn } from '../../objects/backups.ts';
 import { getObject } from '../../objects/objects.ts';
-import { presentList, presentObject } from '../../objects/present.ts';
+import { presentObject } from '../../objects/present.ts';
 import { LOCAL_ACCESS } from './storageAccess.ts';
 
 const LIST_LIMIT: Millis = 4 * MINUTE;
-const ORIGINAL_NAMES = query('originalNames', 'If true, a backup gets its original name where that is free.');
-const PATH = '/api/v1/namespaces/{ns}/backupstorages/{name}';
 
-export const backupImportRoutes = (deps: ApiDeps): readonly Route[] => [
-  {
-    method: 'GET',
-    path: `${PATH}/contents`,
-    id: 'listBackupStorageContents',
-    tag: 'BackupStorage',
-    summary: 'List the successful backups on the storage',
-    role: 'viewer',
-    parameters: [
-      query('source', 'Only this directory (status.prefix). Not found if it has neither backups nor oplog.'),
-      ORIGINAL_NAMES,
-    ],
-    answers: { 200: { description: 'Backups that are not imported have no uid', schema: ref('BackupList') } },
-    handle: async (call) => presentList('Backup', (await scan(deps, call)).map(present), '', null),
-  },
-  {
-    method: 'POST',
-    path: `${PATH}/import`,
-    id: 'importBackups',
-    tag: 'BackupStorage',
-    summary: 'Create a Backup for each successful backup on the storage that has none',
-    role: 'operator',
-    parameters: [
-      query('source', 'Import only the backups in this directory (status.prefix).'),
-      ORIGINAL_NAMES,
-    ],
-    answers: { 200: { description: 'The new Backups', schema: ref('BackupList') } },
-    handle: async (call) => presentList('Backup', await importAll(deps, await scan(deps, call)), '', null),
-  },
-];
-
-const present = ({ existing, namespace, name, spec, status }: ListedBackup): Json =>
+export const present = ({ existing, namespace, name, spec, status }: ListedBackup): ApiObject<'Backup'> =>
   existing === undefined
-    ? { apiVersion: API_VERSION, kind: 'Backup', metadata: { namespace, name }, spec, status }
+    ? ({
+        apiVersion: API_VERSION,
+        kind: 'Backup',
+        metadata: { namespace, name },
+        spec,
+        status,
+      } as ApiObject<'Backup'>)
     : presentObject(existing);
 
-async function scan(deps: ApiDeps, call: Call): Promise<readonly ListedBackup[]> {
-  const [namespace, name] = [call.param('ns'), call.param('name')];
-  const storage = await getObject(deps, { kind: 'BackupStorage', namespace, name });
+export async function scan(
+  deps: ApiDeps,
+  key: ObjectKey<'BackupStorage'>,
+  source: string | undefined,
+  originalNames: boolean,
+): Promise<readonly ListedBackup[]> {
+  const { namespace, name } = key;
+  const storage = await getObject(deps, key);
   const found = await listStorage(deps, storage);
-  const { source } = call.query;
   if (source !== undefined && !found.some(({ prefix }) => prefix === source))
     throw new BelayError('NotFound', `BackupStorage ${name} has no backups in ${source}`, {
       retry: 'never',
@@ -89,7 +62,7 @@ async function scan(deps: ApiDeps, call: Call): Promise<readonly ListedBackup[]>
     storage,
     found.filter(({ prefix }) => source === undefined || prefix === source),
   );
-  if (call.query['originalNames'] !== 'true') return entries;
+  if (!originalNames) return entries;
   const backups = await listAll(deps.store, 'Backup', { namespace });
   return withOriginalNames(
     entries,
@@ -141,8 +114,11 @@ export async function withExisting(
   return withObjects(backups, namespace, await backupsOn(store, storage.metadata));
 }
 
-async function importAll({ store }: ApiDeps, entries: readonly ListedBackup[]): Promise<readonly Json[]> {
-  const created: Json[] = [];
+export async function importAll(
+  { store }: ApiDeps,
+  entries: readonly ListedBackup[],
+): Promise<readonly ApiObject<'Backup'>[]> {
+  const created: ApiObject<'Backup'>[] = [];
   for (const entry of entries) {
     const backup = await importBackup(store, entry);
     if (backup !== null) created.push(presentObject(backup));

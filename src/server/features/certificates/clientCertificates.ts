@@ -1,5 +1,5 @@
 /** Issues client certificates from a database's own CA. */
-import { z } from 'zod';
+import type { CertificateRequest, ClientCertificate } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { DAY } from '../../../base/units.ts';
@@ -7,17 +7,9 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
 import { parseSubject, type Subject } from '../../../security/subject.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { jsonBody, type Route } from '../../http/route.ts';
-import { getObject } from '../../objects/objects.ts';
 import { connectionOf, findLogin } from '../connections/service.ts';
 
 const DEFAULT_DAYS = 90;
-
-const REQUEST = z.strictObject({
-  user: z.string({ error: 'is required: name of a MongoDBUser, or of a system user' }),
-  csrPem: z.string({ error: 'is required: a PKCS#10 request as PEM; only its key is used' }).max(16_384),
-  days: z.int().min(1).max(1000).optional(),
-});
 
 const refused = (message: string, fix: string): BelayError =>
   new BelayError('Refused', message, { retry: 'never', fix });
@@ -27,26 +19,11 @@ export function refuseSuppliedCa({ metadata, spec }: StoredObject<'MongoDB'>, fi
     throw refused(`${metadata.name} uses a supplied CA, whose key Belay does not have`, fix);
 }
 
-export const clientCertificateRoute = (deps: ApiDeps): Route => ({
-  method: 'POST',
-  path: '/api/v1/namespaces/{ns}/mongodb/{name}/client-certificates',
-  id: 'issueClientCertificate',
-  tag: 'MongoDB',
-  summary: 'Issue a client certificate for a user',
-  role: 'admin',
-  body: jsonBody(REQUEST),
-  answers: { 200: { description: 'certificatePem, username, notAfter' } },
-  handle: async (call) => {
-    const key = { kind: 'MongoDB', namespace: call.param('ns'), name: call.param('name') } as const;
-    return issue(deps, await getObject(deps, key), call.body as z.infer<typeof REQUEST>);
-  },
-});
-
-async function issue(
+export async function issueClientCertificate(
   deps: ApiDeps,
   database: StoredObject<'MongoDB'>,
-  { user, csrPem, days = DEFAULT_DAYS }: z.infer<typeof REQUEST>,
-): Promise<unknown> {
+  { user, csrPem, days = DEFAULT_DAYS }: CertificateRequest,
+): Promise<ClientCertificate> {
   const { uid, name, namespace } = database.metadata;
   refuseSuppliedCa(database, 'get the client certificate from that CA');
   const { tls } = await connectionOf(deps, database, undefined);

@@ -1,11 +1,8 @@
 /** Replaces the password of a MongoDBUser. */
 
-import { z } from 'zod';
 import { BelayError } from '../../../base/error.ts';
-import type { Secret } from '../../../base/secret.ts';
-import { secret } from '../../../base/secret.ts';
-import type { Millis } from '../../../base/units.ts';
-import { SECOND } from '../../../base/units.ts';
+import { type Secret, secret } from '../../../base/secret.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import {
@@ -18,43 +15,22 @@ import { newPassword } from '../../../mongodb/effects/core/credentials.ts';
 import { namedSecret } from '../../../mongodb/effects/core/names.ts';
 import { normalize } from '../../../security/scram.ts';
 import type { ApiDeps } from '../../deps.ts';
-import type { Route } from '../../http/route.ts';
-import { jsonBody } from '../../http/route.ts';
 import { checkManager } from '../../objects/managed.ts';
-import { getObject } from '../../objects/objects.ts';
 
 const CONFIRM_WITHIN: Millis = 15 * SECOND;
 const POLL: Millis = 250;
 
-const RESET = z.strictObject({
-  password: z
-    .string({ error: 'must be text' })
-    .max(1024, { error: 'must have at most 1024 characters' })
-    .optional()
-    .describe('Generated if omitted.'),
-});
-
-export const passwordRoute = (deps: ApiDeps): Route => ({
-  method: 'POST',
-  path: '/api/v1/namespaces/{ns}/mongodbusers/{name}/password',
-  id: 'resetPassword',
-  tag: 'MongoDBUser',
-  summary: 'Replace a user’s password with a given or generated one',
-  role: 'operator',
-  body: jsonBody(RESET, false),
-  answers: { 200: { description: 'It is stored. applied says whether MongoDB has confirmed it yet.' } },
-  handle: async (call) => {
-    const user = await getObject(deps, {
-      kind: 'MongoDBUser',
-      namespace: call.param('ns'),
-      name: call.param('name'),
-    });
-    const password = secret((call.body as z.infer<typeof RESET>).password ?? newPassword());
-    normalize(password.reveal());
-    await deps.secrets.put(await replaceableSecret(deps, user), password);
-    return { applied: await isApplied(deps, user, password) };
-  },
-});
+/** Returns whether MongoDB has confirmed the password yet. */
+export async function resetPassword(
+  deps: ApiDeps,
+  user: StoredObject<'MongoDBUser'>,
+  given: string | undefined,
+): Promise<boolean> {
+  const password = secret(given ?? newPassword());
+  normalize(password.reveal());
+  await deps.secrets.put(await replaceableSecret(deps, user), password);
+  return isApplied(deps, user, password);
+}
 
 /** Refuses a secret whose change would affect anything but this user. */
 async function replaceableSecret(deps: ApiDeps, user: StoredObject<'MongoDBUser'>): Promise<string> {

@@ -1,6 +1,5 @@
 /** RestoreDrill objects, and the summary on their database. */
 import type { Clock } from '../../../base/clock.ts';
-import { BelayError } from '../../../base/error.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { keyOf } from '../../../engine/informer.ts';
@@ -61,10 +60,3 @@ export const eventOn = ({
   namespace,
   regarding: { kind, name, uid },
 });
-
-/** A rejection handler that ignores errors with this code. */
-export const ignoring =
-  (code: string) =>
-  (error: unknown): undefined => {
-    if (!(error instanceof BelayError && error.code === code)) throw error;
-  };

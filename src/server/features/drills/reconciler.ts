@@ -2,8 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { asBelayError, BelayError } from '../../../base/error.ts';
-import type { Millis } from '../../../base/units.ts';
-import { SECOND } from '../../../base/units.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import { sharedHosts } from '../../../channel/dedicatedHosts.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
@@ -17,8 +16,14 @@ import {
 } from '../../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../../mongodb/plan/protection/backup/desired.ts';
-import type { DrillAction, DrillInput } from '../../../mongodb/plan/protection/drill/plan.ts';
-import { concluded, hasEnded, planDrill, withCheck } from '../../../mongodb/plan/protection/drill/plan.ts';
+import {
+  concluded,
+  type DrillAction,
+  type DrillInput,
+  hasEnded,
+  planDrill,
+  withCheck,
+} from '../../../mongodb/plan/protection/drill/plan.ts';
 import {
   isScratchDatabase,
   SCRATCH_ANNOTATION,
@@ -26,10 +31,10 @@ import {
 } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { dataCheckSchema } from '../../../protocol/dataCheck.ts';
 import { supports } from '../../../protocol/features.ts';
+import { ignoring } from '../../core/records.ts';
 import { admit } from '../../objects/admission.ts';
 import { withExactVersion } from '../../objects/versions.ts';
-import type { DrillDeps } from './objects.ts';
-import { eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
+import { type DrillDeps, eventOn, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 const POLL: Millis = SECOND;
 const COMMAND_LIMIT: Millis = 10 * SECOND;

@@ -7,7 +7,8 @@ import type { RestoreDrill } from '../../../model/kinds/drill.ts';
 import { DRILL_FINALIZER } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/plan/protection/drill/plan.ts';
 import { advanceSchedule } from '../../../mongodb/plan/protection/drill/summary.ts';
-import { type DrillDeps, eventOn, ignoring, objectsOf, saveSummary, summaryOf } from './objects.ts';
+import { ignoring } from '../../core/records.ts';
+import { type DrillDeps, eventOn, objectsOf, saveSummary, summaryOf } from './objects.ts';
 
 /** A queue of the engine, keyed by the uids of databases. */
 const QUEUE = 'DrillSchedule';

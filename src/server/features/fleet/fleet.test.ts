@@ -12,7 +12,7 @@ function put(
   uid: string,
   status: Json | null,
   kind = 'MongoDB',
-  spec: Json = { type: 'ReplicaSet' },
+  spec: Json = { type: 'ReplicaSet', platform: 'hosts', version: '8.0.32-14' },
 ): StoredObject {
   const [namespace = '', name = ''] = uid.split('/');
   const object = {
@@ -97,10 +97,13 @@ test('the order follows creations, changes and deletions', async () => {
 test('related objects follow their reference, within the namespaces of the caller', async () => {
   const total = async (token: string): Promise<number> =>
     (await api.call('GET', `${ORDERS}/related?kind=MongoDBUser`, { token })).body.total;
-  put('default/own', null, 'MongoDBUser', { mongodbResourceRef: { name: 'orders' } });
-  put('bank/guest', null, 'MongoDBUser', { mongodbResourceRef: { name: 'orders', namespace: 'default' } });
+  put('default/own', null, 'MongoDBUser', { username: 'app', mongodbResourceRef: { name: 'orders' } });
+  put('bank/guest', null, 'MongoDBUser', {
+    username: 'app',
+    mongodbResourceRef: { name: 'orders', namespace: 'default' },
+  });
   expect([await total(api.token.viewer), await total(scoped)]).toEqual([2, 1]);
-  put('bank/guest', null, 'MongoDBUser', { mongodbResourceRef: { name: 'orders' } });
+  put('bank/guest', null, 'MongoDBUser', { username: 'app', mongodbResourceRef: { name: 'orders' } });
   expect(await total(api.token.viewer)).toBe(1);
 });
 

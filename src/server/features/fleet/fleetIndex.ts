@@ -33,7 +33,7 @@ const leadsLevel = ({ label, health }: FleetRow): boolean =>
 
 export class FleetIndex {
   readonly #entries = new Map<string, Entry>();
-  readonly #related = new Map<string, Map<string, StoredObject>>();
+  readonly #related = new Map<string, Map<string, Related>>();
   #sorted: readonly Entry[] | null = null;
 
   constructor(informer: Pick<Informer, 'all' | 'onChange'>) {
@@ -71,7 +71,7 @@ export class FleetIndex {
   }
 
   /** The objects of any namespace that refer to a database, newest first. */
-  related(kind: string, namespace: string, name: string): readonly StoredObject[] {
+  related(kind: string, namespace: string, name: string): readonly Related[] {
     return [...(this.#related.get(`${kind}/${namespace}/${name}`)?.values() ?? [])].sort((a, b) =>
       b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp),
     );

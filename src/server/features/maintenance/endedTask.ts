@@ -5,7 +5,7 @@ import { BelayError } from '../../../base/error.ts';
 import type { Store, StoredEvent } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../../model/index.ts';
 import type { ApiDeps } from '../../deps.ts';
-import type { Route } from '../../http/route.ts';
+import type { Endpoint } from '../../http/route.ts';
 
 /** Number of recent events to search. */
 const EVENTS_SEARCHED = 1000;
@@ -16,8 +16,9 @@ const ENDS: ReadonlySet<string> = new Set([
 ]);
 
 /** Adds the task's outcome to the route's `NotFound` error. */
-export const withTaskOutcome = ({ store }: ApiDeps, route: Route): Route => ({
+export const withTaskOutcome = ({ store }: ApiDeps, route: Endpoint): Endpoint => ({
   ...route,
+  kind: 'MaintenanceTask',
   handle: async (call) => {
     try {
       return await route.handle(call);

@@ -1,6 +1,6 @@
-/** Request schemas and response bodies of the maintenance routes. */
+/** Converts between the bodies of the maintenance routes and the types of the maintenance service. */
 
-import type { ActionRow, TaskRequest, TaskRow } from '../../../api/maintenance.ts';
+import type { ActionRow, HostRow, NodeRow, TaskRequest, TaskRow } from '../../../api/maintenance.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import {
@@ -18,7 +18,6 @@ import {
 import type { HostView, NodeView } from '../../../maintenance/service/index.ts';
 import type { Holder as Held } from '../../../maintenance/service/ports.ts';
 import { maintenanceTaskSchema } from '../../../model/index.ts';
-import type { Json } from '../../http/route.ts';
 import type { AffectedMembers } from './affectedMembers.ts';
 
 /** Converts a request body for the maintenance service. Throws `Invalid`. */
@@ -56,7 +55,7 @@ export function taskJson(
   reply: TaskReply,
   topology: string | undefined,
   carried: (scope: Scope) => AffectedMembers,
-): TaskRow & Json {
+): TaskRow {
   const { entry } = reply;
   const hold = entry === null ? null : holdOf(entry);
   return {
@@ -81,7 +80,7 @@ function actionJson(
   view: ActionView,
   topology: string | undefined,
   carried: (scope: Scope) => AffectedMembers,
-): ActionRow & Json {
+): ActionRow {
   const { scope, type, duration } = actionDocument(view.action, topology);
   const { members, primaries } = carried(view.action.scope);
   return {
@@ -103,7 +102,7 @@ function actionJson(
   };
 }
 
-export const nodeJson = ({ node, state, holders }: NodeView): Json => ({
+export const nodeJson = ({ node, state, holders }: NodeView): NodeRow => ({
   key: node.key,
   name: node.name,
   ...(node.id === undefined ? {} : { id: node.id }),
@@ -119,7 +118,7 @@ export const nodeJson = ({ node, state, holders }: NodeView): Json => ({
 });
 
 /** `held` is the lock on the whole host. */
-export const hostJson = (view: HostView, held: Held | null): Json => ({
+export const hostJson = (view: HostView, held: Held | null): HostRow => ({
   host: view.host,
   state: view.state,
   nodes: view.nodes.map(nodeJson),

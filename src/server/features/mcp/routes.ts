@@ -1,19 +1,18 @@
 /** MCP's Streamable HTTP transport. Every message is authorized on its own. */
+
 import { PassThrough } from 'node:stream';
-import { type Message, messageSchema } from '../../../api/mcp.ts';
+import { type Message, mcpTransport, SESSION_HEADER } from '../../../api/mcp.ts';
 import { BelayError, check } from '../../../base/error.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
-import { type Call, jsonBody, type Route } from '../../http/route.ts';
+import { type Call, type Endpoint, implement } from '../../http/route.ts';
 import { type Access, type Caller, resolveAccess } from './access.ts';
 import { MAX_INITIALIZE_LENGTH } from './limits.ts';
 import { errorReply, METHOD_NOT_FOUND, toolError } from './messages.ts';
 import { toolRefusal } from './policy.ts';
 import type { Relay } from './process.ts';
 import type { McpSessions, Session } from './sessions.ts';
-
-const SESSION_HEADER = 'mcp-session-id';
 
 interface Exchange {
   readonly deps: ApiDeps;
@@ -23,24 +22,8 @@ interface Exchange {
   readonly access: Access;
 }
 
-export function mcpRoutes(deps: ApiDeps, sessions: McpSessions): readonly Route[] {
-  return [false, true].flatMap((write): Route[] => {
-    const suffix = write ? 'ReadWrite' : '';
-    const base = {
-      path: `/api/v1/namespaces/{ns}/mongodb/{name}/mcp${write ? '/read-write' : ''}`,
-      tag: 'MongoDB',
-      // `resolveAccess` also requires spec.dataAccess.readRole.
-      role: write ? 'operator' : 'viewer',
-      audit: 'none',
-      parameters: [
-        {
-          name: SESSION_HEADER,
-          in: 'header',
-          description: 'From the response to initialize.',
-          schema: { type: 'string' },
-        },
-      ],
-    } as const;
+export function mcpRoutes(deps: ApiDeps, sessions: McpSessions): readonly Endpoint[] {
+  return [false, true].flatMap((write) => {
     const exchange = async (call: Call): Promise<Exchange> => {
       check(call.identity !== null, 'mcp', 'the route needs a token');
       const caller = {
@@ -51,39 +34,11 @@ export function mcpRoutes(deps: ApiDeps, sessions: McpSessions): readonly Route[
       };
       return { deps, sessions, call, caller, access: await resolveAccess(deps, caller) };
     };
-    return [
-      {
-        ...base,
-        method: 'POST',
-        id: `sendMcpMessage${suffix}`,
-        summary: `${write ? 'Read and change' : 'Read'} data over MCP`,
-        body: jsonBody(messageSchema),
-        answers: {
-          200: { description: 'A JSON-RPC response, or an event stream that ends with it' },
-          202: { description: 'Accepted' },
-        },
-        handle: async (call) => receive(await exchange(call), call.body as Message),
-      },
-      {
-        ...base,
-        method: 'DELETE',
-        id: `endMcpSession${suffix}`,
-        summary: 'End an MCP session',
-        answers: { 204: { description: 'Ended' } },
-        handle: async (call) => {
-          sessions.end(sessionOf(await exchange(call)));
-          return call.reply.status(204).send();
-        },
-      },
-      {
-        ...base,
-        method: 'GET',
-        id: `openMcpStream${suffix}`,
-        summary: 'Tell an MCP client that there is no notification stream',
-        answers: { 405: { description: 'Always' } },
-        handle: ({ reply }) => reply.status(405).header('allow', 'POST, DELETE').send(),
-      },
-    ];
+    return implement(mcpTransport(write), {
+      send: async (call) => receive(await exchange(call), call.body),
+      end: async (call) => sessions.end(sessionOf(await exchange(call))),
+      openStream: ({ reply }) => void reply.header('allow', 'POST, DELETE'),
+    });
   });
 }
 
@@ -96,7 +51,7 @@ function sessionOf({ sessions, call, caller, access }: Exchange): Session {
   });
 }
 
-async function receive(exchange: Exchange, message: Message): Promise<unknown> {
+async function receive(exchange: Exchange, message: Message): Promise<Message | undefined> {
   const { sessions, call, access } = exchange;
   const { id, method, params } = message;
   if (method === 'initialize' && id !== undefined) return initialize(exchange, message);
@@ -104,7 +59,7 @@ async function receive(exchange: Exchange, message: Message): Promise<unknown> {
   if (id === undefined || method === undefined) {
     if (method === undefined) session.process?.send(message);
     if (method === 'notifications/cancelled') session.process?.cancel(params?.['requestId']);
-    return call.reply.status(202).send();
+    return void call.reply.status(202);
   }
   if (method === 'ping') return { jsonrpc: '2.0', id, result: {} };
   if (method === 'tools/list') return sessions.use(session, access, (process) => process.request(message));
@@ -130,7 +85,11 @@ async function initialize({ sessions, call, caller, access }: Exchange, message:
 }
 
 /** Responds with a stream, on which the server can ask the user to confirm a deletion. */
-async function callTool(exchange: Exchange, session: Session, message: Message): Promise<unknown> {
+async function callTool(
+  exchange: Exchange,
+  session: Session,
+  message: Message,
+): Promise<Message | undefined> {
   const { deps, sessions, call, caller, access } = exchange;
   const { id, params = {} } = message;
   const refusal = toolRefusal(params, access.write);

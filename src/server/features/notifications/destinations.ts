@@ -2,18 +2,14 @@
 
 import { randomUUID } from 'node:crypto';
 import { isIP } from 'node:net';
+import type { DeliveryStatus, Destination, TestResult } from '../../../api/notifications.ts';
 import { BelayError } from '../../../base/error.ts';
 import { secret } from '../../../base/secret.ts';
 import { formatMoment } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { StoredObject } from '../../../engine/store.ts';
-import type {
-  DeliveryStatus,
-  Destination,
-  Notification,
-  TestResult,
-} from '../../../protocol/notifications.ts';
+import type { Notification } from '../../../protocol/notifications.ts';
 import { recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { MAX_DESTINATIONS } from './limits.ts';

@@ -1,14 +1,10 @@
 /** A destination's persisted state, and its pure updates. */
 
+import type { DeliveryStatus } from '../../../api/notifications.ts';
 import { backoff } from '../../../base/backoff.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { formatMoment, type Millis } from '../../../base/units.ts';
-import type {
-  Alert,
-  DeliveryStatus,
-  DestinationFormat,
-  Notification,
-} from '../../../protocol/notifications.ts';
+import type { Alert, DestinationFormat, Notification } from '../../../protocol/notifications.ts';
 import {
   ALERTS_PER_NOTIFICATION,
   DELIVERIES_KEPT,

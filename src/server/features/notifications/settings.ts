@@ -1,14 +1,18 @@
 /** What a destination can be given, through the API or a file, and the defaults of its settings. Pure. */
 
 import type { z } from 'zod';
-import { destinationFields, MIN_DURATION, type SETTINGS } from '../../../api/notifications.ts';
+import {
+  type Destination,
+  destinationFields,
+  MIN_DURATION,
+  type SETTINGS,
+} from '../../../api/notifications.ts';
 import type { Millis } from '../../../base/units.ts';
 import { parseDuration } from '../../../model/schema/quantity.ts';
 import {
   DEFAULT_INTERVAL,
   DEFAULT_THRESHOLDS,
   DESTINATION_FORMATS,
-  type Destination,
   type DestinationFormat,
   defaultReminder,
   type Thresholds,

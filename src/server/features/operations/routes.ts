@@ -1,45 +1,37 @@
-import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
-import type { StoredObject } from '../../../engine/store.ts';
-import { isRehearsalOpen } from '../../../model/kinds/rehearsal.ts';
-import { CANCEL_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
-import { isUnfinished } from '../../../mongodb/plan/protection/backup/catalog.ts';
+import type { ApiObject } from '../../../api/objects.ts';
+import { OPERATIONS } from '../../../api/operations.ts';
+import type { PlanAnswer } from '../../../api/preview.ts';
+import type { collectionRoutes } from '../../../api/resources.ts';
 import type { ApiDeps } from '../../deps.ts';
-import type { Route } from '../../http/route.ts';
-import { changeObject } from '../../objects/objects.ts';
+import { noteAudit } from '../../http/auditRequest.ts';
+import { type CallOf, type Endpoint, implement } from '../../http/route.ts';
 import { presentObject } from '../../objects/present.ts';
+import { planOperation } from '../preview/planning.ts';
+import { admitRequest, cancel, createOperation } from './service.ts';
 
-export const cancelRoutes = (deps: ApiDeps): readonly Route[] => [
-  cancelRoute(deps, 'Backup', 'backup'),
-  cancelRoute(deps, 'Rehearsal', 'rehearsal'),
-];
+export const operationRoutes = (deps: ApiDeps): readonly Endpoint[] =>
+  implement(OPERATIONS, {
+    cancelOperation: ({ key, identity }) => cancel(deps, key('Operation'), identity),
+    cancelBackup: ({ key, identity }) => cancel(deps, key('Backup'), identity),
+    cancelRehearsal: ({ key, identity }) => cancel(deps, key('Rehearsal'), identity),
+  });
 
-const isOpen = (job: StoredObject<'Backup' | 'Rehearsal'>): boolean =>
-  job.kind === 'Backup' ? isUnfinished(job.status ?? {}) : isRehearsalOpen(job.status);
-
-const cancelRoute = (deps: ApiDeps, kind: 'Backup' | 'Rehearsal', noun: string): Route => ({
-  method: 'POST',
-  path: `/api/v1/namespaces/{ns}/${noun}s/{name}/cancel`,
-  id: `cancel${kind}`,
-  tag: kind,
-  summary: `Cancel a queued or running ${noun}`,
-  role: 'operator',
-  answers: { 202: { description: 'It will stop', schema: { $ref: `#/components/schemas/${kind}` } } },
-  handle: async (call) => {
-    const key = { kind, namespace: call.param('ns'), name: call.param('name') } as const;
-    const object = await changeObject(deps, key, (job) => {
-      if (!isOpen(job))
-        throw new BelayError('Refused', `${noun} ${key.name} has ended: ${job.status?.state}`, {
-          retry: 'never',
-          fix: `to remove it, run ${belay(key.namespace, 'delete', noun, key.name)}`,
-        });
-      return {
-        annotations: {
-          [CANCEL_ANNOTATION]: call.identity?.name ?? 'unknown',
-          ...job.metadata.annotations,
-        },
-      };
-    });
-    return call.reply.status(202).send(object === null ? undefined : presentObject(object));
-  },
-});
+/** Creates an Operation, or validates or previews it in a dry run. */
+export async function postOperation(
+  deps: ApiDeps,
+  { body, identity, param, query, request, reply }: CallOf<ReturnType<typeof collectionRoutes>['create']>,
+): Promise<ApiObject | PlanAnswer> {
+  const mode = query('dryRun');
+  const admitted = await admitRequest(deps, body, param('ns'), { by: identity, dryRun: mode !== undefined });
+  const { operation, cluster } = admitted;
+  if (mode === 'plan') return planOperation(deps, admitted);
+  if (mode === 'validate') return operation as ApiObject;
+  noteAudit(request, {
+    namespace: cluster.metadata.namespace,
+    target: `MongoDB/${cluster.metadata.name}`,
+    detail: `${operation.spec.type} (${operation.metadata.name})`,
+  });
+  const object = await createOperation(deps, admitted, identity?.name ?? 'somebody');
+  reply.status(201).header('etag', `"${object.metadata.resourceVersion}"`);
+  return presentObject(object);
+}

@@ -1,21 +1,22 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { StoredObject } from '../../../engine/store.ts';
-import type { Operation } from '../../../model/index.ts';
-import { DEFAULT_NAMESPACE } from '../../../model/index.ts';
+import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
+import { DEFAULT_NAMESPACE, type Operation } from '../../../model/index.ts';
+import { isRehearsalOpen } from '../../../model/kinds/rehearsal.ts';
 import { remedyText } from '../../../model/remedies/remedy.ts';
+import { textAt } from '../../../model/schema/paths.ts';
 import { CANCEL_ANNOTATION } from '../../../mongodb/effects/core/names.ts';
 import { hasEnded } from '../../../mongodb/effects/core/operationObjects.ts';
 import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../../mongodb/plan/index.ts';
+import { isUnfinished } from '../../../mongodb/plan/protection/backup/catalog.ts';
+import type { Identity } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { noteAudit } from '../../http/auditRequest.ts';
-import type { Call } from '../../http/route.ts';
-import { dryRunOf } from '../../http/route.ts';
 import { authorizeDocument, authorizeTarget } from '../../objects/namespaceAccess.ts';
 import { changeObject } from '../../objects/objects.ts';
-import type { AdmittedOperation } from '../../objects/operationDocuments.ts';
 import {
+  type AdmittedOperation,
   admitOperation,
   completed,
   newOperation,
@@ -23,31 +24,34 @@ import {
 } from '../../objects/operationDocuments.ts';
 import { presentObject } from '../../objects/present.ts';
 import { kubernetesOf } from '../pods/podIndex.ts';
-import { planOperation } from '../preview/planning.ts';
 import { refuseResumeAgainstConfig } from '../projects/suspension.ts';
 
-/** Creates an Operation, or validates or previews it in a dry run. */
-export async function createOperation(deps: ApiDeps, call: Call): Promise<unknown> {
-  const mode = dryRunOf(call);
-  const document = completed(call.body, call.param('ns') || DEFAULT_NAMESPACE);
-  refuseKeyChange(document, call.param('ns'));
-  authorizeDocument({ by: call.identity, dryRun: mode !== null }, document, null);
+/** Admits the request of a user, who may not do what belongs to the operator of a database in pods. */
+export async function admitRequest(
+  deps: ApiDeps,
+  body: unknown,
+  namespace: string,
+  caller: { readonly by: Identity | null; readonly dryRun: boolean },
+): Promise<AdmittedOperation> {
+  const document = completed(body, namespace || DEFAULT_NAMESPACE);
+  refuseKeyChange(document, namespace);
+  authorizeDocument(caller, document, null);
   const admitted = await admitOperation(deps, document);
   refuseReplaceInPods(admitted);
   await refuseResumeAgainstConfig(deps, admitted);
-  if (mode === 'plan') return planOperation(deps, admitted);
-  const input = newOperation(admitted, call.identity?.name ?? 'somebody');
-  if (mode === 'validate') return admitted.operation;
-  const { namespace, name } = admitted.cluster.metadata;
-  noteAudit(call.request, {
-    namespace,
-    target: `MongoDB/${name}`,
-    detail: `${input.spec.type} (${input.name})`,
-  });
-  await pruneOperations(deps, admitted.cluster);
-  const object = await deps.store.create(input);
-  call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
-  return call.reply.status(201).send(presentObject(object));
+  return admitted;
+}
+
+/** Both APIs and the reconciler of projects store their Operations here. `limited` applies the limits per database. */
+export async function createOperation(
+  deps: ApiDeps,
+  admitted: AdmittedOperation,
+  who: string,
+  { limited = true, checkLease }: { readonly limited?: boolean; readonly checkLease?: () => void } = {},
+): Promise<StoredObject<'Operation'>> {
+  if (limited) await pruneOperations(deps, admitted.cluster);
+  checkLease?.();
+  return deps.store.create({ ...newOperation(admitted, who), kind: 'Operation' });
 }
 
 /** Only the operator can delete the member's claim, and it acts only on its own resources. */
@@ -61,28 +65,58 @@ function refuseReplaceInPods({ operation: { spec }, cluster }: AdmittedOperation
 }
 
 function refuseKeyChange(document: unknown, namespace: string): void {
-  const { kind, metadata } = (document ?? {}) as { kind?: unknown; metadata?: { namespace?: unknown } };
   if (typeof document !== 'object' || document === null) return;
-  if (kind === 'Operation' && metadata?.namespace === namespace) return;
+  if (textAt(document, 'kind') === 'Operation' && textAt(document, 'metadata', 'namespace') === namespace)
+    return;
   throw new BelayError('Malformed', 'the document’s kind or namespace does not match the path', {
     retry: 'never',
     fix: `send an Operation of namespace ${namespace}, or omit kind and namespace`,
   });
 }
 
-/** Idempotent. Throws `Refused` if the operation has finished. */
-export async function cancelOperation(deps: ApiDeps, call: Call): Promise<unknown> {
-  const key = { kind: 'Operation', namespace: call.param('ns'), name: call.param('name') } as const;
-  const who = call.identity?.name ?? 'somebody';
-  const object = await changeObject(deps, key, (current) => {
-    authorizeTarget(call.identity, current);
-    if (hasEnded(current)) throw endedAlready(current);
-    const { annotations } = current.metadata;
-    if (annotations[CANCEL_ANNOTATION] !== undefined) return null;
-    return { annotations: { ...annotations, [CANCEL_ANNOTATION]: who } };
+type Cancellable = 'Operation' | 'Backup' | 'Rehearsal';
+
+export const isOpen = (job: StoredObject<Cancellable>): boolean =>
+  job.kind === 'Operation'
+    ? !hasEnded(job)
+    : job.kind === 'Backup'
+      ? isUnfinished(job.status ?? {})
+      : isRehearsalOpen(job.status);
+
+/** Asks a job to stop, unless `refuse` throws. A repeated request changes nothing. */
+export async function requestCancel<Kind extends Cancellable>(
+  deps: ApiDeps,
+  key: ObjectKey<Kind>,
+  who: string,
+  refuse?: (job: StoredObject<Cancellable>) => void,
+): Promise<ApiObject<Kind>> {
+  const object = await changeObject<Cancellable>(deps, key, (job) => {
+    refuse?.(job);
+    const { annotations } = job.metadata;
+    return CANCEL_ANNOTATION in annotations
+      ? null
+      : { annotations: { ...annotations, [CANCEL_ANNOTATION]: who } };
   });
-  return call.reply.status(202).send(object === null ? undefined : presentObject(object));
+  // Only the removal of a finalizer can delete an object.
+  return presentObject(object as StoredObject) as ApiObject<Kind>;
 }
+
+/** Throws `Refused` if the job has ended. */
+export const cancel = <Kind extends Cancellable>(
+  deps: ApiDeps,
+  key: ObjectKey<Kind>,
+  by: Identity | null,
+): Promise<ApiObject<Kind>> =>
+  requestCancel(deps, key, by?.name ?? 'somebody', (job) => {
+    if (job.kind === 'Operation') authorizeTarget(by, job);
+    if (isOpen(job)) return;
+    if (job.kind === 'Operation') throw endedAlready(job);
+    const noun = job.kind.toLowerCase();
+    throw new BelayError('Refused', `${noun} ${key.name} has ended: ${job.status?.state}`, {
+      retry: 'never',
+      fix: `to remove it, run ${belay(key.namespace, 'delete', noun, key.name)}`,
+    });
+  });
 
 function endedAlready({ metadata, spec, status }: StoredObject<'Operation'>): BelayError {
   const { state, message } = status ?? {};

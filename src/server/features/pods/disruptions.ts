@@ -1,5 +1,5 @@
 /** Grants the deletion of pods. Each grant is a maintenance task, named `HOST.POD_UID`, that the control plane ends. */
-import { z } from 'zod';
+import type { DisruptionReply, DisruptionRequest } from '../../../api/opsManager.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Log } from '../../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
@@ -9,8 +9,6 @@ import { POD_UID_LABEL } from '../../../channel/registration.ts';
 import type { Store, StoredObject } from '../../../engine/store.ts';
 import { memberKey, type TaskReply, type TaskSpec } from '../../../maintenance/availability/index.ts';
 import type { MaintenanceService } from '../../../maintenance/service/index.ts';
-import { podHostnameText } from '../../../model/kinds/kubernetes.ts';
-import { labelText } from '../../../model/schema/fields.ts';
 import { readMember } from '../../../mongodb/effects/observe.ts';
 import { type MemberView, view } from '../../../mongodb/plan/core/interpret.ts';
 import { desiredFrom, knownStatus, migrateState } from '../../../mongodb/plan/index.ts';
@@ -34,21 +32,6 @@ const UNUSED_AFTER: Millis = MINUTE;
 const STEP_DOWN_WAIT: Millis = 8 * SECOND;
 const POLL: Millis = 500;
 const RETRY_SECONDS = 2;
-
-export const disruptionRequest = z.object({
-  cause: z.enum(['eviction', 'update']),
-  dryRun: z.boolean().default(false),
-  pods: z
-    .array(z.object({ hostname: podHostnameText(), uid: labelText('0b1c7e52-5d0a-4a39-9d0e-3f6a1c2b4d5e') }))
-    .max(1000),
-});
-type DisruptionRequest = z.output<typeof disruptionRequest>;
-
-export interface DisruptionReply extends Partial<Obstacle> {
-  /** The uids of the pods that may be deleted now. */
-  readonly granted: readonly string[];
-  readonly retryAfterSeconds?: number;
-}
 
 export interface DisruptionDeps {
   readonly store: Store;

@@ -11,6 +11,7 @@ import type { StoredObject } from '../../../engine/store.ts';
 import { podHosts } from '../../../platforms/kubernetes/platform.ts';
 import type { CertificateAuthority } from '../../../security/types.ts';
 import { enrollHost } from '../../auth/hostKeys.ts';
+import type { ApiDeps } from '../../deps.ts';
 import { verifyAgentKey } from '../projects/projects.ts';
 import { type DisruptionDeps, Disruptions } from './disruptions.ts';
 import { HOSTNAME_ANNOTATION, PodIndex, PROJECT_LABEL } from './podIndex.ts';
@@ -116,3 +117,6 @@ export class Pods {
     });
   }
 }
+
+/** Only the registration of pods and the Ops Manager API need more than `ApiDeps`. */
+export type ServerDeps = ApiDeps & { readonly pods: Pods };

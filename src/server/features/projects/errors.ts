@@ -1,10 +1,10 @@
 /** Errors in Ops Manager's format. */
 import { STATUS_CODES } from 'node:http';
 import type { z } from 'zod';
+import type { ProblemDocument } from '../../../api/problem.ts';
 import type { Problem } from '../../../base/error.ts';
 import { problemsFromIssues } from '../../../model/index.ts';
 import { type Loose, withoutNulls } from '../../../model/schema/paths.ts';
-import type { ProblemDocument } from '../../http/problem.ts';
 
 export class ApiError extends Error {
   readonly status: number;

@@ -5,10 +5,9 @@ import type { ApiKey } from '../../../api/projects.ts';
 import { type Secret, secret } from '../../../base/secret.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { Store } from '../../../engine/store.ts';
-import { derivedId, isId, recordKey } from '../../core/records.ts';
+import { derivedId, ignoring, isId, recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { keyDigest } from '../../opsmanager/digest.ts';
-import { ignoring } from '../drills/objects.ts';
 
 const ORGANIZATION = 'OpsManagerOrganization';
 const KEY = 'OpsManagerKey';

@@ -8,8 +8,8 @@ import { scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { desiredFrom } from '../../../mongodb/plan/index.ts';
 import type { ApiDeps } from '../../deps.ts';
 import type { AdmittedOperation } from '../../objects/operationDocuments.ts';
-import { readLatest } from '../../opsmanager/publish.ts';
 import { type Project, readProject } from './projects.ts';
+import { readLatest } from './published.ts';
 
 /** The database is suspended although its applied config does not ask for it. Read the database after the project. */
 export async function isSuspendedOutsideConfig(

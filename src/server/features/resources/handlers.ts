@@ -1,14 +1,17 @@
 /** HTTP handlers for objects. */
 
+import type { ApiList, ApiObject } from '../../../api/objects.ts';
+import type { PlanAnswer } from '../../../api/preview.ts';
+import type { collectionRoutes, objectRoutes, RESOURCES } from '../../../api/resources.ts';
+import type { ResponseOf } from '../../../api/route.ts';
 import { BelayError } from '../../../base/error.ts';
-import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
-import { isKind } from '../../../engine/store.ts';
+import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
-import { type Call, dryRunOf, flag, type Json, limitOf } from '../../http/route.ts';
+import type { Call, CallOf } from '../../http/route.ts';
 import { keyOf, withNamespace } from '../../objects/admission.ts';
 import { authorizeTarget, namespaceOfDocument } from '../../objects/namespaceAccess.ts';
 import {
@@ -30,13 +33,17 @@ import { withPendingSecrets } from '../preview/pendingSecrets.ts';
 import { differences, planDocument } from '../preview/planning.ts';
 import { streamEvents, streamWatch } from './stream.ts';
 
+type KindRoutes = ReturnType<typeof collectionRoutes> & ReturnType<typeof objectRoutes>;
+type KindCall<Key extends keyof KindRoutes> = CallOf<KindRoutes[Key]>;
+type EventCall = Call & Pick<KindCall<'events'>, 'query'>;
+
 export function keyOfCall(call: Call, info: KindInfo): ObjectKey {
   const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns');
   return { kind: info.kind, namespace, name: call.param('name') };
 }
 
 /** Adds live status to Hosts and Topologies. */
-export function view(deps: ApiDeps, object: StoredObject): Json {
+export function view(deps: ApiDeps, object: StoredObject): ApiObject {
   const { name } = object.metadata;
   if (isKind(object, 'Host')) {
     const held = deps.maintenance.hostHolderOf(name);
@@ -46,14 +53,14 @@ export function view(deps: ApiDeps, object: StoredObject): Json {
 }
 
 /** A page of objects, or their changes as a stream. */
-export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+export async function list(deps: ApiDeps, call: KindCall<'list'>, info: KindInfo): Promise<ApiList> {
   const { kind } = info;
   const namespace = info.scope === 'cluster' ? DEFAULT_NAMESPACE : call.param('ns') || undefined;
-  const name = nameSelector(call.query['fieldSelector']);
-  const labelSelector = call.query['labelSelector'];
+  const name = nameSelector(call.query('fieldSelector'));
+  const labelSelector = call.query('labelSelector');
   const namespaces = namespacesWith(call.identity, 'viewer');
-  const limit = limitOf(call);
-  if (flag(call, 'watch') && call.request.method === 'GET') {
+  const limit = call.query('limit');
+  if (call.query('watch') && call.request.method === 'GET') {
     await streamWatch(deps, call.request, call.reply, {
       kind,
       namespace,
@@ -66,7 +73,7 @@ export async function list(deps: ApiDeps, call: Call, info: KindInfo): Promise<u
     });
     return call.reply;
   }
-  const next = call.query['continue'];
+  const next = call.query('continue');
   const page = await deps.store.list({
     kind,
     namespaces,
@@ -111,8 +118,8 @@ function lockUpdates({ maintenance }: ApiDeps, look: (name: string) => void): ()
   });
 }
 
-const sinceOf = (call: Call): string | undefined =>
-  call.header('last-event-id') ?? call.query['resourceVersion'];
+const sinceOf = (call: EventCall): string | undefined =>
+  call.header('last-event-id') ?? call.query('resourceVersion');
 
 function nameSelector(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
@@ -125,13 +132,12 @@ function nameSelector(text: string | undefined): string | undefined {
 }
 
 /** One object with its version as ETag. */
-export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+export async function read(deps: ApiDeps, call: Call, info: KindInfo): Promise<ApiObject | undefined> {
   const object = await getObject(deps, keyOfCall(call, info));
   const tag = object.metadata.resourceVersion;
   call.reply.header('etag', `"${tag}"`);
   // A Host's live status is not covered by its resourceVersion.
-  if (info.kind !== 'Host' && etag(call.header('if-none-match')) === tag)
-    return call.reply.status(304).send();
+  if (info.kind !== 'Host' && etag(call.header('if-none-match')) === tag) return void call.reply.status(304);
   return view(deps, object);
 }
 
@@ -141,11 +147,11 @@ export const etag = (text: string | undefined): string | undefined =>
 
 export async function store(
   deps: ApiDeps,
-  call: Call,
+  call: KindCall<'create' | 'replace'>,
   info: KindInfo,
   conditions: Omit<Conditions, 'dryRun' | 'by'>,
-): Promise<unknown> {
-  const mode = dryRunOf(call);
+): Promise<ApiObject | PlanAnswer> {
+  const mode = call.query('dryRun') ?? null;
   const namespace = call.param('ns') || DEFAULT_NAMESPACE;
   const document = bodyFor(call, info, namespace);
   noteTarget(call, document);
@@ -161,8 +167,12 @@ export async function store(
   return answer(call, applied, mode !== null);
 }
 
-export async function patch(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
-  const mode = dryRunOf(call);
+export async function patch(
+  deps: ApiDeps,
+  call: KindCall<'patch'>,
+  info: KindInfo,
+): Promise<ApiObject | PlanAnswer> {
+  const mode = call.query('dryRun') ?? null;
   const key = keyOfCall(call, info);
   const current = mode === 'plan' ? await deps.store.get(key) : null;
   const ifMatch = etag(call.header('if-match'));
@@ -176,7 +186,7 @@ export async function patch(deps: ApiDeps, call: Call, info: KindInfo): Promise<
   return answer(call, applied, mode !== null);
 }
 
-function answer(call: Call, applied: Applied, dry: boolean): unknown {
+function answer(call: Call, applied: Applied, dry: boolean): ApiObject {
   const { object, outcome, warnings } = applied;
   if (object === null)
     throw new BelayError('Malformed', 'the document’s kind does not match the path', { retry: 'never' });
@@ -184,7 +194,8 @@ function answer(call: Call, applied: Applied, dry: boolean): unknown {
   if (!dry) call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   for (const { path, message } of warnings)
     call.reply.header('warning', warningHeader(`${path}: ${message}`));
-  return call.reply.status(outcome === 'created' && !dry ? 201 : 200).send(presentObject(object));
+  if (outcome === 'created' && !dry) call.reply.status(201);
+  return presentObject(object);
 }
 
 function noteTarget({ request }: Call, document: unknown): void {
@@ -204,9 +215,9 @@ const warningHeader = (text: string): string =>
   `299 belay "${text.replace(/[^\x20-\x7e]/g, '?').replace(/["\\]/g, '\\$&')}"`;
 
 /** The body must match the object in the path. */
-function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
+function bodyFor(call: KindCall<'create' | 'replace'>, info: KindInfo, namespace: string): unknown {
   const document = withNamespace(call.body, namespace);
-  const kind = (document as { readonly kind?: unknown } | null)?.kind;
+  const kind = textAt(document, 'kind');
   const key = keyOf(document, namespace);
   const path = keyOfCall(call, info);
   const otherKind = typeof kind === 'string' && kind !== info.kind;
@@ -222,26 +233,30 @@ function bodyFor(call: Call, info: KindInfo, namespace: string): unknown {
 }
 
 /** Delete, or suspend when volumes are to be kept. */
-export async function remove(deps: ApiDeps, call: Call, info: KindInfo): Promise<unknown> {
+export async function remove(
+  deps: ApiDeps,
+  call: KindCall<'delete'>,
+  info: KindInfo,
+): Promise<ApiObject | undefined> {
   authorizeTarget(call.identity, await deps.store.get(keyOfCall(call, info)));
   const object = await deleteObject(deps, keyOfCall(call, info), {
-    keepVolumes: flag(call, 'keepVolumes'),
-    keepBackups: flag(call, 'keepBackups'),
+    keepVolumes: call.query('keepVolumes') === true,
+    keepBackups: call.query('keepBackups') === true,
     ifMatch: etag(call.header('if-match')),
     ...(call.identity === null ? {} : { by: call.identity.name }),
   });
-  return object === null ? call.reply.status(204).send() : call.reply.status(202).send(presentObject(object));
+  return object === null ? void call.reply.status(204) : presentObject(object);
 }
 
 /** Events of an object, a namespace or all, as a list or a stream. */
 export async function listEvents(
   deps: ApiDeps,
-  call: Call,
+  call: EventCall,
   about: { readonly namespace: string | undefined; readonly uid?: string },
-): Promise<unknown> {
+): Promise<ApiList<ApiObject<'Event'>>> {
   const namespaces = namespacesWith(call.identity, 'viewer');
-  const limit = limitOf(call);
-  if (flag(call, 'watch') && call.request.method === 'GET') {
+  const limit = call.query('limit');
+  if (call.query('watch') && call.request.method === 'GET') {
     await streamEvents(deps, call.request, call.reply, { ...about, namespaces, since: sinceOf(call) });
     return call.reply;
   }
@@ -257,9 +272,12 @@ export async function listEvents(
 }
 
 /** Applies or previews a document of any kind. */
-export async function apply(stored: ApiDeps, call: Call): Promise<unknown> {
-  const namespace = call.query['namespace'] ?? DEFAULT_NAMESPACE;
-  const mode = dryRunOf(call);
+export async function apply(
+  stored: ApiDeps,
+  call: CallOf<typeof RESOURCES.apply>,
+): Promise<ResponseOf<typeof RESOURCES.apply>> {
+  const namespace = call.query('namespace') ?? DEFAULT_NAMESPACE;
+  const mode = call.query('dryRun') ?? null;
   const [deps, document] =
     mode === null ? [stored, call.body] : withPendingSecrets(stored, call.body, namespace);
   noteTarget(call, withNamespace(document, namespace));

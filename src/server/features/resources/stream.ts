@@ -5,13 +5,14 @@
 
 import { setTimeout as after } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { ApiObject } from '../../../api/objects.ts';
+import type { Json } from '../../../api/schema.ts';
 import { BelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { ObjectEvent, ObjectList, StoredEvent, StoredObject } from '../../../engine/store.ts';
 import { parseSelector } from '../../../store/selector.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
-import type { Json } from '../../http/route.ts';
 import { presentEvent } from '../../objects/present.ts';
 
 /** Keeps proxies from closing an idle stream. */
@@ -32,13 +33,13 @@ export interface WatchQuery {
   readonly name: string | undefined;
   readonly since: string | undefined;
   readonly labelSelector: string | undefined;
-  readonly present: (object: StoredObject) => Json;
+  readonly present: (object: StoredObject) => ApiObject;
   /** Notifies with an object's name when its live status changes. */
   readonly liveUpdates?: (look: (name: string) => void) => () => void;
 }
 
 type Message =
-  | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly id: string; readonly data: Json }
+  | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly id: string; readonly data: ApiObject }
   | { readonly type: 'BOOKMARK'; readonly id: string; readonly data: Json };
 
 // ── objects ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -127,13 +128,13 @@ class Seen {
     return this.#sent.has(keyText(object));
   }
 
-  changed({ type, object }: ObjectEvent, data: Json): Message {
+  changed({ type, object }: ObjectEvent, data: ApiObject): Message {
     if (type === 'DELETED') this.#sent.delete(keyText(object));
     else this.#sent.set(keyText(object), this.#withContent ? significantStatus(data) : '');
     return { type, id: object.metadata.resourceVersion, data };
   }
 
-  again(object: StoredObject, data: Json): Message | null {
+  again(object: StoredObject, data: ApiObject): Message | null {
     const before = this.#sent.get(keyText(object));
     const now = significantStatus(data);
     if (before === undefined || before === now) return null;
@@ -145,8 +146,8 @@ class Seen {
 const keyText = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
 
 /** Heartbeat time and free space do not count as changes. */
-function significantStatus(data: Json): string {
-  const { lastSeen: _, diskFreeBytes: __, ...status } = (data['status'] ?? {}) as Json;
+function significantStatus(data: ApiObject): string {
+  const { lastSeen: _, diskFreeBytes: __, ...status } = data.status ?? {};
   return JSON.stringify({ ...data, status });
 }
 

@@ -35,8 +35,9 @@ export function candidateOf(listed: ListedBackup): Candidate & { readonly listed
 export async function importBackup(
   store: Store,
   { existing, ...backup }: ListedBackup,
-): Promise<StoredObject | null> {
-  if (existing === undefined) return store.create({ kind: 'Backup', ...backup });
+): Promise<StoredObject<'Backup'> | null> {
+  if (existing === undefined)
+    return store.create({ kind: 'Backup', ...backup }) as Promise<StoredObject<'Backup'>>;
   const known = existing.status ?? {};
   const wasImported = known.source?.uid === backup.status.source?.uid;
   if (!wasImported && known.state !== 'Succeeded') return null;

@@ -1,0 +1,82 @@
+/** Serves Belay's additions to the Ops Manager API. */
+
+import { IMPORT_RECORD, PROJECT } from '../../api/opsManager.ts';
+import { asBelayError } from '../../base/error.ts';
+import { keyOf } from '../../engine/informer.ts';
+import { RISKS_ANNOTATION } from '../../model/kinds/risk.ts';
+import { warning } from '../../mongodb/plan/external/discovery/types.ts';
+import { ApiError, notFound } from '../features/projects/errors.ts';
+import { allowsProject } from '../features/projects/keys.ts';
+import { changeObject } from '../objects/objects.ts';
+import { drillStatus } from './backupRoutes.ts';
+import { databaseOf } from './objects.ts';
+import { cancelJob } from './operationRoutes.ts';
+import { exportRecord, importRecord, openRecord } from './recoveryRecord.ts';
+import { type ProjectRoute, type PublicCall, type PublicRoute, serve, serveInProject } from './route.ts';
+import { listContents, resolveDataSource } from './storageContents.ts';
+
+export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
+  cancel: cancelJob,
+  getDrillStatus: drillStatus,
+  listBackupStorageContents: listContents,
+  resolveDataSource,
+  discoverReplicaSet: async ({ deps, project, key, body, audit }) => {
+    audit.changed = false;
+    // The control plane also reaches the servers of other namespaces. The pods make the essential checks themselves.
+    if (key.namespaces !== null) {
+      const finding = warning(
+        'NotDiscovered',
+        `the settings of the replica set were not read, because API key ${key.publicKey} is limited to namespaces`,
+        'ask an administrator for the resource that belay adopt prints with --kubernetes',
+      );
+      return { replicaSet: null, document: null, findings: [finding], secrets: [] };
+    }
+    const { discover } = await import('../features/external/discovery.ts');
+    return discover(deps, project.namespace, { ...body, watch: false, kubernetes: true });
+  },
+  grantDisruption: async ({ deps, project, body, audit }) => {
+    const reply = await deps.pods.disruptions.request(await databaseOf(deps.store, project), body);
+    const granted = body.pods.filter(({ uid }) => reply.granted.includes(uid));
+    audit.changed = granted.length > 0 && !body.dryRun;
+    audit.detail = `${body.cause} of ${granted.map(({ hostname }) => hostname).join(', ')}`;
+    return reply;
+  },
+  reportRisks: async ({ deps, project, body: { risks }, audit }) => {
+    const database = await databaseOf(deps.store, project);
+    if (database === null) throw notFound('the deployment');
+    const text = risks.length === 0 ? undefined : JSON.stringify(risks);
+    await changeObject(deps, keyOf(database), ({ metadata }) => {
+      const { [RISKS_ANNOTATION]: stored, ...others } = metadata.annotations;
+      audit.changed = stored !== text;
+      if (!audit.changed) return null;
+      return { annotations: text === undefined ? others : { ...others, [RISKS_ANNOTATION]: text } };
+    });
+    audit.detail = risks.map(({ object }) => object).join(', ') || 'none';
+  },
+  exportRecoveryRecord: async ({ deps, project, query }) =>
+    (await exportRecord(deps, project, query['known'])) ?? undefined,
+});
+
+function recordOf({ deps }: PublicCall, record: string): ReturnType<typeof openRecord> {
+  try {
+    return openRecord(deps.masterKey, record);
+  } catch (error) {
+    throw asBelayError(error).code === 'MasterKeyWrong'
+      ? new ApiError(400, 'MASTER_KEY_WRONG', 'the recovery record was encrypted with another master key')
+      : new ApiError(400, 'INVALID_ATTRIBUTE', 'the recovery record is damaged');
+  }
+}
+
+export const IMPORT_RECORD_ROUTE: PublicRoute = serve('importRecoveryRecord', IMPORT_RECORD, async (call) => {
+  const record = recordOf(call, call.body.record);
+  const { id, namespace } = record.project;
+  Object.assign(call.audit, { namespace, target: `Project/${id}` });
+  if (!allowsProject(call.key, record.project))
+    throw new ApiError(
+      403,
+      'USER_CANNOT_ACCESS_GROUP',
+      `API key ${call.key.publicKey} has no access to project ${id}`,
+    );
+  call.audit.changed = await importRecord(call.deps, record);
+  return { id, imported: call.audit.changed };
+});
