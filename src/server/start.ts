@@ -32,8 +32,8 @@ import { DatabaseMetrics } from './features/metrics/databases.ts';
 import { declareDestinations } from './features/notifications/declared.ts';
 import type { ServerDeps } from './features/pods/pods.ts';
 import type { Endpoint } from './grpc/index.ts';
-import type { MaintenanceEndpointOptions } from './grpc/maintenanceEndpoint.ts';
 import type { ServerFactory } from './http/app.ts';
+import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi } from './routes.ts';
@@ -235,7 +235,7 @@ async function maintenanceEndpoint(
 ): Promise<Endpoint | null> {
   const { maintenance, tls, certificate } = options;
   if (maintenance === undefined) return null;
-  const { openMaintenanceEndpoint } = await import('./grpc/maintenanceEndpoint.ts');
+  const { openMaintenanceEndpoint } = await import('./maintenanceEndpoint.ts');
   return openMaintenanceEndpoint(controlPlane, {
     ...maintenance,
     tls,

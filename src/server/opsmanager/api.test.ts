@@ -13,10 +13,10 @@ import {
 import { app, orders } from '../../../test/support/server/rig.ts';
 import { secret } from '../../base/secret.ts';
 import { MINUTE } from '../../base/units.ts';
+import { challenge, isFreshNonce, parseDigest, verifyDigest } from '../features/projects/digest.ts';
 import { PROJECT_KIND, readProject, verifyAgentKey } from '../features/projects/projects.ts';
 import { type RunningServer, startServer } from '../start.ts';
 import { PUBLIC_ROUTES } from './api.ts';
-import { challenge, isFreshNonce, parseDigest, verifyDigest } from './digest.ts';
 import { automationStatus, observeProject } from './status.ts';
 
 const orgId = 'a'.repeat(24);

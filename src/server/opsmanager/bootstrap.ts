@@ -6,6 +6,7 @@ import { BelayError } from '../../base/error.ts';
 import { isId } from '../core/records.ts';
 import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ApiDeps } from '../deps.ts';
+import { keyDigest } from '../features/projects/digest.ts';
 import {
   createOrganization,
   isPublicKey,
@@ -14,7 +15,6 @@ import {
   revokeKey,
   saveKey,
 } from '../features/projects/keys.ts';
-import { keyDigest } from './digest.ts';
 
 type KeyFiles = Readonly<Record<'orgId' | 'orgName' | 'publicKey' | 'privateKey', string>>;
 

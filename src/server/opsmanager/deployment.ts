@@ -5,7 +5,7 @@ import { MAX_SET_NAME_LENGTH, MAX_SHARDED_NAME_LENGTH } from '../../model/kinds/
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { derivedId } from '../core/records.ts';
-import type { Config, ConfigMember, ConfigProcess } from './config.ts';
+import type { Config, ConfigMember, ConfigProcess } from '../features/projects/config.ts';
 
 export interface Process extends ConfigProcess {
   /** Its place in the document, for errors. */

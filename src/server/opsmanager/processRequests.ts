@@ -7,9 +7,9 @@ import type { Store, StoredObject } from '../../engine/store.ts';
 import { timestampText } from '../../model/schema/fields.ts';
 import type { Loose } from '../../model/schema/paths.ts';
 import { askedBy } from '../../mongodb/effects/core/operationObjects.ts';
+import { configSchema } from '../features/projects/config.ts';
 import { parse } from '../features/projects/errors.ts';
 import type { ProcessAddress, ProcessRequest, Project } from '../features/projects/projects.ts';
-import { configSchema } from './config.ts';
 import { type Process, readProcess } from './deployment.ts';
 import { managerFor, PROJECT_LABEL } from './objects.ts';
 

@@ -12,6 +12,7 @@ import { seriesOf } from '../../model/index.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasCode, randomId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
+import { configSchema, withDefaults } from '../features/projects/config.ts';
 import { ApiError, invalidConfig, parse, problemText } from '../features/projects/errors.ts';
 import {
   deploymentName,
@@ -24,7 +25,6 @@ import { configSecret, type Published, readPublished } from '../features/project
 import { admit } from '../objects/admission.ts';
 import { applyDocument } from '../objects/objects.ts';
 import { deletionWarnings } from '../objects/retention.ts';
-import { configSchema, withDefaults } from './config.ts';
 import { databaseName, readDeployment } from './deployment.ts';
 import { databaseOf, managerFor, ownObject, referenceProblems } from './objects.ts';
 import { operationProblems } from './processOperations.ts';

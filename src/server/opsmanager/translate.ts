@@ -6,9 +6,9 @@ import { type Secret, secret } from '../../base/secret.ts';
 import { API_VERSION, memberSettings } from '../../model/index.ts';
 import { memberX509Obstacle } from '../../model/kinds/security.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
+import { type Config, configSchema } from '../features/projects/config.ts';
 import { invalidConfig, parse } from '../features/projects/errors.ts';
 import type { ProcessAddress } from '../features/projects/projects.ts';
-import { type Config, configSchema } from './config.ts';
 import {
   type Deployment,
   databaseName,

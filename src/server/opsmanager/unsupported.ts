@@ -11,7 +11,7 @@ import {
   valueAt,
   withoutNulls,
 } from '../../model/schema/paths.ts';
-import { mapsAt } from './config.ts';
+import { mapsAt } from '../features/projects/config.ts';
 
 export const LOG_ROTATION = 'the agent rotates logs by size';
 

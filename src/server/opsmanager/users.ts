@@ -5,8 +5,8 @@ import { API_VERSION, EXTERNAL_DB } from '../../model/index.ts';
 import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { scramCredentials } from '../../security/scram.ts';
 import { derivedId, hasCode } from '../core/records.ts';
+import { type ConfigUser, mapsAt } from '../features/projects/config.ts';
 import { invalidConfig } from '../features/projects/errors.ts';
-import { type ConfigUser, mapsAt } from './config.ts';
 import { duplicates } from './deployment.ts';
 import { metadataFor, type Owner } from './objects.ts';
 

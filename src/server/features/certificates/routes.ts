@@ -5,7 +5,7 @@ import type { ApiDeps } from '../../deps.ts';
 import { type Call, type Endpoint, implement } from '../../http/route.ts';
 import { getObject } from '../../objects/objects.ts';
 import { refuseWatched } from '../../objects/watched.ts';
-import { issueClientCertificate, refuseSuppliedCa } from './clientCertificates.ts';
+import { issueClientCertificate, refuseSuppliedCa } from './service.ts';
 
 export const caRoutes = (deps: ApiDeps, caPem: () => string): readonly Endpoint[] =>
   implement(CERTIFICATES, {

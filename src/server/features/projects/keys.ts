@@ -7,7 +7,7 @@ import { listAll } from '../../../engine/listAll.ts';
 import type { Store } from '../../../engine/store.ts';
 import { derivedId, ignoring, isId, recordKey } from '../../core/records.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { keyDigest } from '../../opsmanager/digest.ts';
+import { keyDigest } from './digest.ts';
 
 const ORGANIZATION = 'OpsManagerOrganization';
 const KEY = 'OpsManagerKey';

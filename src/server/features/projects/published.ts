@@ -3,7 +3,7 @@
 import { BelayError } from '../../../base/error.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
 import type { ApiDeps } from '../../deps.ts';
-import { withDefaults } from '../../opsmanager/config.ts';
+import { withDefaults } from './config.ts';
 import { type Goal, type Project, projectNotFound, projectSecrets, readProject } from './projects.ts';
 import { withRestoredMark } from './restored.ts';
 

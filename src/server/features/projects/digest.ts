@@ -4,8 +4,8 @@
  * when it retries; TLS protects against replay.
  */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
-import type { Secret } from '../../base/secret.ts';
-import { MINUTE, type Millis } from '../../base/units.ts';
+import type { Secret } from '../../../base/secret.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
 
 const REALM = 'MMS Public API';
 const NONCE_LIFETIME: Millis = 5 * MINUTE;

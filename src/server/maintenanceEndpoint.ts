@@ -1,11 +1,11 @@
 /** Opens the gRPC maintenance endpoint. TLS is required off loopback. */
 
-import { Secret } from '../../base/secret.ts';
-import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from '../../maintenance/availability/index.ts';
-import { listenerCertificate } from '../auth/listenerCertificate.ts';
-import { type CertificateFiles, suppliedCertificate } from '../auth/suppliedCertificate.ts';
-import type { ControlPlane } from '../controlplane.ts';
-import { type DefaultScope, type Endpoint, serveMaintenance } from './index.ts';
+import { Secret } from '../base/secret.ts';
+import { BELAY_BEHAVIOUR, YDB_BEHAVIOUR } from '../maintenance/availability/index.ts';
+import { listenerCertificate } from './auth/listenerCertificate.ts';
+import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
+import type { ControlPlane } from './controlplane.ts';
+import { type DefaultScope, type Endpoint, serveMaintenance } from './grpc/index.ts';
 
 export interface MaintenanceEndpointOptions {
   readonly host: string;

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { credentials } from '@grpc/grpc-js';
 import { afterEach, expect, test } from 'vitest';
-import { MaintenanceClient } from '../../../test/support/grpc/client.ts';
-import { type RunningServer, type ServerOptions, startServer } from '../start.ts';
-import { AvailabilityMode, ItemState } from './gen/maintenance_pb.js';
+import { MaintenanceClient } from '../../test/support/grpc/client.ts';
+import { AvailabilityMode, ItemState } from './grpc/gen/maintenance_pb.js';
+import { type RunningServer, type ServerOptions, startServer } from './start.ts';
 
 const closing: (() => Promise<void> | void)[] = [];
 afterEach(async () => {
@@ -54,7 +54,7 @@ async function applyTopology(server: RunningServer): Promise<void> {
     },
   };
   const { store, maintenance } = server.controlPlane;
-  const { admit } = await import('../objects/admission.ts');
+  const { admit } = await import('./objects/admission.ts');
   const admitted = admit(document, null, 0);
   if (admitted.kind !== 'object') throw new Error('not an object');
   await store.create({ ...admitted.key, spec: admitted.object.spec });

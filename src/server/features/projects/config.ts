@@ -1,8 +1,8 @@
 /** The fields of an automation config that Belay reads, and the defaults of the stored document. */
 import { z } from 'zod';
-import { scramSchema } from '../../model/mongodb/scram.ts';
-import { someText, wholeNumber } from '../../model/schema/fields.ts';
-import { isMap, type Loose, listAt, mapAt } from '../../model/schema/paths.ts';
+import { scramSchema } from '../../../model/mongodb/scram.ts';
+import { someText, wholeNumber } from '../../../model/schema/fields.ts';
+import { isMap, type Loose, listAt, mapAt } from '../../../model/schema/paths.ts';
 
 const MAX_ITEMS = 1_000;
 
