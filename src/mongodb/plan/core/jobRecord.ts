@@ -7,3 +7,10 @@ export interface JobRecord {
   readonly sentAt?: Millis;
   readonly silentSince?: Millis | undefined;
 }
+
+/** The persisted state of requests that run one at a time. jobQueue.ts advances it. */
+export interface JobQueue<Active, Ended> {
+  readonly active?: Active;
+  /** The results that the requests' objects do not show yet. */
+  readonly ended: readonly Ended[];
+}

@@ -5,6 +5,7 @@ import { formatDuration, MINUTE, type Millis } from '../../../../base/units.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState } from '../../core/agentJob.ts';
 import { isHealthy, type MemberView, views } from '../../core/interpret.ts';
+import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
@@ -21,7 +22,7 @@ import {
   reportOf,
   sourceOf,
 } from './checks.ts';
-import type { ActiveCollectionRestore, CollectionRequest, CollectionRestoreState } from './types.ts';
+import type { ActiveCollectionRestore, CollectionRequest } from './types.ts';
 
 /** After this, another member takes the job over from an agent that is not connected. */
 const SILENCE_LIMIT: Millis = MINUTE;
@@ -133,24 +134,15 @@ export function trackCollectionRestores(
 ): State {
   const requests = observed.collectionRestores ?? [];
   if (requests.length === 0 && before.collectionRestore === undefined) return before;
-  const isOpen = ({ uid }: { readonly uid: string }): boolean => requests.some((each) => each.uid === uid);
-  const { active, ended = [] } = before.collectionRestore ?? {};
-  let current: CollectionRestoreState = {
-    ended: ended.filter(isOpen),
-    ...(active && isOpen(active) && { active }),
-  };
-  const all = views(before, observed);
-  for (const request of requests.filter(({ uid }) => !ended.some((result) => result.uid === uid))) {
-    const input = { state: { ...before, collectionRestore: current }, desired, observed, now, all };
-    const own = current.active?.uid === request.uid ? current.active : undefined;
-    const next = own ? follow(input, request, own) : begin(input, request);
-    if (next === null) continue;
-    if ('uid' in next) current = { ...current, active: next };
-    else {
-      const result = { uid: request.uid, at: now, ...(own && { startedAt: own.startedAt }), ...next };
-      current = { ...(own ? {} : current), ended: [...current.ended, result] };
-    }
-  }
+  const queue = before.collectionRestore;
+  const active = queue?.active;
+  const input = { desired, observed, now, all: views(before, observed) };
+  const current = advanceQueue<CollectionRequest, ActiveCollectionRestore, Outcome>(queue, requests, {
+    inputWith: (collectionRestore) => ({ ...input, state: { ...before, collectionRestore } }),
+    begin,
+    follow,
+    kept: ({ startedAt }) => ({ startedAt }),
+  });
   if (requests.length > 0 && equalValues(current, before.collectionRestore)) return before;
   const { collectionRestore: _, ...state } = before;
   const sameJob = current.active?.uid === active?.uid && current.active?.member === active?.member;

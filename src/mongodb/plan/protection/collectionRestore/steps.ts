@@ -1,8 +1,9 @@
 /** Starts the job of the active collection restore, and removes all others. Both run beside other work. */
 import { withAttempt } from '../../core/agentJob.ts';
-import type { BackupPlan, Plan, Reason } from '../../core/decisions.ts';
+import type { Plan } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
-import { backingOff, type PlannerInput } from '../../core/planner.ts';
+import { removalStep, withJobSteps } from '../../core/jobQueue.ts';
+import type { PlannerInput } from '../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
 import { hasPrimaries } from '../restore/members.ts';
@@ -30,22 +31,6 @@ function stepsOf(input: PlannerInput): readonly CollectionRestoreStep[] {
   });
 }
 
-/** Adds steps for the jobs of agents beside the plan's own. */
-export function withJobSteps(
-  input: PlannerInput,
-  plan: Plan,
-  why: { readonly because: Reason; readonly detail: string },
-  wanted: readonly Extract<BackupPlan['steps'][number], { readonly member: string }>[],
-): Plan {
-  if (input.desired.paused || input.desired.deleting !== null) return plan;
-  const steps = wanted.filter(({ kind, member }) => backingOff(input, kind, member) === null);
-  if (steps.length === 0) return plan;
-  const action = plan.act ?? { kind: 'act', ...why, steps: [] };
-  // Like the steps of backups, they leave the database Ready.
-  const backup = { busy: null, ...plan.backup, steps: [...(plan.backup?.steps ?? []), ...steps] };
-  return { ...plan, act: { ...action, steps: [...action.steps, ...steps] }, backup, converged: false };
-}
-
 export const planCollectionRestores = (input: PlannerInput, plan: Plan): Plan =>
   withJobSteps(input, plan, { because: 'Restoring', detail: 'restore a collection' }, stepsOf(input));
 
@@ -60,9 +45,5 @@ export const COLLECTION_RESTORE_STEPS: StepTable<CollectionRestoreStep> = {
       return { ...state, collectionRestore: { ended, active: withAttempt(active, now) } };
     },
   },
-  removeCollectionJob: {
-    ...MEMBER_JOB,
-    guard: ({ member, requestId }, { state }) =>
-      isWanted(state, member, requestId) ? refuse('Stale', 'the job is needed') : null,
-  },
+  removeCollectionJob: removalStep(isWanted),
 };

@@ -1,7 +1,7 @@
 /** A Restore with `spec.restoreAs`. It adds one collection to the running database, so it takes no lock and keeps no data. */
 
 import type { Millis } from '../../../../base/units.ts';
-import type { JobRecord } from '../../core/jobRecord.ts';
+import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
 import type { EndedRestore, RestoreRequest } from '../restore/types.ts';
 
 export interface CollectionRequest extends RestoreRequest {
@@ -20,12 +20,8 @@ export interface ActiveCollectionRestore extends Omit<JobRecord, 'silentSince'> 
   readonly failures: Readonly<Record<string, string>>;
 }
 
-export interface CollectionRestoreState {
-  /** One runs at a time, because each needs the space of a whole snapshot. */
-  readonly active?: ActiveCollectionRestore;
-  /** Results that the Restore objects do not show yet. */
-  readonly ended: readonly EndedRestore[];
-}
+/** One runs at a time, because each needs the space of a whole snapshot. */
+export type CollectionRestoreState = JobQueue<ActiveCollectionRestore, EndedRestore>;
 
 export type CollectionRestoreStep =
   | { readonly kind: 'restoreCollection'; readonly member: string; readonly request: CollectionRequest }

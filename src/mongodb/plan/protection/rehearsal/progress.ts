@@ -5,12 +5,13 @@ import { formatDuration, HOUR, MINUTE, type Millis } from '../../../../base/unit
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { type JobState, jobState, recoveryOf } from '../../core/agentJob.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
+import { advanceQueue } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { memoryRemedy } from '../restore/jobMemory.ts';
 import { interruption, runningVersions, setUp, snapshotNamed } from './checks.ts';
-import type { ActiveRehearsal, RehearsalOutcome, RehearsalRequest, RehearsalState } from './types.ts';
+import type { ActiveRehearsal, RehearsalOutcome, RehearsalRequest } from './types.ts';
 
 const SILENCE_LIMIT: Millis = MINUTE;
 const WAIT_LIMIT: Millis = HOUR;
@@ -93,30 +94,20 @@ function begin(input: PlannerInput, request: RehearsalRequest): ActiveRehearsal 
 export function trackRehearsals(before: State, desired: Desired, observed: Observed, now: Millis): State {
   const requests = observed.rehearsals ?? [];
   if (requests.length === 0 && before.rehearsal === undefined) return before;
-  const isOpen = ({ uid }: { readonly uid: string }): boolean => requests.some((each) => each.uid === uid);
-  const { active, ended = [], sampled = [] } = before.rehearsal ?? {};
-  let current: RehearsalState = {
-    ended: ended.filter(isOpen),
-    sampled: sampled.filter((name) => before.members.some((member) => member.name === name)),
-    ...(active && isOpen(active) && { active }),
-  };
-  const all = views(before, observed);
-  for (const request of requests.filter(({ uid }) => !ended.some((result) => result.uid === uid))) {
-    const input = { state: { ...before, rehearsal: current }, desired, observed, now, all };
-    const own = current.active?.uid === request.uid ? current.active : undefined;
-    const next = own ? follow(input, request, own) : begin(input, request);
-    if (next === null) continue;
-    if ('uid' in next) current = { ...current, active: next };
-    else {
-      const result = {
-        uid: request.uid,
-        at: now,
-        ...(own && { startedAt: own.startedAt, setup: own.setup }),
-        ...next,
-      };
-      current = { ...(own ? { sampled: current.sampled } : current), ended: [...current.ended, result] };
-    }
-  }
+  const { active, sampled: names = [] } = before.rehearsal ?? {};
+  const sampled = names.filter((name) => before.members.some((member) => member.name === name));
+  const input = { desired, observed, now, all: views(before, observed) };
+  const queue = advanceQueue<RehearsalRequest, ActiveRehearsal, RehearsalOutcome>(
+    before.rehearsal,
+    requests,
+    {
+      inputWith: (each) => ({ ...input, state: { ...before, rehearsal: { ...each, sampled } } }),
+      begin,
+      follow,
+      kept: ({ startedAt, setup }) => ({ startedAt, setup }),
+    },
+  );
+  const current = { ...queue, sampled };
   const isNeeded = requests.length + current.sampled.length > 0;
   if (isNeeded && equalValues(current, before.rehearsal)) return before;
   const { rehearsal: _, ...state } = before;

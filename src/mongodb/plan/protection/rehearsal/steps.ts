@@ -4,10 +4,10 @@ import { withAttempt } from '../../core/agentJob.ts';
 import type { Plan } from '../../core/decisions.ts';
 import { refuse } from '../../core/guard.ts';
 import type { MemberView } from '../../core/interpret.ts';
+import { removalStep, withJobSteps } from '../../core/jobQueue.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { MEMBER_JOB, type StepTable } from '../../core/stepDefinition.ts';
 import type { State } from '../../core/types.ts';
-import { withJobSteps } from '../collectionRestore/steps.ts';
 import { snapshotNamed } from './checks.ts';
 import { jobOf, requestIdOf } from './progress.ts';
 import type { RehearsalStep } from './types.ts';
@@ -54,11 +54,7 @@ export const REHEARSAL_STEPS: StepTable<RehearsalStep> = {
       return { ...state, rehearsal: { ...rehearsal, sampled, active: withAttempt(rehearsal.active, now) } };
     },
   },
-  removeRehearsalJob: {
-    ...MEMBER_JOB,
-    guard: ({ member, requestId }, { state }) =>
-      isWanted(state, member, requestId) ? refuse('Stale', 'the job is needed') : null,
-  },
+  removeRehearsalJob: removalStep(isWanted),
   endSampling: {
     ...MEMBER_JOB,
     guard: (_, { state }) => (state.rehearsal?.active ? refuse('Stale', 'a rehearsal is running') : null),

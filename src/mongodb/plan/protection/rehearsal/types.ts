@@ -3,7 +3,7 @@
 import type { Millis } from '../../../../base/units.ts';
 import type { RehearsalResult, RehearsalSpec } from '../../../../model/kinds/rehearsal.ts';
 import type { HostBuilds } from '../../../../model/mongodb/builds.ts';
-import type { JobRecord } from '../../core/jobRecord.ts';
+import type { JobQueue, JobRecord } from '../../core/jobRecord.ts';
 import type { RestoreSource } from '../restore/types.ts';
 
 /** A Rehearsal object that has not ended. */
@@ -47,11 +47,8 @@ export interface EndedRehearsal
   readonly at: Millis;
 }
 
-export interface RehearsalState {
-  /** One runs at a time, because a member has one profiler. */
-  readonly active?: ActiveRehearsal;
-  /** Results that the Rehearsal objects do not show yet. */
-  readonly ended: readonly EndedRehearsal[];
+/** One runs at a time, because a member has one profiler. */
+export interface RehearsalState extends JobQueue<ActiveRehearsal, EndedRehearsal> {
   /** The members whose own agent has yet to confirm that their profiler is restored. */
   readonly sampled: readonly string[];
 }
