@@ -10,6 +10,7 @@ import type { Document } from 'mongodb';
 import { asBelayError, BelayError } from '../base/error.ts';
 import { decodeGoalConfig } from '../channel/index.ts';
 import { codeOf } from '../driver/command.ts';
+import { OPLOG } from '../driver/oplog.ts';
 import { readHello } from '../driver/replies.ts';
 import type { MemberStateName } from '../protocol/facts.ts';
 import type { MemberGoalConfig } from '../protocol/goalConfig.ts';
@@ -103,7 +104,7 @@ async function askLiveness(config: MemberGoalConfig, initiated: boolean): Promis
   try {
     const status = await client.db('admin').command({ replSetGetStatus: 1 });
     const self = ((status['members'] ?? []) as Document[]).find((member) => member['self'] === true);
-    const oplog = await client.db('local').command({ collStats: 'oplog.rs' });
+    const oplog = await client.db('local').command({ collStats: OPLOG });
     return judgeLiveness({
       state: (self?.['stateStr'] ?? null) as MemberStateName | null,
       syncing: status['initialSyncStatus'] !== undefined,

@@ -1,7 +1,8 @@
 /** Reads a member's statistics as the clusterMonitor user. */
-import type { MongoClient, Timestamp } from 'mongodb';
+import type { MongoClient } from 'mongodb';
 import type { MemberStatistics, Sample } from '../protocol/monitor.ts';
 import { OBSERVE_TIMEOUT } from '../system/clock.ts';
+import { oplogEdge, oplogOf, STORAGE_STATS } from './oplog.ts';
 import { readServerStatus, serverMetrics } from './serverStatus.ts';
 
 /** Totals since the process started; NaN if the server does not report them. */
@@ -69,14 +70,10 @@ export async function readOplog(client: MongoClient): Promise<Oplog> {
 export async function readOplogRange(
   client: MongoClient,
 ): Promise<Readonly<Record<'first' | 'last' | 'usedRatio', number>>> {
-  const oplog = client.db('local').collection<{ ts: Timestamp }>('oplog.rs');
   const limit = { maxTimeMS: OBSERVE_TIMEOUT };
-  const edge = async ($natural: 1 | -1): Promise<number> =>
-    Number((await oplog.findOne({}, { sort: { $natural }, projection: { ts: 1 }, ...limit }))?.ts.t);
-  const [first, last] = [await edge(1), await edge(-1)];
+  const first = Number((await oplogEdge(client, 'oldest', limit))?.ts.t);
+  const last = Number((await oplogEdge(client, 'newest', limit))?.ts.t);
   const $project = { size: '$storageStats.size', max: '$storageStats.maxSize' };
-  const [stats] = await oplog
-    .aggregate([{ $collStats: { storageStats: {} } }, { $project }], limit)
-    .toArray();
+  const [stats] = await oplogOf(client).aggregate([STORAGE_STATS, { $project }], limit).toArray();
   return { first, last, usedRatio: Math.round((1000 * stats?.['size']) / stats?.['max']) / 1000 };
 }

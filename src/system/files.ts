@@ -39,7 +39,7 @@ export function derivedWrite(path: string, data: string, mode: number = PUBLIC):
 }
 
 /** What is on the disk when it returns: `file`: after a power cut there is the old one or the new one, whole. */
-type Synced = 'file and name' | 'file' | 'nothing';
+export type Synced = 'file and name' | 'file' | 'nothing';
 
 function replace(path: string, data: string, mode: number, synced: Synced): void {
   const write = (): void => writeAndRename(path, data, mode, synced);

@@ -1,148 +1,148 @@
-/** Runs a member's journalled PBM jobs in order. */
-
-import type { Redactor } from '../../backup/redact.ts';
+/** Runs a member's snapshots and PBM jobs one after the other. Each saves its steps, so that the next agent can resume it. */
+import { Redactor } from '../../backup/redact.ts';
 import { asBelayError } from '../../base/error.ts';
-import type { PbmJob } from '../../protocol/pbm.ts';
-import { runCheckedBackup } from '../features/pbm/checkedBackup.ts';
-import { runCheckedRestore } from '../features/pbm/checkedRestore.ts';
-import { type JobContext, type JobResult, waitUntilReady } from '../features/pbm/context.ts';
-import { runRepeatable } from '../features/pbm/jobs.ts';
-import { endSamplingEverywhere } from '../features/profiler/members.ts';
-import { completeSnapshot } from '../features/snapshot/complete.ts';
-import { takeSnapshot } from '../features/snapshot/take.ts';
-import type { JournalEntry, PbmJournal } from './backupJournal.ts';
+import type { PbmJob, PbmRequest } from '../../protocol/pbm.ts';
+import type { SnapshotProgress } from '../../protocol/snapshot.ts';
+import { backupJournal, type JournalEntry } from './backupJournal.ts';
+import { JobRunner } from './runner.ts';
+import type { JobStore } from './store.ts';
 
-interface Options extends Pick<JobContext, 'access' | 'collections' | 'member' | 'process' | 'signal'> {
-  readonly journal: PbmJournal;
-  readonly redactor: Redactor;
-  readonly changed: () => void;
-  /** Awaited before a result is reported. */
-  readonly refresh: () => Promise<void>;
+const REPORTED = 32;
+/** Restores are never forgotten. */
+const KEPT = 256;
+
+/** What the queue gives to the job that it runs. */
+export interface QueuedJob {
+  readonly replicaSet: string;
+  /** Aborted when the agent stops. The next agent resumes the job. */
+  readonly signal: AbortSignal;
+  /** The previous job of this kind failed, or this one was interrupted. */
+  readonly retry: boolean;
+  entry(): JournalEntry;
+  /** On disk when it returns. */
+  save(change: Partial<JournalEntry>): void;
+  progress(message: string, progress?: SnapshotProgress): void;
 }
 
-export class PbmQueue {
+export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup' | 'settings'>;
+
+interface Options {
+  readonly directory: string;
+  readonly execute: (context: QueuedJob, job: PbmJob) => Promise<JobResult>;
+  readonly changed: () => void;
+}
+
+export class BackupQueue {
+  /** It knows the secrets of every job that has run. */
+  readonly redactor: Redactor = new Redactor();
   readonly #options: Options;
-  #running = false;
+  readonly #journal: JobStore<JournalEntry>;
+  readonly #runner: JobRunner<JournalEntry>;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#journal = backupJournal(options.directory);
+    // A restore must never run twice, so a result counts only once it is on disk.
+    this.#runner = new JobRunner(this.#journal, {
+      isFinished: ({ job }) => job === null,
+      afterRestart: 'resume',
+      repeats: () => false,
+      afterFailedSave: 'resume',
+    });
+    this.#journal.load();
+    this.#runner.open();
   }
 
+  get #oldestFirst(): readonly JournalEntry[] {
+    return [...this.#journal.entries.values()].sort((a, b) => a.sequence - b.sequence);
+  }
+
+  get requests(): readonly PbmRequest[] {
+    return this.#oldestFirst
+      .filter(({ job }, index, all) => job !== null || index >= all.length - REPORTED)
+      .map(({ request }) => request);
+  }
+
+  get idle(): boolean {
+    return this.#runner.unfinished.length === 0;
+  }
+
+  /** A finished job that is too old to be reported moves to the end, so that its result is reported again. */
   add(id: string, job: PbmJob): void {
-    const { journal } = this.#options;
-    if (journal.requests.some((request) => request.id === id)) return;
-    journal.append(
-      journal.get(id) ?? {
-        kind: job.kind,
-        job,
-        request: { id, state: 'running', startedAt: Date.now(), message: 'queued' },
-      },
-    );
+    const request = { id, state: 'running', startedAt: Date.now(), message: 'queued' } as const;
+    if (this.#runner.accepts(id)) this.#append({ kind: job.kind, job, request });
+    else if (!this.requests.some((each) => each.id === id)) this.#append(this.#journal.entries.get(id)!);
+  }
+
+  #append(entry: Omit<JournalEntry, 'sequence'>): void {
+    this.#journal.save({ ...entry, sequence: (this.#oldestFirst.at(-1)?.sequence ?? 0) + 1 });
+    for (const { job, kind, request } of this.#oldestFirst.slice(0, -KEPT))
+      if (job === null && kind !== 'restore') this.#journal.forget(request.id);
   }
 
   cancel(id: string): void {
-    const { journal } = this.#options;
-    const known = journal.get(id);
+    const known = this.#journal.entries.get(id);
     const now = Date.now();
-    if (known) journal.save({ ...known, cancel: true });
-    else
-      journal.append({
-        kind: null,
-        job: null,
-        request: { id, state: 'cancelled', startedAt: now, finishedAt: now, message: '' },
-      });
+    const request = { id, state: 'cancelled', startedAt: now, finishedAt: now, message: '' } as const;
+    if (known) this.#journal.save({ ...known, cancel: true });
+    else this.#append({ kind: null, job: null, request });
   }
 
   allowLock(id: string): void {
-    const { journal } = this.#options;
-    const known = journal.get(id);
-    if (known?.request.progress?.stage === 'awaitingLock') journal.save({ ...known, mayLock: true });
+    const known = this.#journal.entries.get(id);
+    if (known?.request.progress?.stage === 'awaitingLock') this.#journal.save({ ...known, mayLock: true });
   }
 
   /** Returns whether a snapshot has yet to stop. */
   cancelSnapshots(): boolean {
-    const running = this.#options.journal.entries.filter(
-      ({ job }) => job?.kind === 'snapshot' || job?.kind === 'completeSnapshot',
+    const running = this.#runner.unfinished.filter(
+      ({ kind }) => kind === 'snapshot' || kind === 'completeSnapshot',
     );
     for (const { cancel, request } of running) if (!cancel) this.cancel(request.id);
     return running.length > 0;
   }
 
-  get idle(): boolean {
-    return this.#options.journal.entries.every(({ job }) => job === null);
-  }
-
-  /** Rejects if the journal cannot be written; the next call resumes. */
-  async run(replicaSet: string): Promise<void> {
-    if (this.#running) return;
-    this.#running = true;
-    const { journal, redactor, refresh } = this.#options;
-    const next = (): JournalEntry | undefined => journal.entries.find(({ job }) => job !== null);
-    try {
-      for (let entry = next(); entry?.job; entry = next()) {
-        redactor.add(entry.job);
-        const context = this.#context(entry, replicaSet);
-        const result = await execute(context, entry.job);
-        await refresh();
-        const message = redactor.message(result.message);
-        const { progress: _, ...request } = context.entry().request;
-        context.save({
-          job: null,
-          request: { ...request, ...result, message, finishedAt: Date.now() },
-        });
-      }
-    } finally {
-      this.#running = false;
+  /** Runs the waiting jobs. Rejects if the journal cannot be written or `signal` aborts; the next call resumes. */
+  async run(replicaSet: string, signal: AbortSignal): Promise<void> {
+    while (!this.#runner.busy) {
+      const entry = this.#oldestFirst.find(({ job }) => job !== null);
+      if (!entry?.job) return;
+      const { job, request } = entry;
+      await this.#runner.run(request.id, () => this.#execute(this.#context(entry, replicaSet, signal), job));
+      this.#options.changed();
     }
   }
 
-  #context(initial: JournalEntry, replicaSet: string): JobContext {
-    const { journal, redactor, changed, access, collections, member, process, signal } = this.#options;
-    const entry = (): JournalEntry => journal.get(initial.request.id) ?? initial;
-    const previous = journal.entries.findLast(({ kind, job }) => kind === initial.kind && job === null);
+  async #execute(context: QueuedJob, job: PbmJob): Promise<JournalEntry> {
+    this.redactor.add(job);
+    const result = await this.#options
+      .execute(context, job)
+      .catch((error: unknown): JobResult => ({ state: 'failed', message: asBelayError(error).message }));
+    context.signal.throwIfAborted();
+    const { progress: _, ...request } = context.entry().request;
+    const ended = { ...result, message: this.redactor.message(result.message), finishedAt: Date.now() };
+    return { ...context.entry(), job: null, request: { ...request, ...ended } };
+  }
+
+  #context(initial: JournalEntry, replicaSet: string, signal: AbortSignal): QueuedJob {
+    const { entries, save } = this.#journal;
+    const entry = (): JournalEntry => entries.get(initial.request.id) ?? initial;
+    const previous = this.#oldestFirst.findLast(({ kind, job }) => kind === initial.kind && job === null);
     return {
-      access,
-      collections,
-      member,
-      process,
       signal,
       replicaSet,
       entry,
       retry: initial.sentAfter !== undefined || previous?.request.state === 'failed',
       save: (change) => {
         signal.throwIfAborted();
-        journal.save({ ...entry(), ...change });
-        changed();
+        save({ ...entry(), ...change });
+        this.#options.changed();
       },
       progress: (message, progress) => {
-        journal.setProgress(entry(), { message: redactor.message(message), ...(progress && { progress }) });
-        changed();
+        const shown = { message: this.redactor.message(message), ...(progress && { progress }) };
+        entries.set(initial.request.id, { ...entry(), request: { ...entry().request, ...shown } });
+        this.#options.changed();
       },
-    };
-  }
-}
-
-async function execute(context: JobContext, job: PbmJob): Promise<JobResult> {
-  const sent = (): boolean => context.entry().sentAfter !== undefined;
-  const transfer = job.kind === 'backup' || job.kind === 'restore';
-  try {
-    if (job.kind === 'snapshot') return await takeSnapshot(context, job);
-    if (job.kind === 'completeSnapshot') return await completeSnapshot(context, job);
-    if (!transfer || !sent()) {
-      await waitUntilReady(context, job.kind);
-      if (context.entry().cancel) return { state: 'cancelled', message: '' };
-    }
-    const config = context.member.config();
-    if (job.kind === 'backup' && job.type === 'physical' && config?.role === 'replicaSet' && !sent())
-      await endSamplingEverywhere(config).catch(() => {});
-    if (job.kind === 'backup') return await runCheckedBackup(context, job);
-    if (job.kind === 'restore') return await runCheckedRestore(context, job);
-    await runRepeatable(context, job);
-    return { state: 'succeeded', message: '' };
-  } catch (error) {
-    return {
-      state: job.kind === 'restore' && sent() ? 'unknown' : 'failed',
-      message: asBelayError(error).message,
     };
   }
 }

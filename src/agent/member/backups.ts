@@ -1,18 +1,23 @@
-/** A member's cached PBM goal and its PBM commands. A member that never had a goal has no files, timers or facts. */
+/** Composes a member's backup queue, snapshots and PBM. A member that never had a goal has no files, timers or facts. */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError } from '../../base/error.ts';
 import { decode, reveal } from '../../channel/wire.ts';
 import type { CommandOutcome } from '../../protocol/goalConfig.ts';
-import type { PbmCommand, PbmFacts, PbmGoal } from '../../protocol/pbm.ts';
+import type { PbmCommand, PbmFacts, PbmGoal, PbmJob } from '../../protocol/pbm.ts';
 import { pbmGoal } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
-import type { SnapshotMember } from '../features/pbm/context.ts';
+import { refusedHere } from '../features/commands/localRefusals.ts';
 import { KeptConfig } from '../features/pbm/keptConfig.ts';
+import { runPbmJob } from '../features/pbm/run.ts';
 import { Sidecar, type SidecarOptions } from '../features/pbm/sidecar.ts';
 import { DataClone } from '../features/snapshot/clone.ts';
+import { completeSnapshot } from '../features/snapshot/complete.ts';
+import type { SnapshotMember } from '../features/snapshot/context.ts';
 import { FsyncLock } from '../features/snapshot/fsyncLock.ts';
+import { takeSnapshot } from '../features/snapshot/take.ts';
+import { BackupQueue, type JobResult, type QueuedJob } from '../jobs/backupQueue.ts';
 
 interface Options
   extends SidecarOptions,
@@ -23,15 +28,10 @@ interface Options
   readonly released: () => void;
 }
 
-const refuse = (codeName: string, message: string): CommandOutcome => ({
-  kind: 'refused',
-  code: null,
-  codeName,
-  message,
-  class: 'transient',
-});
+const refuse = (codeName: string, message: string): CommandOutcome =>
+  refusedHere(codeName, message, 'transient');
 
-export class MemberPbm {
+export class MemberBackups {
   readonly #options: Options;
   readonly #path: string;
   readonly #lock: FsyncLock;
@@ -110,13 +110,32 @@ export class MemberPbm {
       this.#puttingBack = { abort, ended: this.#putConfigBack(abort.signal) };
     }
     if (owned && !this.ownsMongod) this.#options.released();
-    this.#sidecar ??= new Sidecar(this.#options, goal, {
-      ...this.#options,
-      lock: this.#lock,
-      clone: this.#clone,
-      workDirectory: join(this.#options.directory, 'restic'),
-    });
+    this.#sidecar ??= this.#openSidecar(goal);
     this.#sidecar.setGoal(goal);
+  }
+
+  #openSidecar(goal: PbmGoal): Sidecar {
+    const queue = new BackupQueue({
+      directory: join(this.#options.directory, 'requests'),
+      // The inventory is read first, so that it is reported together with the result.
+      execute: (context, job) => this.#execute(context, job, sidecar).finally(() => sidecar.refresh()),
+      changed: () => sidecar.report(),
+    });
+    const sidecar: Sidecar = new Sidecar(this.#options, goal, queue);
+    return sidecar;
+  }
+
+  #execute(context: QueuedJob, job: PbmJob, { tools }: Sidecar): Promise<JobResult> {
+    const workDirectory = join(this.#options.directory, 'restic');
+    const member = { ...this.#options, lock: this.#lock, clone: this.#clone, workDirectory };
+    if (job.kind === 'snapshot') return takeSnapshot({ ...context, member }, job);
+    if (job.kind !== 'completeSnapshot') return runPbmJob({ ...context, ...tools, member }, job);
+    const cluster = {
+      shards: () => tools.collections.shards(),
+      isResharding: () => tools.collections.isResharding(),
+      withPrimary: tools.access.withPrimary,
+    };
+    return completeSnapshot({ ...context, ...cluster, member }, job);
   }
 
   /** After a failure, the restore still sets the replica set's settings with a command. */

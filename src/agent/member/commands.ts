@@ -20,7 +20,7 @@ import { refusedHere } from '../features/commands/localRefusals.ts';
 import { isRepairCommand, runRepair } from '../features/commands/repair.ts';
 import type { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import type { MemberSettings } from '../features/settings/memberSettings.ts';
-import type { MemberPbm } from './backups.ts';
+import type { MemberBackups } from './backups.ts';
 import type { MemberCertificate } from './certificate.ts';
 import { CommandQueue } from './commandQueue.ts';
 import type { MemberData } from './data.ts';
@@ -31,7 +31,7 @@ interface Parts {
   readonly clock: Clock;
   readonly clients: ClientPool;
   readonly observer: Observer;
-  readonly pbm: MemberPbm;
+  readonly pbm: MemberBackups;
   readonly recoveries: Recoveries;
   readonly data: MemberData;
   readonly settings: MemberSettings;

@@ -36,7 +36,7 @@ import type { PbmProcessOptions } from '../features/pbm/process.ts';
 import { endSamplingOn, removeSamples } from '../features/profiler/members.ts';
 import { MemberExpiry } from '../features/settings/memberExpiry.ts';
 import { MemberSettings } from '../features/settings/memberSettings.ts';
-import { MemberPbm } from './backups.ts';
+import { MemberBackups } from './backups.ts';
 import { MemberCertificate } from './certificate.ts';
 import { MemberCommands, type RunOptions } from './commands.ts';
 import { MemberData } from './data.ts';
@@ -76,7 +76,7 @@ export class Member {
   readonly #observer: Observer;
   readonly #clients: ClientPool;
   readonly #firstElection: FirstElection;
-  readonly #pbm: MemberPbm;
+  readonly #pbm: MemberBackups;
   readonly #data: MemberData;
   readonly #settings: MemberSettings;
   readonly #expiry: MemberExpiry;
@@ -157,7 +157,7 @@ export class Member {
       changed: () => this.#report(),
     });
     const dataPath = (): string => options.inventory.dataPath(this.#record?.volumeId ?? '');
-    this.#pbm = new MemberPbm({
+    this.#pbm = new MemberBackups({
       endSampling: () =>
         removeSamples(this.#config, { log: paths.log, dataPath: dataPath() }).catch((failure) =>
           log.warn('cannot check the data files for samples of a rehearsal', { error: String(failure) }),

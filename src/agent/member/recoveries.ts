@@ -1,10 +1,9 @@
 /** A member's recovery jobs. Only their reports are stored: the control plane sends an interrupted job again. */
 
-import { createHash } from 'node:crypto';
 import { globSync } from 'node:fs';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { splitNamespace } from '../../backup/oplog/operation.ts';
 import { Redactor } from '../../backup/redact.ts';
 import type { Log } from '../../base/log.ts';
@@ -20,7 +19,6 @@ import type {
   RouterAccess,
 } from '../../protocol/recovery.ts';
 import { abortable, bounded, systemClock } from '../../system/clock.ts';
-import { makeFolder, PRIVATE, readJson, removeQuietly, writeJson } from '../../system/files.ts';
 import { readMemory } from '../../system/memory.ts';
 import { isSmall, memoryBudget } from '../../system/memoryBudget.ts';
 import { whileProgressing } from '../../system/progress.ts';
@@ -47,8 +45,10 @@ import {
   withLayoutOf,
 } from '../jobs/context.ts';
 import { ABORT_GRACE, KILL_LIMIT, MAX_WARNINGS, REMOVAL_LIMIT } from '../jobs/limits.ts';
+import { JobRunner } from '../jobs/runner.ts';
 import { dataPathOf, killOrphans } from '../jobs/scratchMongod.ts';
 import { SpaceShortage } from '../jobs/space.ts';
+import { digestOf, type JobFormat, type JobStore, jobStore } from '../jobs/store.ts';
 import { runningJobs, untilStalled, watchJob } from '../jobs/watch.ts';
 import type { MemberData } from './data.ts';
 
@@ -87,11 +87,18 @@ interface Entry {
   shortages?: number;
   /** The memory budget of its latest process. */
   budget?: Bytes;
-  run?: { readonly abort: AbortController; readonly ended: Promise<void> };
 }
 
-const keyOf = (requestId: string): string =>
-  createHash('sha256').update(requestId).digest('hex').slice(0, 16);
+const keyOf = (requestId: string): string => digestOf(requestId, 16);
+
+const FORMAT: JobFormat<Entry> = {
+  idOf: ({ report }) => keyOf(report.requestId),
+  fileName: (key) => key,
+  parse: (stored) => (stored?.report ? stored : null),
+  // A check is for disks that may be full, and repeating it does no harm.
+  serialize: ({ budget: _, ...entry }) => (entry.report.kind === 'check' ? null : entry),
+};
+
 const whileRemoving = (disk: string, removal: Promise<void>): Promise<void> =>
   whileProgressing(
     { what: 'deleting the files', limit: REMOVAL_LIMIT, measure: () => readSpace(disk)?.freeBytes ?? 0 },
@@ -99,12 +106,6 @@ const whileRemoving = (disk: string, removal: Promise<void>): Promise<void> =>
   );
 const remove = (path: string): Promise<void> =>
   whileRemoving(dirname(path), rm(path, { recursive: true, force: true, maxRetries: 5 }));
-/** False if the job is still removing its files. */
-const hasEnded = ({ run }: Entry): Promise<boolean> =>
-  bounded(systemClock, run?.ended ?? Promise.resolve(), ABORT_GRACE + KILL_LIMIT).then(
-    () => true,
-    () => false,
-  );
 const interrupted = (report: RecoveryReport, message: string): RecoveryReport => ({
   ...report,
   state: 'failed',
@@ -114,27 +115,32 @@ const interrupted = (report: RecoveryReport, message: string): RecoveryReport =>
 
 export class Recoveries {
   readonly #options: RecoveryOptions;
-  readonly #entries = new Map<string, Entry>();
+  readonly #store: JobStore<Entry>;
+  readonly #runner: JobRunner<Entry>;
   #commands: Promise<unknown> = Promise.resolve();
   #closed = false;
 
   constructor(options: RecoveryOptions) {
     this.#options = options;
+    this.#store = jobStore(options.directory, FORMAT);
+    this.#runner = new JobRunner(this.#store, {
+      isFinished: ({ report }) => report.state !== 'running',
+      afterRestart: (entry) => ({
+        ...entry,
+        report: interrupted(entry.report, 'the agent was restarted'),
+        // With cgroup v2, the kernel kills a whole container at its limit, and the next one cannot tell.
+        ...(readMemory()?.limitBytes !== undefined && { shortages: (entry.shortages ?? 0) + 1 }),
+      }),
+      repeats: (known) => known.report.kind !== 'rehearsal' && this.#report(known).fault === 'transient',
+      // After a restart, the job is reported as interrupted.
+      afterFailedSave: () => {},
+    });
   }
 
   /** Removes what the jobs of an earlier agent have left. */
   open(): void {
-    const { directory } = this.#options;
-    for (const file of globSync('*.json', { cwd: directory })) {
-      const entry = readJson(join(directory, file)) as Entry | null;
-      if (!entry?.report) continue;
-      if (entry.report.state === 'running') {
-        entry.report = interrupted(entry.report, 'the agent was restarted');
-        // With cgroup v2, the kernel kills a whole container at its limit, and the next one cannot tell.
-        if (readMemory()?.limitBytes !== undefined) entry.shortages = (entry.shortages ?? 0) + 1;
-      }
-      this.#entries.set(basename(file, '.json'), entry);
-    }
+    this.#store.load();
+    this.#runner.open();
     if (this.#service === null) return;
     const left = globSync('*', { cwd: this.#workPath('') }).map((name) => this.#workPath(name));
     killOrphans(left);
@@ -142,7 +148,7 @@ export class Recoveries {
   }
 
   get reports(): readonly RecoveryReport[] {
-    return [...this.#entries.values()].map((entry) => this.#report(entry));
+    return [...this.#store.entries.values()].map((entry) => this.#report(entry));
   }
 
   #report({ report }: Entry): RecoveryReport {
@@ -171,16 +177,12 @@ export class Recoveries {
     return join(this.#volume.folder, 'recovery', key);
   }
 
-  #save(key: string, { report, copy, shortages }: Entry): void {
-    // A check is for disks that may be full, and repeating it does no harm.
-    if (report.kind === 'check') return;
-    makeFolder(this.#options.directory);
-    writeJson(join(this.#options.directory, `${key}.json`), { report, copy, shortages }, PRIVATE);
-  }
-
-  #forget(key: string): void {
-    this.#entries.delete(key);
-    removeQuietly(join(this.#options.directory, `${key}.json`));
+  /** Returns false if the job is still removing its files. */
+  #stop(key: string, reason: string): Promise<boolean> {
+    return bounded(systemClock, this.#runner.abort(key, reason), ABORT_GRACE + KILL_LIMIT).then(
+      () => true,
+      () => false,
+    );
   }
 
   run(command: RecoveryCommand): Promise<CommandOutcome> {
@@ -204,9 +206,8 @@ export class Recoveries {
 
   #start(requestId: string, job: RecoveryJob): CommandOutcome {
     const key = keyOf(requestId);
-    const known = this.#entries.get(key);
-    if (known !== undefined && (job.kind === 'rehearsal' || this.#report(known).fault !== 'transient'))
-      return done();
+    const known = this.#store.entries.get(key);
+    if (!this.#runner.accepts(key)) return done();
     if (job.kind === 'directory' && this.#hasDirectory(job.directory))
       return refusedHere('DirectoryExists', `data directory ${job.directory} already exists`, 'permanent');
     const stage = job.kind === 'rehearsal' ? 'sample' : 'files';
@@ -226,19 +227,17 @@ export class Recoveries {
         copy: known?.copy ?? { temporary: `${splitNamespace(job.to)[0]}.belay.restoring.${key}` },
       }),
     };
-    this.#save(key, entry);
-    this.#entries.set(key, entry);
-    const abort = new AbortController();
-    entry.run = { abort, ended: this.#execute(key, entry, job, abort) };
+    this.#store.save(entry);
+    void this.#runner.run(key, (abort) => this.#execute(key, entry, job, abort)).then(this.#options.changed);
     return done();
   }
 
   async #cancel(key: string, router: RouterAccess | undefined): Promise<CommandOutcome> {
     const { config, data } = this.#options;
-    const entry = this.#entries.get(key);
+    const entry = this.#store.entries.get(key);
     if (entry === undefined) return done();
-    entry.run?.abort.abort(new Error('cancelled'));
-    if (!(await hasEnded(entry))) return refusedHere('JobStopping', 'the job is still stopping', 'transient');
+    if (!(await this.#stop(key, 'cancelled')))
+      return refusedHere('JobStopping', 'the job is still stopping', 'transient');
     const { state, directory } = entry.report;
     if (state !== 'succeeded' && entry.copy && !(await removeUnfinishedCopy(config(), router, entry.copy)))
       return refusedHere(
@@ -250,12 +249,12 @@ export class Recoveries {
       await whileRemoving(this.#volume.folder, discardDirectory(this.#volume, directory));
       data.refresh();
     }
-    this.#forget(key);
+    this.#store.forget(key);
     return done();
   }
 
   /** Never rejects. The final report appears after the cleanup, so that a repeated job starts on an empty directory. */
-  async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<void> {
+  async #execute(key: string, entry: Entry, job: RecoveryJob, abort: AbortController): Promise<Entry | null> {
     const { changed, log, config, data } = this.#options;
     let directory: string | undefined;
     const stopWatching = watchJob({
@@ -273,12 +272,12 @@ export class Recoveries {
       const result = await untilStalled(
         context,
         () => entry.report,
-        (watched) => this.#perform(watched, key, entry, job),
+        (watched) => this.#perform(watched, entry, job),
       );
       report = { ...entry.report, ...result, state: 'succeeded', doneBytes: 0, totalBytes: 0 };
       if (job.kind === 'directory') abort.signal.throwIfAborted();
       // The report is saved first, so that after a crash no directory is without its job.
-      this.#save(key, { ...entry, report });
+      this.#store.write({ ...entry, report });
       if (job.kind === 'directory') {
         setAsideDirectory(this.#volume, dataPathOf(context), job.directory);
         entry.report = report;
@@ -303,13 +302,7 @@ export class Recoveries {
     stopWatching();
     if (directory !== undefined) await remove(directory).catch(() => {});
     entry.report = report;
-    try {
-      if (report.state === 'failed' && !this.#closed && this.#entries.get(key) === entry)
-        this.#save(key, entry);
-    } catch {
-      // After a restart, it is reported as interrupted.
-    }
-    changed();
+    return report.state === 'failed' && !this.#closed ? entry : null;
   }
 
   async #context(
@@ -361,7 +354,6 @@ export class Recoveries {
 
   async #perform(
     context: RecoveryContext,
-    key: string,
     entry: Entry,
     job: RecoveryJob,
   ): Promise<
@@ -382,7 +374,7 @@ export class Recoveries {
       save: (copy) => {
         context.signal.throwIfAborted();
         entry.copy = copy;
-        this.#save(key, entry);
+        this.#store.write(entry);
       },
     });
     return { message };
@@ -390,19 +382,17 @@ export class Recoveries {
 
   /** Call before the member switches to this directory, which no cancellation may delete from then on. */
   switching(directory: number | undefined): void {
-    for (const [key, { report, run }] of this.#entries) {
+    for (const [key, { report }] of this.#store.entries) {
       const prepared = report.kind === 'directory' && report.directory === directory;
       if (prepared || report.kind === 'collection' || report.kind === 'rehearsal')
-        run?.abort.abort(new Error('the member switched its data directory'));
-      if (prepared) this.#forget(key);
+        void this.#runner.abort(key, 'the member switched its data directory');
+      if (prepared) this.#store.forget(key);
     }
   }
 
   /** Waits a limited time until the jobs' processes and files are gone. */
   async close(): Promise<void> {
     this.#closed = true;
-    const entries = [...this.#entries.values()];
-    for (const { run } of entries) run?.abort.abort(new Error('the agent was stopped'));
-    await Promise.all(entries.map(hasEnded));
+    await Promise.all([...this.#store.entries.keys()].map((key) => this.#stop(key, 'the agent was stopped')));
   }
 }

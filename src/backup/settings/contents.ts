@@ -5,8 +5,10 @@
 import { createHash } from 'node:crypto';
 import { BSON, type Document, type MongoClient, type Timestamp } from 'mongodb';
 import { MINUTE } from '../../base/units.ts';
+import { oplogEdge } from '../../driver/oplog.ts';
 import { SYSTEM_USERNAMES } from '../../model/kinds/user.ts';
 import { indexDefinition } from '../oplog/catalog.ts';
+import { readEntries } from '../oplog/live.ts';
 import {
   isApplicationDatabase,
   isDumped,
@@ -14,7 +16,7 @@ import {
   publicName,
   splitNamespace,
 } from '../oplog/operation.ts';
-import { RawDocument } from '../rawDocument.ts';
+import type { RawDocument } from '../rawDocument.ts';
 import { normalised } from './cluster.ts';
 import { liveIndexes } from './liveCatalog.ts';
 
@@ -135,7 +137,6 @@ export async function changedSince(
   client: MongoClient,
   since: Timestamp,
 ): Promise<ReadonlySet<string> | null> {
-  const oplog = client.db('local').collection('oplog.rs');
   const relevant = { $or: [{ op: 'c' }, { ns: { $in: [...Object.keys(DOCUMENTS), /\.system\.views$/] } }] };
   const filter = {
     ts: { $gt: since },
@@ -145,11 +146,9 @@ export async function changedSince(
     ],
   };
   const changed = new Set<string>();
-  for await (const bytes of oplog.find(filter, { ...READ, raw: true, timeoutMS: 0 }))
-    for (const key of changedBy(new RawDocument(Buffer.from(bytes as unknown as Uint8Array))))
-      changed.add(key);
-  const first = await oplog.findOne({}, { ...READ, sort: { $natural: 1 }, projection: { ts: 1 } });
-  return first?.['ts'].lessThanOrEqual(since) ? changed : null;
+  for await (const entry of readEntries(client, filter, { ...READ, timeoutMS: 0 }))
+    for (const key of changedBy(entry)) changed.add(key);
+  return (await oplogEdge(client, 'oldest', READ))?.ts.lessThanOrEqual(since) ? changed : null;
 }
 
 function describe(key: string): string {

@@ -1,6 +1,7 @@
 /** Reads the options in effect on a member, which commands may have changed since it started. */
 import type { Document, MongoClient } from 'mongodb';
 import { MIB, MINUTE } from '../../base/units.ts';
+import { OPLOG, STORAGE_STATS } from '../../driver/oplog.ts';
 import { VALUE_NOT_RECORDED } from '../../model/kinds/databaseSettings.ts';
 import { isHarmlessOption } from '../../model/mongodb/harmlessOptions.ts';
 import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
@@ -37,7 +38,7 @@ export async function readOptions(client: MongoClient): Promise<OptionsInEffect>
       options.set(option, value);
     else if (fallback !== null) options.delete(option);
   }
-  const stats = { aggregate: 'oplog.rs', pipeline: [{ $collStats: { storageStats: {} } }], cursor: {} };
+  const stats = { aggregate: OPLOG, pipeline: [STORAGE_STATS], cursor: {} };
   const oplogMB =
     Number((await ask(client, stats, 'local'))['cursor'].firstBatch[0].storageStats.maxSize) / MIB;
   // The default size is a share of the free disk space, and a size that was set is a whole number.

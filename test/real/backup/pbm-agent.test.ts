@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { endpointOf, internalLogin, openClient } from '../../../src/agent/core/database/mongo.ts';
-import { PbmJournal } from '../../../src/agent/jobs/backupJournal.ts';
+import { backupJournal } from '../../../src/agent/jobs/backupJournal.ts';
 import { secret } from '../../../src/base/secret.ts';
 import { managedRoles, systemUser } from '../../../src/mongodb/effects/core/systemUsers.ts';
 import type { PbmGoal, PbmJob, PbmRequest, StorageCommand } from '../../../src/protocol/pbm.ts';
@@ -169,12 +169,13 @@ test('A12.4 a point-in-time restore is followed across an agent restart and star
   await until(() => expect(request('restore')?.name).toBeDefined());
   await bench.agent.close();
   // The journal as a crash between calling pbm and recording its answer leaves it.
-  const journal = new PbmJournal(file('requests'));
+  const journal = backupJournal(file('requests'));
+  journal.load();
   const {
     opid: _opid,
     request: { name, ...unnamed },
     ...entry
-  } = journal.get('restore')!;
+  } = journal.entries.get('restore')!;
   journal.save({ ...entry, request: unnamed });
   await bench.startAgent();
   expect(await run('restore', job)).toMatchObject({ name });

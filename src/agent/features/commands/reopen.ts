@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Db, Long } from 'mongodb';
 import { equalValues } from '../../../base/equal.ts';
 import { codeOf } from '../../../driver/command.ts';
+import { OPLOG } from '../../../driver/oplog.ts';
 import { modesOf, satisfiesMode } from '../../../protocol/databaseSettings.ts';
 import type { ReplSetConfig } from '../../../protocol/facts.ts';
 import type { CommandOutcome, MemberCommand } from '../../../protocol/goalConfig.ts';
@@ -31,7 +32,7 @@ export async function reopenReplicaSet(
     (await db().command({ replSetGetStatus: 1 }))['term'] >= epoch;
   if (await hasTerm()) return done();
   // An oplog read carries its sender's term. The primary adopts a higher one, steps down and fails the read.
-  const read = { find: 'oplog.rs', limit: 1, term: Long.fromNumber(epoch) };
+  const read = { find: OPLOG, limit: 1, term: Long.fromNumber(epoch) };
   await db().client.db('local').command(read).catch(ignoreRefusal);
   for (let i = 0; i < ELECTION_POLLS; i++) {
     await sleep(ELECTION_POLL);

@@ -18,6 +18,7 @@ import type { Executables } from '../../core/host/executables.ts';
 import { type Inventory, isId, type ServiceRecord, sameOwner } from '../../core/host/inventory.ts';
 import { readSpace, type Space, usedBytes } from '../../core/host/space.ts';
 import { PORTS_TRIED } from '../../core/limits.ts';
+import { JobRunner } from '../../jobs/runner.ts';
 import type { Routes } from '../routes/routes.ts';
 import type { Entry, OperationJournal, Place } from './operationJournal.ts';
 
@@ -61,24 +62,31 @@ export class Operations {
   readonly #options: OperationsOptions;
   readonly #journal: OperationJournal;
   readonly #system: typeof LOCAL_SYSTEM;
-  readonly #running = new Map<string, Promise<void>>();
+  readonly #runner: JobRunner<Entry>;
 
   /** Call `resume` when all services are known. */
   constructor(options: OperationsOptions) {
     this.#options = options;
     this.#journal = options.journal;
     this.#system = options.system ?? LOCAL_SYSTEM;
+    // Operations are idempotent, so one whose result was not written can run again after a restart.
+    this.#runner = new JobRunner(options.journal, {
+      isFinished: ({ facts }) => facts.kind !== 'running',
+      afterRestart: 'resume',
+      repeats: () => false,
+      afterFailedSave: (id, failure) =>
+        options.log.error('failed to record operation', { id, error: asBelayError(failure).message }),
+    });
   }
 
   /** Goes on with what an earlier agent had begun. */
   resume(): void {
-    for (const entry of this.#journal.entries.values())
-      if (entry.facts.kind === 'running') this.#begin(entry);
+    for (const entry of this.#runner.open()) void this.#run(entry);
   }
 
   /** Journals the operation and begins it; one that is known by its id is only begun once, however it ended. */
   start(operation: HostOperation): void {
-    if (this.#journal.entries.has(operation.id)) return;
+    if (!this.#runner.accepts(operation.id)) return;
     const entry: Entry = {
       operation,
       facts: { kind: 'running', detail: operation.kind },
@@ -86,7 +94,7 @@ export class Operations {
       place: operation.kind === 'import' ? this.#placeFor(operation.spec) : null,
     };
     this.#journal.save(entry);
-    this.#begin(entry);
+    void this.#run(entry);
   }
 
   /** How it stands; `unknown` when this host never heard of it or forgot it long ago. */
@@ -96,33 +104,22 @@ export class Operations {
 
   /** Resolves when nothing is under way; for tests and an orderly stop. */
   async settled(): Promise<void> {
-    await Promise.allSettled(this.#running.values());
+    await this.#runner.settled();
   }
 
-  #begin(entry: Entry): void {
-    const { id } = entry.operation;
-    const done = this.#carryOut(entry).then(
-      (result) => this.#end(entry, { kind: 'succeeded', result }),
-      (failure) => {
-        const { code, message } = asBelayError(failure);
-        this.#end(entry, { kind: 'failed', code, message });
-      },
-    );
-    this.#running.set(id, done);
-    void done.finally(() => this.#running.delete(id));
-  }
-
-  #end(entry: Entry, facts: OperationFacts): void {
-    const ended = { ...entry, facts };
+  async #run(entry: Entry): Promise<void> {
     const { id, kind } = entry.operation;
+    let { facts } = entry;
+    await this.#runner.run(id, async () => {
+      try {
+        facts = { kind: 'succeeded', result: await this.#carryOut(entry) };
+      } catch (failure) {
+        const { code, message } = asBelayError(failure);
+        facts = { kind: 'failed', code, message };
+      }
+      return { ...entry, facts };
+    });
     this.#options.log.info('operation', { id, kind, outcome: facts.kind });
-    try {
-      this.#journal.save(ended);
-    } catch (failure) {
-      // A full disk: what is in memory stands; after a restart the operation runs again, which changes nothing.
-      this.#journal.entries.set(id, ended);
-      this.#options.log.error('failed to record operation', { id, error: asBelayError(failure).message });
-    }
     this.#options.changed(id, clusterOf(entry.operation), facts);
   }
 

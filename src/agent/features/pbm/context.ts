@@ -3,13 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError, type BelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import type { ResticBuild } from '../../../install/restic.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import type { PbmJob, PbmRequest } from '../../../protocol/pbm.ts';
-import type { SnapshotProgress } from '../../../protocol/snapshot.ts';
-import type { JournalEntry } from '../../jobs/backupJournal.ts';
-import type { DataClone } from '../snapshot/clone.ts';
-import type { FsyncLock } from '../snapshot/fsyncLock.ts';
+import type { PbmJob } from '../../../protocol/pbm.ts';
+import type { QueuedJob } from '../../jobs/backupQueue.ts';
 import type { PbmAccess } from './access.ts';
 import type { PbmCollections } from './collections.ts';
 import type { PbmProcess } from './process.ts';
@@ -26,38 +22,14 @@ export const UNREADABLE_TIMEOUT: Millis = 5 * MINUTE;
 const BUSY = 'another operation in progress';
 const BUSY_ATTEMPTS = 40;
 
-/** The member, as a snapshot needs it. */
-export interface SnapshotMember {
-  readonly config: () => MemberGoalConfig | null;
-  readonly pid: () => number | null;
-  readonly dataPath: () => string;
-  readonly restic: () => Promise<ResticBuild>;
-  readonly workDirectory: string;
-  readonly lock: FsyncLock;
-  readonly clone: DataClone;
-  /** Points the secondaries that replicate from this member at the primary. */
-  readonly redirectSecondaries: () => Promise<void>;
-  /** Restores the profiler after a rehearsal, and erases its samples. It only logs a failure, which must not prevent a snapshot. */
-  readonly endSampling: () => Promise<void>;
-}
-
-export interface JobContext {
+export interface JobContext extends QueuedJob {
   readonly collections: PbmCollections;
   readonly access: PbmAccess;
   readonly process: PbmProcess;
-  readonly replicaSet: string;
-  readonly member: SnapshotMember;
-  /** Aborted when the agent stops. The next agent resumes the job. */
-  readonly signal: AbortSignal;
-  /** The previous job of this kind failed, or this one was interrupted. */
-  readonly retry: boolean;
-  entry(): JournalEntry;
-  /** On disk when it returns. */
-  save(change: Partial<JournalEntry>): void;
-  progress(message: string, progress?: SnapshotProgress): void;
+  readonly member: { readonly config: () => MemberGoalConfig | null };
 }
 
-export type JobResult = Pick<PbmRequest, 'state' | 'message' | 'backup' | 'settings'>;
+export type { JobResult } from '../../jobs/backupQueue.ts';
 
 /** A wait without a limit is bounded by PBM's heartbeat. */
 export type Polled<T> = { readonly value: T } | { readonly waiting: string; readonly limit?: Millis };

@@ -3,8 +3,9 @@
  * if slicing was interrupted or had not resumed.
  */
 import { type MongoClient, Timestamp } from 'mongodb';
+import { entriesUntil, readEntries } from '../../../backup/oplog/live.ts';
 import { reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
-import { RawDocument } from '../../../backup/rawDocument.ts';
+import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { compressed } from '../../../backup/storage/compress.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
@@ -12,7 +13,6 @@ import type { JobContext } from './context.ts';
 import { chunkKey, replicaSetsOf } from './oplogStart.ts';
 
 const SAVE_TIMEOUT: Millis = 5 * MINUTE;
-const RAW = { raw: true, maxTimeMS: SAVE_TIMEOUT };
 
 /** The saved oplog cannot be continued from this point. */
 class NoContinuation extends Error {}
@@ -23,20 +23,16 @@ async function* entriesBetween(
   start: Timestamp,
   end: Timestamp,
 ): AsyncGenerator<RawDocument> {
-  const oplog = client.db('local').collection('oplog.rs');
-  const first = await oplog.findOne(
-    { ts: { $lte: start } },
-    { sort: { $natural: -1 }, projection: { ts: 1 } },
-  );
+  const [first] = await entriesUntil(client, start, { limit: 1 });
+  if (first === undefined) throw new NoContinuation();
+  const ts = { $gte: new Timestamp(first.uint64('ts')), $lte: end };
   let connected = false;
-  if (first !== null)
-    for await (const bytes of oplog.find<Uint8Array>({ ts: { $gte: first['ts'], $lte: end } }, RAW)) {
-      const entry = new RawDocument(Buffer.from(bytes));
-      connected ||= entry.uint64('ts') <= start.toBigInt();
-      if (!connected) break;
-      if (startsRestore(entry) || reopensData(entry)) throw new NoContinuation();
-      yield entry;
-    }
+  for await (const entry of readEntries(client, { ts }, { maxTimeMS: SAVE_TIMEOUT })) {
+    connected ||= entry.uint64('ts') <= start.toBigInt();
+    if (!connected) break;
+    if (startsRestore(entry) || reopensData(entry)) throw new NoContinuation();
+    yield entry;
+  }
   if (!connected) throw new NoContinuation();
 }
 

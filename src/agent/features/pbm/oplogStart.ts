@@ -3,7 +3,7 @@
  * entries, written before slicing is enabled, fixes where it starts.
  */
 import { type MongoClient, Timestamp } from 'mongodb';
-import { RawDocument } from '../../../backup/rawDocument.ts';
+import { entriesUntil } from '../../../backup/oplog/live.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import type { PbmJob } from '../../../protocol/pbm.ts';
 import { type JobContext, poll } from './context.ts';
@@ -11,6 +11,7 @@ import { type JobContext, poll } from './context.ts';
 type OplogOnly = NonNullable<Extract<PbmJob, { kind: 'configure' }>['oplogOnly']>;
 
 const BOUNDED = { timeoutMS: 10 * SECOND, readConcern: { level: 'local' } } as const;
+const TWO_ENTRIES = { ...BOUNDED, limit: 2 };
 
 /** The replica set, or the config servers and the shards. */
 export const replicaSetsOf = async ({ collections, replicaSet }: JobContext): Promise<readonly string[]> => [
@@ -28,20 +29,10 @@ const onPrimary = <T>(
     ? context.collections.withPrimary(work)
     : poll(context, async () => ({ value: await context.access.withPrimary(rs, work) }), MINUTE);
 
-/** The two last entries at or before `end`, oldest first. */
-async function entriesUntil(client: MongoClient, end: Timestamp): Promise<readonly RawDocument[]> {
-  const found = await client
-    .db('local')
-    .collection('oplog.rs')
-    .find<Buffer>({ ts: { $lte: end } }, { ...BOUNDED, sort: { $natural: -1 }, limit: 2, raw: true })
-    .toArray();
-  return found.map((bytes) => new RawDocument(Buffer.from(bytes))).reverse();
-}
-
 /** The end of a sharded cluster's backup need not be an entry on every replica set. */
 async function reaches(context: JobContext, rs: string, ts: Timestamp | undefined): Promise<boolean> {
   if (ts === undefined) return false;
-  const last = (await onPrimary(context, rs, (client) => entriesUntil(client, ts))).at(-1);
+  const last = (await onPrimary(context, rs, (client) => entriesUntil(client, ts, TWO_ENTRIES))).at(-1);
   const sharded = context.member.config()?.role === 'configServer';
   return sharded ? last !== undefined : last?.uint64('ts') === ts.toBigInt();
 }
@@ -74,7 +65,7 @@ async function writeFirstChunk(context: JobContext, rs: string, until: Timestamp
   const { collections, access } = context;
   const entries = await onPrimary(context, rs, async (client) => {
     const { lastWrite } = await client.db('admin').command({ hello: 1 }, BOUNDED);
-    return entriesUntil(client, until ?? lastWrite.majorityOpTime.ts);
+    return entriesUntil(client, until ?? lastWrite.majorityOpTime.ts, TWO_ENTRIES);
   });
   const [start, end] = [entries[0], entries.at(-1)].map(
     (entry) => entry && new Timestamp(entry.uint64('ts')),

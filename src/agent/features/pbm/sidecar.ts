@@ -1,10 +1,9 @@
-/** PBM beside one member: follows its goal, runs its jobs and reports its facts. */
+/** PBM beside one member: follows its goal, wakes the backup queue and reports its facts. */
 
-import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { MongoClient } from 'mongodb';
 import { foreignPbmAgents } from '../../../backup/existingPbm.ts';
-import { Redactor } from '../../../backup/redact.ts';
+import type { Redactor } from '../../../backup/redact.ts';
 import { MarkerMissing, MarkerWatch } from '../../../backup/storage/marker.ts';
 import { asBelayError } from '../../../base/error.ts';
 import type { Log } from '../../../base/log.ts';
@@ -21,12 +20,11 @@ import {
   internalLogin,
   openClient,
 } from '../../core/database/mongo.ts';
-import { PbmJournal } from '../../jobs/backupJournal.ts';
-import { PbmQueue } from '../../jobs/backupQueue.ts';
+import type { BackupQueue } from '../../jobs/backupQueue.ts';
 import { systemUserPrefixOf } from '../databaseSettings/record.ts';
 import { type PbmAccess, pbmAccess } from './access.ts';
 import { PbmCollections } from './collections.ts';
-import type { SnapshotMember } from './context.ts';
+import type { JobContext } from './context.ts';
 import { ADOPTED_PBM_USER } from './existing.ts';
 import { KeptConfig } from './keptConfig.ts';
 import { pbmBudget } from './memory.ts';
@@ -58,11 +56,10 @@ const endpointOf = (config: MemberGoalConfig): Endpoint => ({
 });
 
 export class Sidecar {
-  readonly queue: PbmQueue;
+  readonly queue: BackupQueue;
   readonly #options: SidecarOptions;
   readonly #abort = new AbortController();
-  readonly #redactor = new Redactor();
-  readonly #journal: PbmJournal;
+  readonly #redactor: Redactor;
   readonly #process: PbmProcess;
   readonly #collections: PbmCollections;
   readonly #access: PbmAccess;
@@ -86,14 +83,14 @@ export class Sidecar {
   #primary: string | null = null;
   #reported: PbmFacts | null = null;
 
-  constructor(options: SidecarOptions, goal: PbmGoal, member: SnapshotMember) {
+  constructor(options: SidecarOptions, goal: PbmGoal, queue: BackupQueue) {
     this.#options = options;
     this.#goal = goal;
     const { signal } = this.#abort;
-    const redactor = this.#redactor.add(goal);
-    this.#journal = new PbmJournal(join(options.directory, 'requests'));
-    this.#process = new PbmProcess(options, redactor, signal);
-    this.#collections = new PbmCollections(() => this.#client(), redactor);
+    this.queue = queue;
+    this.#redactor = queue.redactor.add(goal);
+    this.#process = new PbmProcess(options, this.#redactor, signal);
+    this.#collections = new PbmCollections(() => this.#client(), this.#redactor);
     this.#slicing = new SlicingWatch(this.#collections);
     this.#access = pbmAccess({
       collections: this.#collections,
@@ -103,18 +100,11 @@ export class Sidecar {
       storageMarkers: () => this.#goal.storageMarkers,
       connect: (peer) => this.#connect(peer),
     });
-    this.queue = new PbmQueue({
-      access: this.#access,
-      journal: this.#journal,
-      member,
-      process: this.#process,
-      collections: this.#collections,
-      redactor,
-      signal,
-      changed: () => this.#report(),
-      refresh: () => this.#refresh(),
-    });
     this.wake();
+  }
+
+  get tools(): Pick<JobContext, 'access' | 'collections' | 'process'> {
+    return { access: this.#access, collections: this.#collections, process: this.#process };
   }
 
   get facts(): PbmFacts {
@@ -125,7 +115,7 @@ export class Sidecar {
       version: this.#process.version,
       ...this.#process.confinementFacts,
       ...(this.#goal.storageMarkers && { unmounted: this.#unmounted.map(({ path }) => path) }),
-      requests: this.#journal.requests,
+      requests: this.queue.requests,
       inventory: this.#reportsInventory ? this.#inventory : null,
     };
   }
@@ -150,13 +140,13 @@ export class Sidecar {
     const config = this.#options.config();
     if (config !== null) {
       await this.#converge(config).catch((error: unknown) => this.#process.fail(asBelayError(error).message));
-      this.queue.run(config.replicaSet).catch((error: unknown) => {
+      this.queue.run(config.replicaSet, signal).catch((error: unknown) => {
         if (!signal.aborted)
           this.#options.log.warn('cannot record a PBM job', { error: asBelayError(error).message });
       });
     }
-    if (Date.now() >= this.#inventoryDue) void this.#refresh();
-    this.#report();
+    if (Date.now() >= this.#inventoryDue) void this.refresh();
+    this.report();
     const { agent, message } = this.#process.status;
     this.#timer = setTimeout(
       () => this.wake(),
@@ -328,7 +318,7 @@ export class Sidecar {
   }
 
   /** Reads are serialised, so an older inventory never replaces a newer one. */
-  #refresh(): Promise<void> {
+  refresh(): Promise<void> {
     this.#inventoryDue = Number.POSITIVE_INFINITY;
     this.#refreshing = this.#refreshing.then(async () => {
       try {
@@ -340,12 +330,12 @@ export class Sidecar {
         });
       }
       this.#inventoryDue = Date.now() + INVENTORY_INTERVAL;
-      this.#report();
+      this.report();
     });
     return this.#refreshing;
   }
 
-  #report(): void {
+  report(): void {
     const { facts } = this;
     if (this.#abort.signal.aborted || isDeepStrictEqual(facts, this.#reported)) return;
     this.#reported = facts;

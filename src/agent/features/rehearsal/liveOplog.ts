@@ -1,8 +1,10 @@
 /** Brings the copy up to date from a member's oplog, so that it has the documents and indexes that the samples have used. */
 import { Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
-import { RawDocument } from '../../../backup/rawDocument.ts';
+import { readEntries } from '../../../backup/oplog/live.ts';
+import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { type Bytes, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { OPLOG, oplogEdge, oplogOf } from '../../../driver/oplog.ts';
 import type { LiveMember } from '../profiler/members.ts';
 
 const PROBE_TIMEOUT: Millis = 10 * SECOND;
@@ -16,8 +18,6 @@ export interface OplogSource {
   readonly newest: Timestamp;
 }
 
-const oplogOf = (client: MongoClient) => client.db('local').collection('oplog.rs');
-
 /** The first member that has the entry `last` and is up to date. The entry's term proves that it has the same history. */
 export async function findOplogSource(
   members: readonly LiveMember[],
@@ -29,8 +29,8 @@ export async function findOplogSource(
       { ts: new Timestamp(last.ts), t: Long.fromBigInt(last.term) },
       options,
     );
-    const top = entry && (await oplogOf(client).findOne({}, { ...options, sort: { $natural: -1 } }));
-    return top ? [{ client, newest: top['ts'] }] : [];
+    const top = entry && (await oplogEdge(client, 'newest', options));
+    return top ? [{ client, newest: top.ts }] : [];
   };
   const sources = (await Promise.all(members.map((member) => probe(member).catch(() => [])))).flat();
   const newest = Math.max(...sources.map((source) => source.newest.t));
@@ -41,11 +41,9 @@ export async function findOplogSource(
 export function storedSince(members: readonly LiveMember[], time: Millis): Promise<Bytes> {
   const options = { timeoutMS: PROBE_TIMEOUT };
   const probe = async ({ client }: LiveMember): Promise<Bytes> => {
-    const end = async ($natural: 1 | -1): Promise<Millis> =>
-      (await oplogOf(client).findOne({}, { ...options, projection: { ts: 1 }, sort: { $natural } }))?.['ts']
-        .t * SECOND;
-    const [first, last] = [await end(1), await end(-1)];
-    const { storageSize } = await client.db('local').command({ collStats: 'oplog.rs' }, options);
+    const first = Number((await oplogEdge(client, 'oldest', options))?.ts.t) * SECOND;
+    const last = Number((await oplogEdge(client, 'newest', options))?.ts.t) * SECOND;
+    const { storageSize } = await client.db('local').command({ collStats: OPLOG }, options);
     return first <= time && time < last ? Math.round((storageSize * (last - time)) / (last - first)) : 0;
   };
   return Promise.any(members.map(probe)).catch(() => 0);
@@ -56,13 +54,10 @@ export async function* liveEntries(
   { client, newest }: OplogSource,
   last: Cursor,
 ): AsyncGenerator<RawDocument> {
-  const cursor = oplogOf(client).find<Uint8Array>(
-    { ts: { $gte: new Timestamp(last.ts), $lte: newest } },
-    { raw: true, batchSize: BATCH_ENTRIES, timeoutMS: BATCH_TIMEOUT, timeoutMode: 'iteration' },
-  );
+  const ts = { $gte: new Timestamp(last.ts), $lte: newest };
+  const options = { batchSize: BATCH_ENTRIES, timeoutMS: BATCH_TIMEOUT, timeoutMode: 'iteration' } as const;
   let connected = false;
-  for await (const bytes of cursor) {
-    const entry = new RawDocument(Buffer.from(bytes));
+  for await (const entry of readEntries(client, { ts }, options)) {
     const position = { ts: entry.uint64('ts'), term: entry.uint64('t') };
     if (connected) {
       Object.assign(last, position);

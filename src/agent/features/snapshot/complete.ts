@@ -5,14 +5,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type MongoClient, Timestamp } from 'mongodb';
+import { readEntries } from '../../../backup/oplog/live.ts';
 import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
-import { RawDocument } from '../../../backup/rawDocument.ts';
+import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { type Restic, runRestic } from '../../../backup/restic/cli.ts';
-import {
-  readSnapshotMetadata,
-  snapshotBackup,
-  writeSnapshotMetadata,
-} from '../../../backup/restic/metadata.ts';
+import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../backup/restic/metadata.ts';
 import { forget } from '../../../backup/restic/repository.ts';
 import { compressed } from '../../../backup/storage/compress.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
@@ -27,8 +24,9 @@ import {
 } from '../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { type Progress, whileProgressing } from '../../../system/progress.ts';
+import type { JobResult } from '../../jobs/backupQueue.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
-import type { JobContext, JobResult } from '../pbm/context.ts';
+import { type SnapshotContext, unlessCancelled } from './context.ts';
 import { FIRST_PASS, withStorageError } from './take.ts';
 
 const POLL: Millis = 250;
@@ -43,16 +41,19 @@ const LOCAL = { readConcern: { level: 'local' } } as const;
 /** Another attempt would not help. */
 class Inconsistent extends Error {}
 
-interface Completion extends JobContext, Progress {
+interface ClusterContext extends SnapshotContext {
+  readonly shards: () => Promise<readonly string[]>;
+  readonly isResharding: () => Promise<boolean>;
+  readonly withPrimary: <T>(replicaSet: string, work: (client: MongoClient) => Promise<T>) => Promise<T>;
+}
+
+interface Completion extends ClusterContext, Progress {
   readonly job: ClusterSnapshotJob;
   readonly restic: Restic;
 }
 
-export async function completeSnapshot(context: JobContext, job: ClusterSnapshotJob): Promise<JobResult> {
-  const cancelled = new AbortController();
-  const timer = setInterval(() => context.entry().cancel && cancelled.abort(), POLL);
-  const signal = AbortSignal.any([context.signal, cancelled.signal]);
-  try {
+export const completeSnapshot = (context: ClusterContext, job: ClusterSnapshotJob): Promise<JobResult> =>
+  unlessCancelled(context, async (signal) => {
     const { member } = context;
     const restic = { ...job.repository, build: await member.restic(), workDirectory: member.workDirectory };
     const metadata = await whileProgressing(
@@ -65,14 +66,8 @@ export async function completeSnapshot(context: JobContext, job: ClusterSnapshot
       [job.name, FIRST_PASS],
       AbortSignal.any([signal, AbortSignal.timeout(MINUTE)]),
     ).catch(() => {});
-    return { state: 'succeeded', message: '', backup: snapshotBackup(metadata) };
-  } catch (error) {
-    if (cancelled.signal.aborted) return { state: 'cancelled', message: '' };
-    throw error;
-  } finally {
-    clearInterval(timer);
-  }
-}
+    return metadata;
+  });
 
 async function retried<T>({ signal }: Completion, work: () => Promise<T>): Promise<T> {
   for (let deadline: Millis | undefined; ; await sleep(RETRY, undefined, { signal })) {
@@ -109,9 +104,7 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   const replicaSets = parts.map(({ replicaSet }) => replicaSet);
   const systemUserPrefix = systemUserPrefixOf(context.member.config());
   const record = await retried(context, () =>
-    readRecord({ replicaSets, withMember: context.access.withPrimary, systemUserPrefix }).catch(
-      unlessRefused,
-    ),
+    readRecord({ replicaSets, withMember: context.withPrimary, systemUserPrefix }).catch(unlessRefused),
   );
   const { id, path, lastWrite, fcv, replicaSet, member } = parts[0]!;
   const metadata: SnapshotMetadata = {
@@ -139,9 +132,9 @@ async function complete(context: Completion): Promise<SnapshotMetadata> {
   return metadata;
 }
 
-async function checkCluster({ job: { parts }, collections }: Completion): Promise<void> {
+async function checkCluster({ job: { parts }, ...cluster }: Completion): Promise<void> {
   const copied = parts.flatMap(({ replicaSet, shardIndex }) => (shardIndex === undefined ? [] : replicaSet));
-  const shards = await collections.shards();
+  const shards = await cluster.shards();
   const removed = copied.find((name) => !shards.includes(name));
   if (removed !== undefined)
     throw new Inconsistent(
@@ -153,7 +146,7 @@ async function checkCluster({ job: { parts }, collections }: Completion): Promis
     );
   if (parts.some(({ fcv }) => fcv !== parts[0]?.fcv))
     throw new Inconsistent('the replica sets had different feature compatibility versions');
-  if (await collections.isResharding())
+  if (await cluster.isResharding())
     throw new Inconsistent(
       'a collection is being resharded or moved; take a snapshot when that has finished',
     );
@@ -191,13 +184,8 @@ async function* entriesOf(
   advance: () => void,
 ): AsyncGenerator<RawDocument> {
   const start = new Timestamp({ t: lastWrite.seconds, i: lastWrite.increment });
-  const oplog = client.db('local').collection('oplog.rs');
   let last: bigint | undefined;
-  for await (const bytes of oplog.find<Uint8Array>(
-    { ts: { $gte: start, $lte: end } },
-    { ...LOCAL, raw: true },
-  )) {
-    const entry = new RawDocument(Buffer.from(bytes));
+  for await (const entry of readEntries(client, { ts: { $gte: start, $lte: end } }, LOCAL)) {
     const connected = entry.uint64('ts') === start.toBigInt() && entry.uint64('t') === BigInt(lastWrite.term);
     if (last === undefined && !connected)
       throw new Inconsistent(
@@ -217,11 +205,11 @@ function saveOplog(
   part: SnapshotPart,
   seconds: number,
 ): Promise<{ readonly id: string; readonly addedBytes: number }> {
-  const { access, restic, signal, job } = context;
+  const { withPrimary, restic, signal, job } = context;
   const rs = part.replicaSet;
   const activity = `saving the oplog of ${rs}`;
   context.progress(activity);
-  return access.withPrimary(rs, async (client) => {
+  return withPrimary(rs, async (client) => {
     const end = await settle(context, client, rs, new Timestamp({ t: seconds, i: 0 }));
     const args = ['backup', '--stdin', `--stdin-filename=${PART_OPLOG}`, `--tag=${job.name}`, `--host=${rs}`];
     const messages = await runRestic(restic, args, {

@@ -2,6 +2,7 @@
 
 import type { Document, MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../base/units.ts';
+import { OPLOG, STORAGE_STATS } from '../../../driver/oplog.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../../core/database/mongo.ts';
 import { NO_TIMEOUT } from './checkpoint.ts';
@@ -90,12 +91,12 @@ export class SnapshotServer {
   }
 
   async hasEntry({ ts, t }: Position): Promise<boolean> {
-    const find = { find: 'oplog.rs', filter: { ts, t }, projection: { ts: 1 }, limit: 1, singleBatch: true };
+    const find = { find: OPLOG, filter: { ts, t }, projection: { ts: 1 }, limit: 1, singleBatch: true };
     return (await this.#run('', 'local', find))['cursor'].firstBatch.length > 0;
   }
 
   async oplogLimits(peer: string): Promise<OplogLimits> {
-    const stats = await this.#first(peer, [{ $collStats: { storageStats: {} } }]);
+    const stats = await this.#first(peer, [STORAGE_STATS]);
     const { oplogTruncation, localTime } = await this.#run(peer, 'admin', { serverStatus: 1 });
     return {
       size: Number(stats?.['storageStats'].maxSize),
@@ -132,7 +133,7 @@ export class SnapshotServer {
   }
 
   async #first(peer: string, pipeline: readonly Document[]): Promise<Document | undefined> {
-    return (await this.#run(peer, 'local', { aggregate: 'oplog.rs', pipeline, cursor: {} }))['cursor']
+    return (await this.#run(peer, 'local', { aggregate: OPLOG, pipeline, cursor: {} }))['cursor']
       .firstBatch[0];
   }
 

@@ -12,11 +12,7 @@ import {
   type ResticRun,
   runRestic,
 } from '../../../backup/restic/cli.ts';
-import {
-  readSnapshotMetadata,
-  snapshotBackup,
-  writeSnapshotMetadata,
-} from '../../../backup/restic/metadata.ts';
+import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../backup/restic/metadata.ts';
 import { forget, hasFailed, repairRepository, runUnlocked } from '../../../backup/restic/repository.ts';
 import { WRONG_PASSWORD } from '../../../backup/restic/stored.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
@@ -34,11 +30,12 @@ import {
 } from '../../../protocol/snapshot.ts';
 import { abortable, bounded, systemClock } from '../../../system/clock.ts';
 import { NoProgress, whileProgressing } from '../../../system/progress.ts';
+import type { JobResult } from '../../jobs/backupQueue.ts';
 import { readRecord, systemUserPrefixOf, unlessRefused } from '../databaseSettings/record.ts';
 import { removeRecordFile, writeRecordFile } from '../databaseSettings/snapshot.ts';
-import type { JobContext, JobResult, SnapshotMember } from '../pbm/context.ts';
 import { whileWriting } from './checkpoint.ts';
 import { CloneFailure } from './clone.ts';
+import { type SnapshotContext, type SnapshotMember, unlessCancelled } from './context.ts';
 import { exclusionOptions, markChanged } from './files.ts';
 import { startUnlockGuard } from './guardProcess.ts';
 import { needOf, primaryIn } from './lockWatch.ts';
@@ -86,20 +83,17 @@ type Backup = (args: readonly string[], run: ResticRun) => Promise<unknown>;
 
 type Copy = Pass & Locked & MethodFields & { readonly settings: DatabaseSettings | undefined };
 
-export async function takeSnapshot(context: JobContext, job: SnapshotJob): Promise<JobResult> {
-  const cancelled = new AbortController();
-  const timer = setInterval(() => context.entry().cancel && cancelled.abort(), POLL);
-  const snapshot = new Snapshot(context, job, AbortSignal.any([context.signal, cancelled.signal]));
-  try {
-    return { state: 'succeeded', message: '', backup: snapshotBackup(await snapshot.take()) };
-  } catch (error) {
-    if (cancelled.signal.aborted) return { state: 'cancelled', message: '' };
-    throw hasFailed(error, 'wrongPassword') ? new Error(WRONG_PASSWORD) : error;
-  } finally {
-    clearInterval(timer);
-    await snapshot.cleanUp();
-  }
-}
+export const takeSnapshot = (context: SnapshotContext, job: SnapshotJob): Promise<JobResult> =>
+  unlessCancelled(context, async (signal) => {
+    const snapshot = new Snapshot(context, job, signal);
+    try {
+      return await snapshot.take();
+    } catch (error) {
+      throw hasFailed(error, 'wrongPassword') ? new Error(WRONG_PASSWORD) : error;
+    } finally {
+      await snapshot.cleanUp();
+    }
+  });
 
 /** Repeats work of which each round leaves only what has arrived during that round. */
 async function untilQuick(quick: Millis, round: () => Promise<unknown>): Promise<void> {
@@ -113,7 +107,7 @@ async function untilQuick(quick: Millis, round: () => Promise<unknown>): Promise
 }
 
 class Snapshot {
-  readonly #context: JobContext;
+  readonly #context: SnapshotContext;
   readonly #member: SnapshotMember;
   readonly #job: SnapshotJob;
   readonly #signal: AbortSignal;
@@ -125,7 +119,7 @@ class Snapshot {
   /** The restic snapshots to forget in the end. */
   #leftovers: { readonly restic: Restic; readonly tags: readonly string[] } | null = null;
 
-  constructor(context: JobContext, job: SnapshotJob, signal: AbortSignal) {
+  constructor(context: SnapshotContext, job: SnapshotJob, signal: AbortSignal) {
     this.#context = context;
     this.#member = context.member;
     this.#job = job;

@@ -7,6 +7,7 @@ import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { CONCERNS_ID, clusterSettingsOf, readClusterDocuments } from '../../../backup/settings/cluster.ts';
 import { type Bytes, GIB, MIB, SECOND } from '../../../base/units.ts';
+import { OPLOG } from '../../../driver/oplog.ts';
 import { OPLOG_SIZE } from '../../../model/mongodb/serverOptions.ts';
 import { type ConfigSettings, modesOf, writeConcernWarning } from '../../../protocol/databaseSettings.ts';
 import type { RecoveryJob, RecoveryReport, ReplicaSetSeed } from '../../../protocol/recovery.ts';
@@ -108,7 +109,7 @@ async function seedReplicaSet(
 ): Promise<void> {
   const local = client.db('local');
   const seconds = Math.max(Math.floor(at / SECOND), Number(last.ts >> 32n) + 1);
-  await local.createCollection('oplog.rs', { capped: true, size: oplogSize(context) });
+  await local.createCollection(OPLOG, { capped: true, size: oplogSize(context) });
   const entry = {
     op: 'n',
     ns: '',
@@ -118,7 +119,7 @@ async function seedReplicaSet(
     v: Long.fromNumber(2),
     wall: new Date(seconds * SECOND),
   };
-  await local.collection('oplog.rs').insertOne(entry, { forceServerObjectId: true });
+  await local.collection(OPLOG).insertOne(entry, { forceServerObjectId: true });
   await local
     .collection('system.replset')
     .insertOne({ protocolVersion: 1, ...BSON.EJSON.deserialize(config), term });

@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
 import { type Cursor, entriesAfter } from '../../../backup/oplog/cursor.ts';
+import { transactionUntil } from '../../../backup/oplog/live.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { outcomeOf } from '../../../backup/oplog/prepared.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
@@ -12,6 +13,7 @@ import { liveCollections } from '../../../backup/settings/liveCatalog.ts';
 import { directoryFiles } from '../../../backup/storage/files.ts';
 import { openStorage } from '../../../backup/stored/run.ts';
 import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { OPLOG, oplogEdge } from '../../../driver/oplog.ts';
 import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
 import { readTail } from '../../../system/files.ts';
@@ -128,18 +130,6 @@ async function* entries(
   });
 }
 
-/** The entries of the transaction that ends with `ts`, as far as the snapshot's files have them. */
-async function* transactionUntil(client: MongoClient, ts: bigint): AsyncGenerator<RawDocument> {
-  const oplog = client.db('local').collection('oplog.rs');
-  for (let next = ts; next > 0n; ) {
-    const bytes = await oplog.findOne<Uint8Array>({ ts: new Timestamp(next) }, { raw: true });
-    if (bytes === null) return;
-    const entry = new RawDocument(Buffer.from(bytes));
-    yield entry;
-    next = entry.document('prevOpTime').uint64('ts');
-  }
-}
-
 const markerAfter = ({ ts, term }: Cursor): RawDocument =>
   RawDocument.from({
     op: 'c',
@@ -159,11 +149,9 @@ async function appendOplog(
   sample: OplogSample,
 ): Promise<Omit<Recovered, 'unfinishedIndexes'>> {
   const local = client.db('local');
-  const top = await local
-    .collection('oplog.rs')
-    .findOne({}, { sort: { $natural: -1 }, projection: { ts: 1, t: 1 } });
+  const top = await oplogEdge(client, 'newest');
   if (top === null) throw new RecoveryFailure('source', 'the snapshot has no oplog');
-  const last = { ts: top['ts'].toBigInt(), term: BigInt(top['t']) };
+  const last = { ts: top.ts.toBigInt(), term: BigInt(top.t) };
   const written = new Set<string>();
   const inFiles = last.ts;
   const noteWrites = (entry: RawDocument): void => {
@@ -183,7 +171,7 @@ async function appendOplog(
   }
   if (truncatesOplog(context))
     await client.db('admin').command({ replSetResizeOplog: 1, size: UNLIMITED_MB });
-  await insertRaw(local, { insert: 'oplog.rs' }, appended());
+  await insertRaw(local, { insert: OPLOG }, appended());
   await local
     .collection('replset.oplogTruncateAfterPoint')
     .updateOne({}, { $set: { oplogTruncateAfterPoint: new Timestamp(last.ts + 1n) } });
