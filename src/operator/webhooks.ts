@@ -4,7 +4,7 @@ import { belay, commandLine } from '../base/commandLine.ts';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
 import { kubectl } from '../model/remedies/kubectl.ts';
-import { isMap, type Loose, listAt, numberAt, textAt } from '../model/schema/paths.ts';
+import { isMap } from '../model/schema/paths.ts';
 import { checkAdmission } from './controllers/admission.ts';
 import { projectRefOf, reconnect } from './controllers/connect.ts';
 import { changesOverrides, dryRunProblems } from './controllers/dryRun.ts';
@@ -22,6 +22,7 @@ import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } fro
 import { operatorOf } from './plan/ownership.ts';
 import { isAboutToStop, isRunning } from './plan/pods.ts';
 import { riskText } from './plan/risks.ts';
+import type { Json, Pod, Resource } from './plan/shapes.ts';
 import { DOMAIN_ANNOTATION } from './plan/statefulSet.ts';
 import { describeProblem } from './plan/validate.ts';
 import { changeProblems, changeWarnings } from './plan/volumes.ts';
@@ -36,18 +37,29 @@ export interface Verdict {
   readonly warnings?: readonly string[];
 }
 
+type AdmissionRequest = Json<{
+  namespace: string;
+  name: string;
+  resource: { resource: string };
+  subResource: string;
+  dryRun: boolean;
+  options: { propagationPolicy: string } | null;
+  /** The fields are those of a Scale and an Eviction. It can also be a custom resource. */
+  object: { spec: { replicas: number }; deleteOptions: { dryRun: string[] } } | null;
+  oldObject: unknown;
+}>;
+
 const denied = (message: string): Verdict => ({
   allowed: false,
   status: { code: 400, reason: 'BadRequest', message },
 });
 
-export async function reviewResource(context: Context, request: Loose): Promise<Verdict> {
-  const id = `${textAt(request, 'namespace')}/${textAt(request, 'name')}`;
-  if (textAt(request, 'resource', 'resource') === 'statefulsets') return reviewStatefulSetScale(context, id);
+export async function reviewResource(context: Context, request: AdmissionRequest): Promise<Verdict> {
+  const id = `${request.namespace}/${request.name}`;
+  if (request.resource?.resource === 'statefulsets') return reviewStatefulSetScale(context, id);
   // A Scale omits zero.
-  if (request['subResource'] === 'scale')
-    return reviewScale(context, id, numberAt(request, 'object', 'spec', 'replicas') ?? 0);
-  const [resource, previous] = [request['object'], request['oldObject']].map((value) =>
+  if (request.subResource === 'scale') return reviewScale(context, id, request.object?.spec?.replicas ?? 0);
+  const [resource, previous] = [request.object, request.oldObject].map((value: unknown) =>
     isMap(value) && isMap(value['metadata']) ? (value as KubeObject) : undefined,
   );
   if (resource !== undefined) return reviewSpec(context, resource, previous);
@@ -55,8 +67,8 @@ export async function reviewResource(context: Context, request: Loose): Promise<
 }
 
 /** In a foreground deletion, Kubernetes deletes the pods without waiting for the finalizer. */
-function reviewDeletion(database: KubeObject, request: Loose): Verdict {
-  if (textAt(request, 'options', 'propagationPolicy') !== 'Foreground' || !sharesReplicaSet(database))
+function reviewDeletion(database: Resource, request: AdmissionRequest): Verdict {
+  if (request.options?.propagationPolicy !== 'Foreground' || !sharesReplicaSet(database))
     return { allowed: true };
   const { namespace, name } = database.metadata;
   return denied(
@@ -66,7 +78,7 @@ function reviewDeletion(database: KubeObject, request: Loose): Verdict {
 
 async function reviewSpec(
   context: Context,
-  resource: KubeObject,
+  resource: Resource,
   previous: KubeObject | undefined,
 ): Promise<Verdict> {
   const reader = new Reader(context);
@@ -104,7 +116,7 @@ const SCALE_FIELDS = 'spec.shardCount, mongodsPerShardCount, configServerCount o
 async function reviewScale(context: Context, id: string, members: number): Promise<Verdict> {
   const database = context.cache.get('MongoDB', id);
   if (database === undefined) return { allowed: true };
-  const type = textAt(database.spec, 'type');
+  const type = database.spec?.type;
   if (members === 0) return denied('to stop all members and keep their data, set spec.suspend to true');
   if (type === 'ShardedCluster') return denied(`only a ReplicaSet can be scaled; set ${SCALE_FIELDS}`);
   if (type === 'Standalone') return denied('only a ReplicaSet can be scaled; a Standalone has one member');
@@ -125,13 +137,13 @@ function reviewStatefulSetScale(context: Context, id: string): Verdict {
   const instead = {
     ReplicaSet: `run kubectl -n ${namespace} scale mdb/${name} --replicas N, or `,
     ShardedCluster: `set its ${SCALE_FIELDS}, or `,
-  }[textAt(database.spec, 'type') ?? ''];
+  }[database.spec?.type ?? ''];
   return denied(
     `this StatefulSet belongs to MongoDB ${name}, and scaling it directly can cost the majority; ${instead ?? ''}set spec.suspend of the MongoDB to stop all members`,
   );
 }
 
-export async function reviewEviction(context: Context, request: Loose): Promise<Verdict> {
+export async function reviewEviction(context: Context, request: AdmissionRequest): Promise<Verdict> {
   const message = await Promise.race([
     evictionRefusal(context, request).catch(
       (error) => `the maintenance service is unavailable: ${messageOf(error)}`,
@@ -147,24 +159,16 @@ const retryLater = (message: string | undefined): Verdict =>
     : { allowed: false, status: { code: 429, reason: 'TooManyRequests', message } };
 
 /** Reviews without side effects. The chart sends only the control plane's pod here: its eviction, and its deletion by a rollout. */
-export async function reviewReadOnly(context: Context, request: Loose): Promise<Verdict> {
-  if (textAt(request, 'resource', 'resource') !== 'pods') return reviewResource(context, request);
+export async function reviewReadOnly(context: Context, request: AdmissionRequest): Promise<Verdict> {
+  if (request.resource?.resource !== 'pods') return reviewResource(context, request);
   const { release } = context;
   const [risk] = (await release?.findRisks().catch(() => release.risks)) ?? [];
-  if (risk !== undefined || request['subResource'] !== 'eviction') return retryLater(risk && riskText(risk));
-  const pod = await context.client.get(
-    'Pod',
-    textAt(request, 'namespace') ?? '',
-    textAt(request, 'name') ?? '',
-  );
+  if (risk !== undefined || request.subResource !== 'eviction') return retryLater(risk && riskText(risk));
+  const pod = await context.client.get('Pod', request.namespace ?? '', request.name ?? '');
   return retryLater(pod && controlPlaneRefusal(pod, context.cache.all()));
 }
 
-async function claimRefusal(
-  context: Context,
-  database: KubeObject,
-  pod: KubeObject,
-): Promise<string | undefined> {
+async function claimRefusal(context: Context, database: Resource, pod: Pod): Promise<string | undefined> {
   const own = await currentTerminating(context.client, pod);
   if (own.every(({ released }) => released)) return undefined;
   const reader = new Reader(context);
@@ -181,8 +185,8 @@ async function claimRefusal(
   return hold && `${hold.message}; see status.remedies of MongoDB ${idOf(database)}`;
 }
 
-async function evictionRefusal(context: Context, request: Loose): Promise<string | undefined> {
-  const [namespace = '', name = ''] = [textAt(request, 'namespace'), textAt(request, 'name')];
+async function evictionRefusal(context: Context, request: AdmissionRequest): Promise<string | undefined> {
+  const { namespace = '', name = '' } = request;
   // Found through the StatefulSet as well, because the cache may not have a new pod yet.
   const known =
     context.cache.get('Pod', `${namespace}/${name}`) ??
@@ -209,8 +213,7 @@ async function evictionRefusal(context: Context, request: Loose): Promise<string
     .related('Pod', idOf(database))
     .find((peer) => peer.metadata.labels?.[STATEFULSET_LABEL] === set && isAboutToStop(peer));
   if (stopping !== undefined) return `${stopping.metadata.name} is terminating and will be unavailable`;
-  const dryRun =
-    request['dryRun'] === true || listAt(request, 'object', 'deleteOptions', 'dryRun').length > 0;
+  const dryRun = request.dryRun === true || (request.object?.deleteOptions?.dryRun ?? []).length > 0;
   const hostname = `${name}.${pod.metadata.annotations?.[DOMAIN_ANNOTATION]}`;
   const { granted, message } = await project.requestDisruption('eviction', [{ pod, hostname }], dryRun);
   return granted.length > 0 ? undefined : message;

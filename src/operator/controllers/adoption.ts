@@ -1,6 +1,6 @@
 /** Runs discovery before the pods of an adoption are created, and gives the replica set back before they are deleted. */
 import { kubectlCreate } from '../../model/remedies/kubectl.ts';
-import { booleanAt, type Loose, textAt, valueAt } from '../../model/schema/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { compared, type Finding, isUnfinished, reportSchema, stageOf } from '../plan/adoption.ts';
@@ -9,6 +9,7 @@ import type { Certificates } from '../plan/certificates.ts';
 import type { Database } from '../plan/database.ts';
 import { merge } from '../plan/merge.ts';
 import { idOf, ownedBy } from '../plan/objects.ts';
+import type { AutomationConfig } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { reconnect } from './connect.ts';
 import { copyDiagnosis } from './diagnosis.ts';
@@ -19,7 +20,7 @@ export async function prepareAdoption(
   scope: Scope,
   project: Project,
   database: Database,
-  config: Loose,
+  config: AutomationConfig,
   certificates: Certificates | undefined,
 ): Promise<string | undefined> {
   const { model } = database;
@@ -35,7 +36,7 @@ export async function prepareAdoption(
   if (stage !== undefined || isPublished) {
     // The Secret may belong to the old installation, and be deleted with it.
     const current = ref && (await scope.data('Secret', scope.namespace, ref.name))?.[ref.key];
-    return ref && (current || textAt(config, 'belay', 'keyFile'));
+    return ref && (current || config.belay?.keyFile);
   }
   const keyfile = ref && (await scope.value('Secret', scope.namespace, ref.name, ref.key));
   await refuseTakenNames(scope, database);
@@ -104,7 +105,7 @@ async function abort(scope: Scope): Promise<boolean> {
   const { name, uid } = resource.metadata;
   const project = await reconnect(scope, resource);
   const stored = await project.read();
-  if (valueAt(stored.config, ['belay', 'spec', 'adoption']) == null) return false;
+  if (stored.config.belay?.spec?.adoption == null) return false;
   if (otherDeployment(stored.config, resource) !== undefined) return false;
   const goal = await project.goal();
   const stage = goal.belay?.adoption?.stage ?? stageOf(resource);
@@ -114,7 +115,7 @@ async function abort(scope: Scope): Promise<boolean> {
   if (!isUnfinished(stage)) return stage === 'Aborted';
 
   const writer = scope.asLeader(project);
-  if (booleanAt(stored.config, 'belay', 'spec', 'paused'))
+  if (stored.config.belay?.spec?.paused)
     await writer.publish(merge(stored.config, { belay: { spec: { paused: null } } }), stored);
   const operation = `belay/operations/abort-${uid}`;
   const { status } = await writer

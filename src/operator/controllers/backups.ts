@@ -8,6 +8,7 @@ import { finishedStatus, jobOutcome, storageNames, storageOutcome } from '../pla
 import { hashOf } from '../plan/certificates.ts';
 import { idOf, isDeleting, type KubeObject, RESOURCES } from '../plan/objects.ts';
 import { DEFAULT_PROJECT } from '../plan/recoveryResources.ts';
+import type { Resource, ResourceStatus } from '../plan/shapes.ts';
 import { failed, Halt, type Outcome, pending } from '../plan/status.ts';
 import { databaseOf } from '../plan/users.ts';
 import { check } from '../plan/validate.ts';
@@ -40,8 +41,7 @@ const remoteName = ({ kind, metadata: { name, uid } }: KubeObject): string =>
     ? name
     : `${name.slice(0, 50).replace(/[.-]+$/, '')}-${uid.slice(0, 8)}`;
 
-const pathOf = (resource: KubeObject): string =>
-  `belay/${RESOURCES[resource.kind][1]}/${remoteName(resource)}`;
+const pathOf = (resource: Resource): string => `belay/${RESOURCES[resource.kind][1]}/${remoteName(resource)}`;
 
 function requireBelay(project: Project): void {
   if (!project.isBelay)
@@ -177,7 +177,7 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
 }
 
 /** Undefined if the project does not have the job. Fails while a control plane that lost its store lacks the project too. */
-const readJob = (project: Project, resource: KubeObject): Promise<Loose | undefined> =>
+const readJob = (project: Project, resource: Resource): Promise<Loose | undefined> =>
   project.call('GET', pathOf(resource)).catch(async (error: unknown) => {
     ignoreNotFound(error);
     await project.call('GET', '');
@@ -185,9 +185,9 @@ const readJob = (project: Project, resource: KubeObject): Promise<Loose | undefi
     return project.call('GET', pathOf(resource)).catch(ignoreNotFound);
   });
 
-function mirror(scope: Scope, remote: Loose): Outcome {
+function mirror(scope: Scope, remote: ResourceStatus): Outcome {
   Object.assign(scope.status, CLEARED, remote);
-  scope.warnings.push(...listAt(remote, 'warnings').map(String));
+  scope.warnings.push(...(remote.warnings ?? []));
   return jobOutcome(remote);
 }
 
@@ -227,16 +227,13 @@ async function submit(scope: Scope, project: Project): Promise<Loose> {
   if (
     backup !== undefined &&
     resource.kind !== 'Operation' &&
-    !['Succeeded', 'Failed'].includes(textAt(backup.status, 'phase') ?? '')
+    !['Succeeded', 'Failed'].includes(backup.status?.phase ?? '')
   )
     throw new Halt(pending('Waiting', `Waiting for Backup ${backup.metadata.name} to finish`));
-  const undone = scope.get('Restore', `${scope.namespace}/${textAt(resource.spec, 'undo') ?? ''}`);
+  const undone = scope.get('Restore', `${scope.namespace}/${resource.spec?.undo ?? ''}`);
   try {
     if (isCancellation(resource)) {
-      const cancelled = scope.get(
-        'Operation',
-        `${scope.namespace}/${textAt(resource.spec, 'operation') ?? ''}`,
-      );
+      const cancelled = scope.get('Operation', `${scope.namespace}/${resource.spec?.operation ?? ''}`);
       const request = { ...resource.spec, ...(cancelled && { operation: remoteName(cancelled) }) };
       return await scope.asLeader(project).call('POST', 'belay/cancellations', request);
     }

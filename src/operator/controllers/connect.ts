@@ -1,11 +1,11 @@
 /** Opens the project that a ConfigMap and a credentials Secret describe. */
-import { textAt } from '../../model/schema/paths.ts';
 import { type Connection, OpsManagerClient } from '../opsmanager/client.ts';
 import { findProject, type Project } from '../opsmanager/project.ts';
 import { sharesReplicaSet } from '../plan/adoption.ts';
 import { hashOf } from '../plan/certificates.ts';
-import { isDeleting, type KubeObject } from '../plan/objects.ts';
+import { isDeleting } from '../plan/objects.ts';
 import { DRILL_ANNOTATION } from '../plan/scratch.ts';
+import type { Resource } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import type { Reader, Session } from './reader.ts';
 
@@ -18,15 +18,15 @@ export interface ProjectRef {
   readonly id: string | undefined;
 }
 
-export const projectRefOf = ({ metadata, spec, status }: KubeObject): ProjectRef => ({
+export const projectRefOf = ({ metadata, spec, status }: Resource): ProjectRef => ({
   database: metadata.name,
-  configMap: textAt(spec?.['opsManager'] ?? spec?.['cloudManager'], 'configMapRef', 'name') ?? '',
-  credentials: textAt(spec, 'credentials') ?? '',
-  id: textAt(status, 'projectId'),
+  configMap: (spec?.opsManager ?? spec?.cloudManager)?.configMapRef?.name ?? '',
+  credentials: spec?.credentials ?? '',
+  id: status?.projectId,
 });
 
 /** A MongoDB that has a project. Halts otherwise. */
-export function publishedDatabase(reader: Reader, id: string): KubeObject {
+export function publishedDatabase(reader: Reader, id: string): Resource {
   const database = reader.get('MongoDB', id);
   // Its deletion waits until an Operation has ended the adoption.
   if (database === undefined || (isDeleting(database) && !sharesReplicaSet(database)))
@@ -78,7 +78,7 @@ export async function readConnection(
 
 export async function connect(
   reader: Reader,
-  owner: KubeObject,
+  owner: Resource,
   ref: ProjectRef = projectRefOf(owner),
 ): Promise<Session> {
   const { namespace, uid } = owner.metadata;
@@ -116,7 +116,7 @@ export async function connect(
 }
 
 /** Falls back to the last working settings, for work that must go on while the ConfigMap or API key cannot be read. */
-export async function reconnect(reader: Reader, owner: KubeObject, ref?: ProjectRef): Promise<Project> {
+export async function reconnect(reader: Reader, owner: Resource, ref?: ProjectRef): Promise<Project> {
   try {
     return (await connect(reader, owner, ref)).project;
   } catch (error) {

@@ -1,11 +1,12 @@
 /** Finds the backup that `spec.dataSource.storage` asks for, before any pod is created. */
-import { type Loose, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { hostnamesOf } from '../plan/automationConfig.ts';
 import type { Database } from '../plan/database.ts';
 import { idOf, isDeleting } from '../plan/objects.ts';
 import { hasStorageSource } from '../plan/recoveryResources.ts';
+import type { AutomationConfig } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { publishStorage } from './backups.ts';
 import type { Scope } from './scope.ts';
@@ -15,13 +16,13 @@ export async function resolveDataSource(
   scope: Scope,
   project: Project,
   database: Database,
-  config: Loose,
+  config: AutomationConfig,
 ): Promise<Database> {
   scope.status['dataSource'] = undefined;
   if (!hasStorageSource(database.spec)) return database;
   const dataSource =
     hostnamesOf(config).length > 0
-      ? valueAt(config, ['belay', 'spec', 'dataSource'])
+      ? config.belay?.spec?.dataSource
       : await choose(scope, project, { database: database.name, ...mapAt(database.spec, 'dataSource') });
   scope.status['dataSource'] = dataSource;
   const differs = ['backup', 'pointInTime'].some(

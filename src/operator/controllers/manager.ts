@@ -5,7 +5,6 @@ import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { WorkQueue } from '../../engine/queue.ts';
 import { isRiskWarning } from '../../model/kinds/risk.ts';
-import { valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
@@ -14,6 +13,7 @@ import { Multimap } from '../multimap.ts';
 import { healthEvent, healthIn, otherObjectEvents, withOutage, withRemedy } from '../plan/health.ts';
 import { isDeleting, type Kind, type KubeObject } from '../plan/objects.ts';
 import { failingConditions, newlyFailing, reportedIn } from '../plan/reported.ts';
+import type { Resource } from '../plan/shapes.ts';
 import { failed, Halt, type Outcome, pending, statusOf, unlessEmpty } from '../plan/status.ts';
 import { finalizeJob, finalizeStorage, reconcileJob, reconcileStorage } from './backups.ts';
 import { connect, projectRefOf } from './connect.ts';
@@ -168,7 +168,7 @@ export class Manager {
   }
 
   /** A standby reads the API key in advance, so that it can check evictions and take over while Vault is sealed. */
-  async #standBy(database: KubeObject): Promise<Millis | null> {
+  async #standBy(database: Resource): Promise<Millis | null> {
     const reader = new Reader(this.#context);
     if (this.#context.vault === undefined || belongsToAnother(reader, database)) return null;
     const isPublished = projectRefOf(database).id !== undefined;
@@ -205,7 +205,7 @@ async function report(scope: Scope, result: Outcome): Promise<boolean> {
   await scope.saveStatus(
     statusOf(scope.resource, outcome, { ...scope.status, warnings: unlessEmpty(warnings) }, Date.now()),
   );
-  const changed = before?.['phase'] !== phase || valueAt(before, ['conditions', 0, 'reason']) !== reason;
+  const changed = before?.['phase'] !== phase || before?.conditions?.[0]?.reason !== reason;
   // The outage has an Event of its own, so an outcome is a Warning only if it describes the outage itself.
   const describesOutage = health?.state === 'Down' && outcome.message === result.message;
   const isFault = phase === 'Failed' || phase === 'Unsupported' || describesOutage;

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { MongoDB } from '../../model/index.ts';
-import { listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { mapAt } from '../../model/schema/paths.ts';
 import { ApiError } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { architectureOf } from '../plan/architecture.ts';
@@ -18,6 +18,7 @@ import { controllerOf, idOf, type KubeObject } from '../plan/objects.ts';
 import { creationError, missingPods } from '../plan/pods.ts';
 import { type Grant, type Restart, rolloutOutcome } from '../plan/rollout.ts';
 import { servicesOf } from '../plan/services.ts';
+import type { Pod, Resource } from '../plan/shapes.ts';
 import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
 import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
@@ -41,7 +42,7 @@ const DELETE_VOLUMES_ANNOTATION = 'belay.dev/delete-volumes';
 export function owned(
   reader: Reader,
   kind: 'StatefulSet' | 'Service',
-  database: KubeObject,
+  database: Resource,
 ): readonly KubeObject[] {
   return reader
     .related(kind, idOf(database))
@@ -126,9 +127,7 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     if (observed.statefulSets.length === 0)
       for (const service of servicesOf(database)) await scope.checkOwnership(service);
     // Recorded first, so that a role is still removed later if the operator stops right after publishing.
-    const configuredRoles = [
-      ...new Set([...listAt(resource.status, 'configuredRoles'), ...roles.map(roleId)]),
-    ];
+    const configuredRoles = [...new Set([...(resource.status?.configuredRoles ?? []), ...roles.map(roleId)])];
     if (roles.length > 0) await scope.saveStatus({ configuredRoles });
     await scope.asLeader(project).publish(config, stored);
     observed = await observe(scope, project, config);
@@ -216,7 +215,7 @@ async function perform(scope: Scope, action: Action, observed: Observed): Promis
 }
 
 /** Fails like a lost race if a claim of the pod was deleted after the plan was made. */
-async function confirmClaims(scope: Scope, pod: KubeObject, { terminating }: Observed): Promise<void> {
+async function confirmClaims(scope: Scope, pod: Pod, { terminating }: Observed): Promise<void> {
   for (const { claim } of await currentTerminating(scope.context.client, pod))
     if (!terminating.some((known) => known.claim.metadata.resourceVersion === claim.metadata.resourceVersion))
       throw new ApiError(412, `PersistentVolumeClaim ${claim.metadata.name} has changed`);
@@ -250,8 +249,7 @@ function achieved({ model, spec }: Database, { goal, config }: Observed): Record
   const versions = {
     version: goal.belay?.version ?? spec['version'],
     featureCompatibilityVersion:
-      goal.belay?.featureCompatibilityVersion ??
-      textAt(listAt(config, 'processes')[0], 'featureCompatibilityVersion'),
+      goal.belay?.featureCompatibilityVersion ?? config.processes?.[0]?.featureCompatibilityVersion,
   };
   if (model.type !== 'ShardedCluster') return { ...versions, members: hostnamesOf(config).length };
   const { shardCount, mongodsPerShardCount, configServerCount, mongosCount } = model;

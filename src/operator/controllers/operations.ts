@@ -1,8 +1,9 @@
 /** Sends Operation resources to the control plane, and deletes the pod and claim of a member that it has released. */
 import { SECOND } from '../../base/units.ts';
-import { listAt, textAt } from '../../model/schema/paths.ts';
+import { textAt } from '../../model/schema/paths.ts';
 import { CLAIM_TERMINATING, RELEASE_ANNOTATION, replacementHold } from '../plan/claims.ts';
-import { isDeleting, OWNER_LABEL } from '../plan/objects.ts';
+import { isDeleting, type KubeObject, OWNER_LABEL } from '../plan/objects.ts';
+import { isScheduled } from '../plan/pods.ts';
 import { type Outcome, pending } from '../plan/status.ts';
 import { databaseOf } from '../plan/users.ts';
 import { reconcileJob } from './backups.ts';
@@ -31,21 +32,23 @@ function holdBeforeSubmission(scope: Scope): string | undefined {
   )
     return undefined;
   const database = scope.get('MongoDB', databaseOf(scope.resource));
-  return database && replacementHold(textAt(spec, 'member') ?? '', cachedTerminating(scope, database));
+  return database && replacementHold(spec?.member ?? '', cachedTerminating(scope, database));
 }
 
 /** Returns what the replacement waits for. */
 async function deleteReleased(scope: Scope, name: string): Promise<string> {
-  const database = textAt(scope.resource.spec, 'mongodbResourceRef', 'name');
+  const database = scope.resource.spec?.mongodbResourceRef?.name;
   const [claim, pod] = [
     scope.get('PersistentVolumeClaim', `${scope.namespace}/data-${name}`),
     scope.get('Pod', `${scope.namespace}/${name}`),
-  ].map((object) => (object?.metadata.labels?.[OWNER_LABEL] === database ? object : undefined));
+  ].map((object: KubeObject | undefined) =>
+    object?.metadata.labels?.[OWNER_LABEL] === database ? object : undefined,
+  );
   // Recorded first, because their successors have the same names.
   if (scope.resource.status?.['replaced'] === undefined)
     await scope.saveStatus({ replaced: { claimUid: claim?.metadata.uid, podUid: pod?.metadata.uid } });
-  const replaced = (field: string): string | undefined => textAt(scope.resource.status, 'replaced', field);
-  const oldClaim = claim?.metadata.uid === replaced('claimUid') ? claim : undefined;
+  const replaced = scope.resource.status?.replaced;
+  const oldClaim = claim?.metadata.uid === replaced?.claimUid ? claim : undefined;
   if (oldClaim !== undefined && !isDeleting(oldClaim)) {
     // The annotation keeps the deletion from being reported as a risk.
     const metadata = { uid: oldClaim.metadata.uid, annotations: { [RELEASE_ANNOTATION]: 'true' } };
@@ -53,12 +56,8 @@ async function deleteReleased(scope: Scope, name: string): Promise<string> {
     await scope.event('Normal', 'Deleted', `Deleted PersistentVolumeClaim ${oldClaim.metadata.name}`);
   }
   // Any scheduled pod of this name keeps the old claim from going.
-  const holdsClaim =
-    oldClaim !== undefined &&
-    listAt(pod?.status, 'conditions').some(
-      (item) => textAt(item, 'type') === 'PodScheduled' && textAt(item, 'status') === 'True',
-    );
-  if (pod === undefined || !(holdsClaim || pod.metadata.uid === replaced('podUid')))
+  const holdsClaim = oldClaim !== undefined && pod !== undefined && isScheduled(pod);
+  if (pod === undefined || !(holdsClaim || pod.metadata.uid === replaced?.podUid))
     return `Waiting for pod ${name} to start with an empty volume`;
   const remaining = Date.parse(pod.metadata.deletionTimestamp ?? '') - Date.now();
   if (remaining < -FORCE_AFTER) await scope.writer.delete(pod, 'Background', 0);

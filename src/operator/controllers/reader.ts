@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import type { Log } from '../../base/log.ts';
 import type { Risk } from '../../model/kinds/risk.ts';
 import { isDnsName } from '../../model/schema/network.ts';
-import { mapAt } from '../../model/schema/paths.ts';
 import { type Cache, indexKey, objectKey } from '../kubernetes/cache.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { Project } from '../opsmanager/project.ts';
-import type { Kind, KubeObject, StringMap } from '../plan/objects.ts';
+import type { Kind, StringMap } from '../plan/objects.ts';
 import type { Identity } from '../plan/ownership.ts';
+import type { Content, ObjectOf } from '../plan/shapes.ts';
 import type { PodDefaults } from '../plan/statefulSet.ts';
 import { Halt, pending } from '../plan/status.ts';
 import type { SecretRef, VaultSecrets } from '../vault/secrets.ts';
@@ -43,12 +43,9 @@ export interface Context {
   readonly release?: { readonly risks: readonly Risk[]; findRisks(): Promise<readonly Risk[]> } | undefined;
 }
 
-export const decodeSecret = (secret: KubeObject | undefined): StringMap =>
+export const decodeSecret = (secret: Content | undefined): StringMap =>
   Object.fromEntries(
-    Object.entries(mapAt(secret, 'data')).map(([key, value]) => [
-      key,
-      Buffer.from(String(value), 'base64').toString(),
-    ]),
+    Object.entries(secret?.data ?? {}).map(([key, value]) => [key, Buffer.from(value, 'base64').toString()]),
   );
 
 /** The files of DIRECTORY/NAMESPACE/NAME, each without its final newline. */
@@ -88,17 +85,17 @@ export class Reader {
     this.#dependOn = dependOn;
   }
 
-  get(kind: Kind, id: string): KubeObject | undefined {
+  get<K extends Kind>(kind: K, id: string): ObjectOf<K> | undefined {
     this.#dependOn(objectKey(kind, id));
     return this.context.cache.get(kind, id);
   }
 
-  related(kind: Kind, parent: string): readonly KubeObject[] {
+  related<K extends Kind>(kind: K, parent: string): readonly ObjectOf<K>[] {
     this.#dependOn(indexKey(kind, parent));
     return this.context.cache.related(kind, parent);
   }
 
-  content(kind: 'Secret' | 'ConfigMap', id: string): Promise<KubeObject | undefined> {
+  content(kind: 'Secret' | 'ConfigMap', id: string): Promise<Content | undefined> {
     this.#dependOn(objectKey(kind, id));
     return this.context.cache.content(kind, id);
   }
@@ -108,7 +105,7 @@ export class Reader {
     const id = `${namespace}/${name}`;
     if (source === 'ConfigMap') {
       const object = await this.content(source, id);
-      return object && (mapAt(object, 'data') as StringMap);
+      return object && (object.data ?? {});
     }
     const { secretsDir, vault } = this.context;
     const files = secretsDir === undefined ? undefined : await readSecretFiles(secretsDir, namespace, name);

@@ -7,6 +7,7 @@ import { OpsManagerClient } from '../opsmanager/client.ts';
 import { isRestored, type Project } from '../opsmanager/project.ts';
 import { ownershipConflict } from '../plan/apply.ts';
 import { idOf, type KubeObject, type Manifest, ownerLabels } from '../plan/objects.ts';
+import type { Content } from '../plan/shapes.ts';
 import { failed, Halt, type Outcome } from '../plan/status.ts';
 import { projectRefOf, readConnection } from './connect.ts';
 import { decodeSecret } from './reader.ts';
@@ -23,7 +24,7 @@ const secretOf = ({ metadata: { namespace, name } }: KubeObject): Manifest => ({
   metadata: { namespace, name: `${name}-recovery-record`, labels: ownerLabels(name) },
 });
 
-const readSecret = (scope: Scope): Promise<KubeObject | undefined> =>
+const readSecret = (scope: Scope): Promise<Content | undefined> =>
   scope.content('Secret', idOf(secretOf(scope.resource)));
 
 export function withRecoveryRecord(reconcile: Reconcile): Reconcile {
@@ -58,7 +59,7 @@ export function withRecoveryRecord(reconcile: Reconcile): Reconcile {
 export async function readWithRecord(scope: Scope, project: Project): ReturnType<Project['read']> {
   const stored = await project.read();
   const secret = isRestored(stored.config) ? await readSecret(scope) : undefined;
-  const record = textAt(secret, 'data', 'record');
+  const record = secret?.data?.record;
   if (record === undefined || decodeSecret(secret)['projectId'] !== project.id) return stored;
   const { connection } = await readConnection(scope, scope.namespace, projectRefOf(scope.resource));
   await importRecord(scope, new OpsManagerClient(connection), record).catch((error) => {
@@ -136,7 +137,7 @@ async function recover(scope: Scope): Promise<boolean> {
       ),
     );
   const otherwise = 'restore a state backup with helm upgrade --set server.restoreMode=true';
-  const record = textAt(secret, 'data', 'record');
+  const record = secret?.data?.record;
   if (record === undefined || recorded !== id)
     throw lost(
       `Secret ${name} has no record of it`,

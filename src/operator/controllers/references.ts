@@ -1,6 +1,6 @@
 /** Resolves the certificates, roles and backup storages that a MongoDB refers to. */
 
-import { type Loose, listAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { storageNames } from '../plan/backups.ts';
@@ -14,6 +14,7 @@ import {
 import type { Database } from '../plan/database.ts';
 import { usesX509Members } from '../plan/internalCluster.ts';
 import type { StringMap } from '../plan/objects.ts';
+import type { AutomationConfig } from '../plan/shapes.ts';
 import { Halt, pending } from '../plan/status.ts';
 import { check } from '../plan/validate.ts';
 import { publishStorage } from './backups.ts';
@@ -46,7 +47,7 @@ export async function readCertificates(scope: Scope, database: Database): Promis
     const where = folder === undefined ? [] : [`Certificates are read from Vault, in ${folder}`];
     throw new Halt(pending('InvalidCertificate', [...problems, ...where].join('. ')));
   }
-  const named = textAt(database.spec, 'security', 'tls', 'ca');
+  const named = database.spec.security?.tls?.ca;
   const configMap = named || `${database.name}-ca`;
   const bundled = [...new Set(secrets.flatMap(({ data }) => data?.['ca.crt'] || []))].join('\n');
   const useBundled =
@@ -64,7 +65,7 @@ const pemOf = (data: StringMap | undefined): string =>
   `${data?.['tls.crt']?.trim()}\n${data?.['tls.key']?.trim()}\n`;
 
 export function readRoles(scope: Scope, { spec, model }: Database): readonly Loose[] {
-  const referenced = listAt(spec, 'security', 'roleRefs').map((ref) => {
+  const referenced = (spec.security?.roleRefs ?? []).map((ref) => {
     if (!scope.context.clusterRoles)
       refuse([
         {
@@ -72,7 +73,7 @@ export function readRoles(scope: Scope, { spec, model }: Database): readonly Loo
           message: 'the operator runs with --no-cluster-roles; use spec.security.roles',
         },
       ]);
-    const name = textAt(ref, 'name');
+    const name = ref.name;
     const role = scope.get('ClusterMongoDBRole', `/${name}`);
     if (role === undefined)
       throw new Halt(pending('RoleMissing', `ClusterMongoDBRole ${name} does not exist`));
@@ -87,7 +88,7 @@ export async function resolveBackup(
   scope: Scope,
   project: Project,
   { model, resource }: Database,
-  config: Loose,
+  config: AutomationConfig,
 ): Promise<unknown> {
   if (model.backup === undefined) return undefined;
   try {
@@ -95,6 +96,6 @@ export async function resolveBackup(
     return model.backup;
   } catch (error) {
     scope.warnings.push(`spec.backup: is not applied: ${messageOf(error)}`);
-    return valueAt(config, ['belay', 'spec', 'backup']);
+    return config.belay?.spec?.backup;
   }
 }

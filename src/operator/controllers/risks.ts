@@ -6,16 +6,17 @@ import { ignoreNotFound, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { claimNames, claimRisk, type TerminatingClaim, terminatingClaims } from '../plan/claims.ts';
-import { idOf, type KubeObject } from '../plan/objects.ts';
+import { idOf } from '../plan/objects.ts';
 import { operatorAt } from '../plan/ownership.ts';
 import { riskText, withRiskRemedies } from '../plan/risks.ts';
+import type { Pod, Resource } from '../plan/shapes.ts';
 import { type Outcome, unlessEmpty } from '../plan/status.ts';
 import { serverOf } from '../plan/validate.ts';
 import type { Reader } from './reader.ts';
 import type { Scope } from './scope.ts';
 
 /** By name, because a claim that was created by hand has no labels. */
-export function cachedTerminating(reader: Reader, database: KubeObject): readonly TerminatingClaim[] {
+export function cachedTerminating(reader: Reader, database: Resource): readonly TerminatingClaim[] {
   const pods = reader.related('Pod', idOf(database));
   const claims = [...new Set(pods.flatMap(claimNames))].flatMap(
     (name) => reader.get('PersistentVolumeClaim', `${database.metadata.namespace}/${name}`) ?? [],
@@ -24,10 +25,7 @@ export function cachedTerminating(reader: Reader, database: KubeObject): readonl
 }
 
 /** For the moment before a pod is deleted, when the cache may not have a claim's deletion yet. */
-export async function currentTerminating(
-  client: KubeClient,
-  pod: KubeObject,
-): Promise<readonly TerminatingClaim[]> {
+export async function currentTerminating(client: KubeClient, pod: Pod): Promise<readonly TerminatingClaim[]> {
   const claims = await Promise.all(
     claimNames(pod).map((name) => client.get('PersistentVolumeClaim', pod.metadata.namespace, name)),
   );
@@ -51,19 +49,19 @@ export const withRisks =
 
 async function report(scope: Scope): Promise<readonly Risk[]> {
   const { resource, context, status } = scope;
-  const isOwnServer = operatorAt(textAt(resource.status, 'link') ?? '') === context.election.identity.name;
+  const isOwnServer = operatorAt(resource.status?.link ?? '') === context.election.identity.name;
   const risks = [
     ...cachedTerminating(scope, resource)
       .filter(({ released }) => !released)
       .map((claim) => claimRisk(claim, serverOf(resource) !== 'opsManager')),
     ...((isOwnServer && context.release?.risks) || []),
   ].slice(0, MAX_RISKS);
-  const before = listAt(resource.status, 'risks');
+  const before = resource.status?.risks ?? [];
   // The control plane repeats the warnings, and still does for a moment after they have ended.
   const warnings = scope.warnings.filter((warning) => !isRiskWarning(warning));
   scope.warnings.splice(0, Infinity, ...risks.map(riskWarning), ...warnings);
   if (risks.length + before.length > 0) {
-    const reasons = before.map((risk) => textAt(risk, 'reason'));
+    const reasons = before.map((risk) => risk.reason);
     const others = listAt('remedies' in status ? status : resource.status, 'remedies').filter(
       (remedy) => !reasons.includes(textAt(remedy, 'reason')),
     );
@@ -71,7 +69,7 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
     status['risks'] = unlessEmpty(risks.map(({ reason, object, message }) => ({ reason, object, message })));
   }
   for (const risk of risks)
-    if (!before.some((known) => textAt(known, 'object') === risk.object))
+    if (!before.some((known) => known.object === risk.object))
       await scope.event('Warning', risk.reason, riskText(risk));
   const project = context.sessions.get(resource.metadata.uid)?.project;
   if (project !== undefined) await notify(scope, project, risks);

@@ -4,7 +4,7 @@ import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
 import { formatMoment, MINUTE } from '../../base/units.ts';
 import type { BelayObject } from '../../model/index.ts';
-import { type Loose, mapAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { ApiError, hasStatus, messageOf } from '../http.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
 import { ownershipConflict, specHash, stamped } from '../plan/apply.ts';
@@ -13,13 +13,13 @@ import {
   controllerOf,
   idOf,
   isDeleting,
-  type KubeObject,
   type Manifest,
   OPERATOR,
   ownedBy,
   type StringMap,
 } from '../plan/objects.ts';
 import { OPERATOR_ANNOTATION, operatorOf } from '../plan/ownership.ts';
+import type { Resource } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import { check, describeProblem, type Server } from '../plan/validate.ts';
 import { VaultFault } from '../vault/fault.ts';
@@ -39,12 +39,12 @@ export const encodeSecret = (data: StringMap): StringMap =>
   );
 
 export class Scope extends Reader {
-  resource: KubeObject;
+  resource: Resource;
   /** Fields to change in the status; undefined removes one. */
   readonly status: Record<string, unknown> = {};
   readonly warnings: string[] = [];
 
-  constructor(context: Context, resource: KubeObject, dependOn: (key: string) => void) {
+  constructor(context: Context, resource: Resource, dependOn: (key: string) => void) {
     super(context, dependOn);
     this.resource = resource;
   }
@@ -95,7 +95,7 @@ export class Scope extends Reader {
     const desired = { ...ownedBy(this.resource, 'Secret', name), data: encodeSecret(data) };
     const conflict = stored && ownershipConflict(stored, desired);
     if (conflict !== undefined) throw new Halt(conflict);
-    const removed = Object.fromEntries(Object.keys(mapAt(stored, 'data')).map((key) => [key, null]));
+    const removed = Object.fromEntries(Object.keys(stored?.data ?? {}).map((key) => [key, null]));
     const metadata = { ...desired.metadata, resourceVersion: stored?.metadata.resourceVersion };
     this.context.cache.record(
       await (stored === undefined

@@ -2,7 +2,7 @@
 import { equalValues } from '../../base/equal.ts';
 import type { MongoDBUser } from '../../model/index.ts';
 import type { ScramCredentials } from '../../model/mongodb/scram.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { type Loose, mapAt } from '../../model/schema/paths.ts';
 import { scramCredentials } from '../../security/scram.ts';
 import { hostnamesOf, isReached } from '../plan/automationConfig.ts';
 import { clientService, serviceDomain } from '../plan/database.ts';
@@ -48,17 +48,13 @@ export async function reconcileUser(scope: Scope): Promise<Outcome> {
     return pending('MongoDBNotReady', `MongoDB ${id} has no processes yet`);
   if (
     password === undefined &&
-    !listAt(stored.config, 'auth', 'deploymentAuthMechanisms').includes('MONGODB-X509')
+    !(stored.config.auth?.deploymentAuthMechanisms ?? []).includes('MONGODB-X509')
   )
     return pending(
       'MechanismMissing',
       `Users of $external need X509 in spec.security.authentication.modes of MongoDB ${id}`,
     );
-  const entry = await entryOf(
-    spec,
-    password,
-    mapAt(findUser(listAt(stored.config, 'auth', 'usersWanted'), spec)),
-  );
+  const entry = await entryOf(spec, password, mapAt(findUser(stored.config.auth?.usersWanted ?? [], spec)));
   await scope.setFinalizer(true);
   if (resource.status?.['mongodb'] !== id || !sameIdentity(identityOf(resource.status), spec)) {
     await removeUser(scope);
@@ -83,7 +79,7 @@ export async function reconcileUser(scope: Scope): Promise<Outcome> {
     spec.connectionStringSecretName ?? defaultSecretName(database.metadata.name, resource.metadata.name, db);
   const srvHost = serviceDomain(database, clientService(database), scope.context.clusterDomain);
   await scope.writeSecret(secret, connectionData(stored.config, srvHost, spec, password, copyPassword));
-  const previous = textAt(resource.status, 'connectionStringSecretName') ?? secret;
+  const previous = resource.status?.connectionStringSecretName ?? secret;
   if (previous !== secret) await scope.writeSecret(previous, {});
   Object.assign(scope.status, { roles: spec.roles, connectionStringSecretName: secret });
   return ready('Updated');
@@ -123,7 +119,7 @@ async function entryOf(
 export async function removeUser(scope: Scope): Promise<void> {
   const { status } = scope.resource;
   const identity = identityOf(status);
-  const database = scope.get('MongoDB', textAt(status, 'mongodb') ?? '');
+  const database = scope.get('MongoDB', status?.mongodb ?? '');
   if (
     identity === undefined ||
     database === undefined ||

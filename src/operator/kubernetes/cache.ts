@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { backoff } from '../../base/backoff.ts';
 import type { Log } from '../../base/log.ts';
 import { SECOND } from '../../base/units.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { Multimap } from '../multimap.ts';
 import { storageNames } from '../plan/backups.ts';
@@ -15,6 +15,7 @@ import {
   OPERATOR,
   OWNER_LABEL,
 } from '../plan/objects.ts';
+import type { Content, ObjectOf, Pod, Resource } from '../plan/shapes.ts';
 import { databaseOf } from '../plan/users.ts';
 import type { KubeClient } from './client.ts';
 
@@ -28,11 +29,11 @@ export const indexKey = (kind: Kind, parent: string): string => `${kind} of ${pa
 export const keyOf = (object: KubeObject): string => objectKey(object.kind, idOf(object));
 
 /** A MongoDB or Backup is indexed by its BackupStorages, and other objects by their MongoDB. */
-function parentsOf(object: KubeObject): readonly (string | undefined)[] {
+function parentsOf(object: Resource): readonly (string | undefined)[] {
   const { namespace, labels } = object.metadata;
   if (object.kind === 'MongoDB' || object.kind === 'Backup')
     return storageNames(object).map((name) => `${namespace}/${name}`);
-  if (object.kind === 'MongoDBUser') return [databaseOf(object), textAt(object.status, 'mongodb')];
+  if (object.kind === 'MongoDBUser') return [databaseOf(object), object.status?.mongodb];
   if (object.kind === 'Operation') return [databaseOf(object)];
   const isOwnClaim = object.kind === 'PersistentVolumeClaim' && labels?.[MANAGED_BY_LABEL] === OPERATOR;
   return isOwnClaim || LABELLED.includes(object.kind) ? [`${namespace}/${labels?.[OWNER_LABEL]}`] : [];
@@ -54,10 +55,9 @@ function trim(object: KubeObject): KubeObject {
   const header: Loose = { apiVersion, kind, metadata: { ...metadata, annotations: undefined } };
   if (kind === 'Secret' || kind === 'ConfigMap') return header as KubeObject;
   if (kind !== 'Pod') return { ...object, metadata } as KubeObject;
-  const volumes = listAt(object.spec, 'volumes').filter((volume) =>
-    textAt(volume, 'persistentVolumeClaim', 'claimName'),
-  );
-  const spec: Loose = { nodeName: object.spec?.['nodeName'], volumes };
+  const pod: Pod = object;
+  const volumes = (pod.spec?.volumes ?? []).filter((volume) => volume.persistentVolumeClaim?.claimName);
+  const spec: Loose = { nodeName: pod.spec?.nodeName, volumes };
   return { ...header, spec, status } as KubeObject;
 }
 
@@ -82,9 +82,9 @@ export class Cache {
     this.#log = log;
   }
 
-  get(kind: Kind, id: string): KubeObject | undefined {
+  get<K extends Kind>(kind: K, id: string): ObjectOf<K> | undefined {
     this.#checkAccess(kind, id);
-    return this.#objects.get(objectKey(kind, id));
+    return this.#objects.get(objectKey(kind, id)) as ObjectOf<K> | undefined;
   }
 
   #checkAccess(kind: Kind, id: string): void {
@@ -96,7 +96,7 @@ export class Cache {
   }
 
   /** The whole Secret or ConfigMap, fetched once per version. */
-  async content(kind: 'Secret' | 'ConfigMap', id: string): Promise<KubeObject | undefined> {
+  async content(kind: 'Secret' | 'ConfigMap', id: string): Promise<Content | undefined> {
     const header = this.get(kind, id);
     if (header === undefined) return undefined;
     const object =
@@ -106,12 +106,12 @@ export class Cache {
     return object;
   }
 
-  related(kind: Kind, parent: string): readonly KubeObject[] {
+  related<K extends Kind>(kind: K, parent: string): readonly ObjectOf<K>[] {
     this.#checkAccess(kind, parent);
     return this.#index
       .get(indexKey(kind, parent))
       .toSorted()
-      .flatMap((key) => this.#objects.get(key) ?? []);
+      .flatMap((key) => this.#objects.get(key) ?? []) as ObjectOf<K>[];
   }
 
   all(): Iterable<KubeObject> {

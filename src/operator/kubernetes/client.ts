@@ -2,7 +2,7 @@
 import https from 'node:https';
 import { KubeConfig, Watch } from '@kubernetes/client-node';
 import { BelayError } from '../../base/error.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { ApiError, ignoreNotFound, messageOf, requestJson } from '../http.ts';
 import {
   type Kind,
@@ -12,6 +12,12 @@ import {
   RESOURCES,
   type StringMap,
 } from '../plan/objects.ts';
+import type { ObjectOf } from '../plan/shapes.ts';
+
+interface Page {
+  readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
+  readonly items: readonly KubeObject[] | null;
+}
 
 function pathOf(kind: Kind, namespace: string, name?: string): string {
   const [version, plural] = RESOURCES[kind];
@@ -53,8 +59,8 @@ export class KubeClient {
     return this.#config.getContextObject(this.#config.getCurrentContext())?.namespace ?? 'default';
   }
 
-  get(kind: Kind, namespace: string, name: string): Promise<KubeObject | undefined> {
-    return this.#send('GET', pathOf(kind, namespace, name)).catch(ignoreNotFound);
+  get<K extends Kind>(kind: K, namespace: string, name: string): Promise<ObjectOf<K> | undefined> {
+    return this.#send<ObjectOf<K>>('GET', pathOf(kind, namespace, name)).catch(ignoreNotFound);
   }
 
   /** Visits the objects page by page and returns the resource version of the list. */
@@ -66,10 +72,9 @@ export class KubeClient {
   ): Promise<string> {
     const query = new URLSearchParams({ ...selector, limit: '50' });
     for (;;) {
-      const page = await this.#send('GET', `${pathOf(kind, namespace)}?${query}`);
-      for (const item of listAt(page, 'items'))
-        visit({ ...(item as KubeObject), kind, apiVersion: RESOURCES[kind][0] });
-      const next = textAt(page, 'metadata', 'continue');
+      const page = await this.#send<Page>('GET', `${pathOf(kind, namespace)}?${query}`);
+      for (const item of page.items ?? []) visit({ ...item, kind, apiVersion: RESOURCES[kind][0] });
+      const next = page.metadata.continue;
       if (!next) return page.metadata.resourceVersion;
       query.set('continue', next);
     }
@@ -129,7 +134,12 @@ export class KubeClient {
     await this.#send('DELETE', objectPath(object), options).catch(ignoreNotFound);
   }
 
-  async #send(method: string, path: string, body?: unknown, type = 'application/json'): Promise<KubeObject> {
+  async #send<T = KubeObject>(
+    method: string,
+    path: string,
+    body?: unknown,
+    type = 'application/json',
+  ): Promise<T> {
     const cluster = this.#config.getCurrentCluster();
     const url = new URL(cluster?.server.replace(/\/$/, '') + path);
     const options: https.RequestOptions = {
@@ -140,7 +150,7 @@ export class KubeClient {
     // The library's agent opens a connection per request.
     if (url.protocol === 'https:' && !cluster?.proxyUrl) options.agent = this.#agent;
     const response = await requestJson(url, options, body);
-    if (response.status < 300) return response.body as KubeObject;
+    if (response.status < 300) return response.body as T;
     const message = textAt(response.body, 'message') ?? `status ${response.status}`;
     throw new KubeError(response.status, `Kubernetes API: ${message}`);
   }

@@ -4,7 +4,6 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Log } from '../../base/log.ts';
 import { SECOND } from '../../base/units.ts';
-import { numberAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { RESOURCES } from '../plan/objects.ts';
 import type { Identity } from '../plan/ownership.ts';
@@ -68,7 +67,7 @@ export class LeaderElection {
       leaseDurationSeconds: LEASE_DURATION / SECOND,
       acquireTime: now,
       renewTime: now,
-      leaseTransitions: (numberAt(lease?.spec, 'leaseTransitions') ?? -1) + 1,
+      leaseTransitions: (lease?.spec?.leaseTransitions ?? -1) + 1,
     };
     if (lease === undefined) {
       const created = await this.#client.create({
@@ -83,7 +82,7 @@ export class LeaderElection {
     this.#createdAt = Date.parse(lease.metadata.creationTimestamp);
     const version = lease.metadata.resourceVersion;
     if (version !== this.#observed.version) this.#observed = { version, at: performance.now() };
-    const holder = textAt(lease.spec, 'holderIdentity');
+    const holder = lease.spec?.holderIdentity;
     const own = holder === this.#holder;
     if (holder && !own && performance.now() - this.#observed.at < LEASE_DURATION) {
       this.#leadsUntil = 0;

@@ -4,11 +4,12 @@ import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/
 import { ApiError, ignoreNotFound } from '../http.ts';
 import { type Goal, goalSchema } from '../plan/automationConfig.ts';
 import type { Grant, Restart } from '../plan/rollout.ts';
+import type { AutomationConfig } from '../plan/shapes.ts';
 import { failed, Halt, pending } from '../plan/status.ts';
 import type { OpsManagerClient } from './client.ts';
 
 interface StoredConfig {
-  readonly config: Loose;
+  readonly config: AutomationConfig;
   readonly etag: string | undefined;
 }
 
@@ -16,7 +17,7 @@ interface StoredConfig {
 const publishing = new Map<string, Promise<void>>();
 
 /** Whether the config is that of a restored control plane, and has not been replaced since. */
-export const isRestored = (config: Loose): boolean => mapAt(config, 'belay')['restored'] === true;
+export const isRestored = (config: AutomationConfig): boolean => config.belay?.restored === true;
 
 export class Project {
   readonly id: string;
@@ -71,7 +72,7 @@ export class Project {
   }
 
   /** Fails with 412 if the config has changed since `base` was read. */
-  async publish(config: Loose, base: StoredConfig): Promise<void> {
+  async publish(config: AutomationConfig, base: StoredConfig): Promise<void> {
     if (equalValues(config, base.config)) return;
     // Any change would end the pause, with processes that may be outdated.
     if (isRestored(config))

@@ -7,7 +7,7 @@ import { seriesOf } from '../../model/mongodb/series.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
 import { isMap, type Loose, listAt, mapAt, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import { merge } from './merge.ts';
-import type { KubeObject } from './objects.ts';
+import type { Resource } from './shapes.ts';
 import { check } from './validate.ts';
 
 const findingSchema = z.object({ level: z.string(), code: z.string(), message: z.string(), fix: z.string() });
@@ -19,13 +19,13 @@ export const reportSchema = z.object({
   findings: z.array(findingSchema),
 });
 
-export const stageOf = ({ status }: KubeObject): string | undefined => textAt(status, 'adoption', 'stage');
+export const stageOf = ({ status }: Resource): string | undefined => status?.adoption?.stage;
 
 /** The external members may depend on the pods, or will at any moment. */
 export const isUnfinished = (stage: string | undefined): boolean =>
   stage !== undefined && !['Finishing', 'Finished', 'Aborted'].includes(stage);
 
-export const sharesReplicaSet = (resource: KubeObject): boolean => isUnfinished(stageOf(resource));
+export const sharesReplicaSet = (resource: Resource): boolean => isUnfinished(stageOf(resource));
 
 /** Fields that are the user's choice, whatever discovery suggests. */
 const CHOSEN =
@@ -92,7 +92,7 @@ const SPEC_DIFFERS = 'SpecDiffers';
 
 /** Adds to discovery's findings what the resource would not carry over, as a finding and as a merge patch. */
 export function compared(
-  { metadata: { namespace, name }, spec: own }: KubeObject,
+  { metadata: { namespace, name }, spec: own }: Resource,
   model: MongoDBSpec,
   found: Loose,
   findings: readonly Finding[],
@@ -118,7 +118,7 @@ export function compared(
 }
 
 /** `status.adoption`: the progress that the control plane reports, and the findings from before the start. */
-export function adoptionStatus(resource: KubeObject, progress: Loose | undefined): Loose | undefined {
+export function adoptionStatus(resource: Resource, progress: Loose | undefined): Loose | undefined {
   const before = mapAt(resource.status, 'adoption');
   // The stage is kept while a recovered control plane has none, because it decides how a deletion goes.
   const known = progress ?? (stageOf(resource) === undefined ? {} : { stage: stageOf(resource) });

@@ -1,8 +1,7 @@
 /** Whether the pods of a MongoDB are static: they then download nothing, and run only the binaries of their image. */
 import { z } from 'zod';
-import { textAt } from '../../model/schema/paths.ts';
 import { changeHash } from './defaults.ts';
-import type { KubeObject } from './objects.ts';
+import type { Resource } from './shapes.ts';
 
 export const ARCHITECTURE_ANNOTATION = 'mongodb.com/v1.architecture';
 
@@ -27,7 +26,7 @@ export type ArchitectureStatus = z.output<typeof statusSchema>;
 
 /** The value of `status.architecture`. Static pods have another template, so an upgrade of Belay must not switch to them. */
 export function architectureOf(
-  resource: KubeObject,
+  resource: Resource,
   fallback: Architecture | undefined,
   isBelay: boolean,
 ): { readonly status: ArchitectureStatus; readonly warnings: readonly string[] } {
@@ -47,7 +46,7 @@ export function architectureOf(
     return ignored('has no effect with Ops Manager: the pods download the MongoDB Agent and MongoDB');
   const recorded = statusSchema.safeParse(resource.status?.['architecture']).data;
   const deferredFor = changeHash(resource);
-  const predates = recorded === undefined && textAt(resource.status, 'projectId') !== undefined;
+  const predates = recorded === undefined && resource.status?.projectId !== undefined;
   if (predates || recorded?.deferredFor === deferredFor)
     return ignored(
       'is not in effect, because an earlier release of Belay deployed the pods, and they can download binaries. The next change of the spec makes them static and restarts the members one at a time',

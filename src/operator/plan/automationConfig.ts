@@ -2,14 +2,15 @@
 
 import { z } from 'zod';
 import { memberSettings, seriesOf } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { type Certificates, hashOf } from './certificates.ts';
 import { type Database, type Group, horizonsOf, hostnameOf, setNameOf } from './database.ts';
 import { reportedHealthSchema } from './health.ts';
 import { usesX509Members } from './internalCluster.ts';
 import { merge } from './merge.ts';
 import { memberInOpsManager, opsManagerAuth, optionsInOpsManager } from './mergeOpsManager.ts';
-import { idOf, type KubeObject, range } from './objects.ts';
+import { idOf, range } from './objects.ts';
+import type { AutomationConfig, ReplicaSetConfig, Resource } from './shapes.ts';
 import { TLS_DIRECTORY } from './statefulSet.ts';
 
 /** The parts of automationStatus that the operator reads. */
@@ -54,11 +55,11 @@ export const goalSchema = z.object({
 });
 export type Goal = z.output<typeof goalSchema>;
 
-export const hostnamesOf = (config: Loose): readonly string[] =>
-  listAt(config, 'processes').map((process) => textAt(process, 'hostname') ?? '');
+export const hostnamesOf = (config: AutomationConfig): readonly string[] =>
+  (config.processes ?? []).map((process) => process.hostname ?? '');
 
 /** Hostnames of the processes that have not reached the goal state. An unlisted process has not. */
-export const lagging = (config: Loose, { goalVersion, processes }: Goal): readonly string[] =>
+export const lagging = (config: AutomationConfig, { goalVersion, processes }: Goal): readonly string[] =>
   hostnamesOf(config).filter(
     (hostname) =>
       !processes.some(
@@ -66,29 +67,26 @@ export const lagging = (config: Loose, { goalVersion, processes }: Goal): readon
       ),
   );
 
-export const isReached = (config: Loose, goal: Goal): boolean =>
+export const isReached = (config: AutomationConfig, goal: Goal): boolean =>
   goal.belay?.databaseReady ?? lagging(config, goal).length === 0;
 
 /** The deployment that occupies the project, unless it is the given resource. */
-export function otherDeployment(config: Loose, resource: KubeObject): string | undefined {
-  const first = (section: string, key: string): string | undefined => textAt(listAt(config, section)[0], key);
-  const set = first('replicaSets', '_id');
+export function otherDeployment(config: AutomationConfig, resource: Resource): string | undefined {
+  const set = config.replicaSets?.[0]?._id;
   const name =
-    first('sharding', 'name') ??
-    (set && (textAt(config, 'belay', 'name') ?? set)) ??
-    first('processes', 'name');
+    config.sharding?.[0]?.name ?? (set && (config.belay?.name ?? set)) ?? config.processes?.[0]?.name;
   if (name === undefined) return undefined;
-  const hostname = first('processes', 'hostname') ?? '';
+  const hostname = config.processes?.[0]?.hostname ?? '';
   const namespace = /^[^.]+\.[^.]+\.([^.]+)\.svc\./.exec(hostname)?.[1];
   if (namespace !== undefined)
     return `${namespace}/${name}` === idOf(resource) ? undefined : `${namespace}/${name}`;
-  const external = textAt(resource.spec, 'externalAccess', 'externalDomain');
+  const external = resource.spec?.externalAccess?.externalDomain;
   return name === resource.metadata.name && external !== undefined && hostname.endsWith(`.${external}`)
     ? undefined
     : name;
 }
 
-export const roleId = (role: unknown): string => `${textAt(role, 'role')}@${textAt(role, 'db')}`;
+export const roleId = (role: Loose): string => `${role['role']}@${role['db']}`;
 
 /** What the automation config needs besides the resource. */
 export interface ConfigInputs {
@@ -108,13 +106,18 @@ const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-C
 /** Fields that have no place in an Ops Manager automation config. */
 const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess', 'adoption'] as const;
 
-const find = (list: readonly unknown[], key: string, value: string): Loose =>
-  mapAt(list.find((item) => textAt(item, key) === value));
+const find = <T>(list: readonly T[] | undefined, key: keyof T, value: string): Partial<T> =>
+  list?.find((item) => item[key] === value) ?? {};
+
 const fileOf = (pem: string | undefined): string | undefined => pem && `${TLS_DIRECTORY}/${hashOf(pem)}`;
 
-export function automationConfigOf(database: Database, inputs: ConfigInputs, current: Loose): Loose {
+export function automationConfigOf(
+  database: Database,
+  inputs: ConfigInputs,
+  current: AutomationConfig,
+): Loose {
   const { groups, spec, model, resource } = database;
-  const managedRoles = [...listAt(resource.status, 'configuredRoles'), ...inputs.roles.map(roleId)];
+  const managedRoles = [...(resource.status?.configuredRoles ?? []), ...inputs.roles.map(roleId)];
   const { authentication } = spec.security ?? {};
   const clientCertificateMode = authentication?.requireClientTLSAuthentication ? 'REQUIRE' : 'OPTIONAL';
   const keepsMode = !inputs.isBelay && authentication === undefined && inputs.certificates !== undefined;
@@ -132,26 +135,19 @@ export function automationConfigOf(database: Database, inputs: ConfigInputs, cur
     replicaSets: groups
       .filter(({ role }) => role !== 'mongos' && role !== 'standalone')
       .map((group) =>
-        replicaSetOf(
-          database,
-          group,
-          inputs,
-          find(listAt(current, 'replicaSets'), '_id', setNameOf(database, group)),
-        ),
+        replicaSetOf(database, group, inputs, find(current.replicaSets, '_id', setNameOf(database, group))),
       ),
-    sharding:
-      model.type === 'ShardedCluster' ? [shardingOf(database, mapAt(listAt(current, 'sharding')[0]))] : [],
+    sharding: model.type === 'ShardedCluster' ? [shardingOf(database, current)] : [],
     tls: {
-      ...mapAt(current, 'tls'),
+      ...current.tls,
       CAFilePath: fileOf(inputs.certificates?.ca),
-      clientCertificateMode:
-        (keepsMode && textAt(current, 'tls', 'clientCertificateMode')) || clientCertificateMode,
+      clientCertificateMode: (keepsMode && current.tls?.clientCertificateMode) || clientCertificateMode,
     },
     auth: inputs.isBelay
-      ? { ...mapAt(current, 'auth'), disabled: false, deploymentAuthMechanisms: mechanisms }
-      : opsManagerAuth(database, mechanisms, inputs.generated, mapAt(current, 'auth')),
+      ? { ...current.auth, disabled: false, deploymentAuthMechanisms: mechanisms }
+      : opsManagerAuth(database, mechanisms, inputs.generated, current.auth ?? {}),
     roles: [
-      ...listAt(current, 'roles').filter((role) => !managedRoles.includes(roleId(role))),
+      ...(current.roles ?? []).filter((role) => !managedRoles.includes(roleId(role))),
       ...inputs.roles.map((role) => ({ privileges: [], roles: [], authenticationRestrictions: [], ...role })),
     ],
     belay: inputs.isBelay
@@ -170,19 +166,19 @@ function processOf(
   group: Group,
   ordinal: number,
   inputs: ConfigInputs,
-  current: Loose,
+  current: AutomationConfig,
 ): Loose {
   const { role } = group;
   const name = role === 'standalone' ? group.name : `${group.name}-${ordinal}`;
   const { version, featureCompatibilityVersion: fcv } = database.spec;
-  const processes = listAt(current, 'processes');
+  const processes = current.processes ?? [];
   const existing = find(processes, 'name', name);
   // A new member gets the options that were set in Ops Manager for the others.
-  const sibling = existing['args2_6'] === undefined ? find(processes, 'name', `${group.name}-0`) : existing;
+  const sibling = existing.args2_6 === undefined ? find(processes, 'name', `${group.name}-0`) : existing;
   // An upgrade keeps the feature compatibility version. Belay does that when the field is absent.
   const keptFcv = inputs.isBelay
     ? undefined
-    : (textAt(processes[0], 'featureCompatibilityVersion') ?? seriesOf(version));
+    : (processes[0]?.featureCompatibilityVersion ?? seriesOf(version));
   const tls = {
     mode: database.model.security.tls.mode,
     certificateKeyFile: fileOf(inputs.certificates?.byGroup[group.name]) ?? null,
@@ -197,7 +193,7 @@ function processOf(
     featureCompatibilityVersion: fcv === 'AlwaysMatchVersion' ? seriesOf(version) : (fcv ?? keptFcv),
     authSchemaVersion: 5,
     args2_6: merge(
-      inputs.isBelay ? group.options : optionsInOpsManager(database, group, mapAt(sibling, 'args2_6')),
+      inputs.isBelay ? group.options : optionsInOpsManager(database, group, sibling.args2_6 ?? {}),
       { net: { port: database.port, tls } },
       usesX509Members(database) && {
         security: { clusterAuthMode: 'x509' },
@@ -214,9 +210,14 @@ function processOf(
   };
 }
 
-function replicaSetOf(database: Database, group: Group, { isBelay }: ConfigInputs, current: Loose): Loose {
-  const existing = listAt(current, 'members');
-  let nextId = Math.max(-1, ...existing.map((member) => numberAt(member, '_id') ?? -1)) + 1;
+function replicaSetOf(
+  database: Database,
+  group: Group,
+  { isBelay }: ConfigInputs,
+  current: ReplicaSetConfig,
+): Loose {
+  const existing = current.members ?? [];
+  let nextId = Math.max(-1, ...existing.map((member) => member._id ?? -1)) + 1;
   const members = range(group.size).map((ordinal) => {
     const host = `${group.name}-${ordinal}`;
     const member = find(existing, 'host', host);
@@ -225,7 +226,7 @@ function replicaSetOf(database: Database, group: Group, { isBelay }: ConfigInput
       : memberInOpsManager(database, group, ordinal, member);
     return {
       ...member,
-      _id: member['_id'] ?? nextId++,
+      _id: member._id ?? nextId++,
       host,
       ...memberSettings(config),
       horizons: horizonsOf(database, ordinal),
@@ -234,26 +235,26 @@ function replicaSetOf(database: Database, group: Group, { isBelay }: ConfigInput
   return { protocolVersion: '1', ...current, _id: setNameOf(database, group), members };
 }
 
-const shardingOf = ({ name, groups }: Database, current: Loose): Loose => ({
-  ...current,
+const shardingOf = ({ name, groups }: Database, { sharding }: AutomationConfig): Loose => ({
+  ...sharding?.[0],
   name,
   configServerReplica: `${name}-config`,
   shards: groups
     .filter(({ role }) => role === 'shard')
     .map((shard) => ({
-      ...find(listAt(current, 'shards'), '_id', shard.name),
+      ...find(sharding?.[0]?.shards, '_id', shard.name),
       _id: shard.name,
       rs: shard.name,
     })),
 });
 
 /** Frees the project. Users go too, so that one whose MongoDBUser is deleted in the meantime does not return. */
-export const withoutDeployment = (current: Loose, deleteData: boolean): Loose => ({
+export const withoutDeployment = (current: AutomationConfig, deleteData: boolean): Loose => ({
   ...current,
   processes: [],
   replicaSets: [],
   sharding: [],
   roles: [],
-  auth: { ...mapAt(current, 'auth'), usersWanted: [] },
+  auth: { ...current.auth, usersWanted: [] },
   belay: deleteData ? { deleteData } : undefined,
 });

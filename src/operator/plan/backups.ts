@@ -3,6 +3,7 @@
 import { withoutUndo } from '../../model/display/undo.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import type { KubeObject } from './objects.ts';
+import type { ResourceStatus } from './shapes.ts';
 import { failed, type Outcome, pending, ready } from './status.ts';
 
 /** The BackupStorages that a MongoDB or Backup names. */
@@ -11,10 +12,10 @@ export function storageNames({ kind, spec }: KubeObject): readonly string[] {
   return [...new Set(owners.flatMap((owner) => textAt(owner, 'storage') ?? []))];
 }
 
-export function jobOutcome(status: Loose): Outcome {
-  const state = textAt(status, 'state') ?? 'Waiting';
-  const message = textAt(status, 'message') || state;
-  if (state === 'Succeeded') return { ...ready(state), message: textAt(status, 'message') || undefined };
+export function jobOutcome(status: ResourceStatus): Outcome {
+  const state = status.state ?? 'Waiting';
+  const message = status.message || state;
+  if (state === 'Succeeded') return { ...ready(state), message: status.message || undefined };
   if (state === 'Running') return { phase: state, reason: state, message };
   return (state === 'Waiting' || state === 'Deleting' ? pending : failed)(state, message);
 }
@@ -33,9 +34,9 @@ export function finishedStatus({ state, message = '' }: Loose, remote: Loose | u
   };
 }
 
-export function storageOutcome(status: Loose): Outcome {
-  const condition = listAt(status, 'conditions').find((item) => textAt(item, 'type') === 'Ready');
-  if (textAt(condition, 'status') === 'True') return ready('Ready');
-  const message = textAt(condition, 'message') || 'Waiting for the first access check';
-  return (status['phase'] === 'Failed' ? failed : pending)(textAt(condition, 'reason') ?? 'Waiting', message);
+export function storageOutcome(status: ResourceStatus): Outcome {
+  const condition = status.conditions?.find((item) => item.type === 'Ready');
+  if (condition?.status === 'True') return ready('Ready');
+  const message = condition?.message || 'Waiting for the first access check';
+  return (status['phase'] === 'Failed' ? failed : pending)(condition?.reason ?? 'Waiting', message);
 }

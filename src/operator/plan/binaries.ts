@@ -1,10 +1,11 @@
 /** The MongoDB builds that the members run, that a static image must have, and that the automation config names. */
 
 import { compareVersions, seriesOf } from '../../model/mongodb/series.ts';
-import { type Loose, listAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
 import type { Goal } from './automationConfig.ts';
 import type { Database } from './database.ts';
 import { type KubeObject, STATEFULSET_LABEL } from './objects.ts';
+import type { AutomationConfig, Pod } from './shapes.ts';
 import { STATIC_LABEL } from './statefulSet.ts';
 import { failed, type Outcome } from './status.ts';
 
@@ -59,9 +60,9 @@ export function imageRefusal(
 }
 
 interface VersionInputs {
-  readonly config: Loose;
+  readonly config: AutomationConfig;
   readonly goal: Goal;
-  readonly pods: readonly KubeObject[];
+  readonly pods: readonly Pod[];
 }
 
 /**
@@ -78,8 +79,8 @@ export function withPublishedVersion(
   const isOutdated = ({ metadata: { labels = {} } }: KubeObject): boolean =>
     labels[STATIC_LABEL] !==
     textAt(templates.get(labels[STATEFULSET_LABEL] ?? ''), 'metadata', 'labels', STATIC_LABEL);
-  const [process] = listAt(config, 'processes');
-  const published = textAt(process, 'version');
+  const [process] = config.processes ?? [];
+  const published = process?.version;
   const changes = buildsInUse(goal).some((used) =>
     build === undefined ? !isBuildOf(version, used) : used !== build,
   );
@@ -88,10 +89,10 @@ export function withPublishedVersion(
       database: { ...database, spec: { ...database.spec, version } },
       exactVersion: build !== undefined,
     };
-  const featureCompatibilityVersion = textAt(process, 'featureCompatibilityVersion');
+  const featureCompatibilityVersion = process?.featureCompatibilityVersion;
   return {
     database: { ...database, spec: { ...database.spec, version: published, featureCompatibilityVersion } },
-    exactVersion: valueAt(config, ['belay', 'exactVersion']) === true,
+    exactVersion: config.belay?.exactVersion === true,
   };
 }
 
@@ -101,7 +102,7 @@ export function versionReport(
   { config, goal }: Omit<VersionInputs, 'pods'>,
 ): { readonly runningVersions: readonly string[] | undefined; readonly warnings: readonly string[] } {
   const { running = [], target } = goal.belay?.binaries ?? {};
-  const isPublished = textAt(listAt(config, 'processes')[0], 'version') === version;
+  const isPublished = config.processes?.[0]?.version === version;
   const isSubstitute =
     isPublished && target !== undefined && running.includes(target) && !isBuildOf(version, target);
   return {

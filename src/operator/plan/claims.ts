@@ -2,39 +2,39 @@
 import { commandLine } from '../../base/commandLine.ts';
 import type { Risk } from '../../model/kinds/risk.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
-import { type Loose, listAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { type Goal, lagging } from './automationConfig.ts';
 import type { Database } from './database.ts';
 import { merge } from './merge.ts';
 import { idOf, isDeleting, type KubeObject, range, STATEFULSET_LABEL } from './objects.ts';
 import { isReady } from './pods.ts';
+import type { AutomationConfig, Claim, Pod, ReplicaSetConfig } from './shapes.ts';
 
 /** On a deleted claim: the operator may replace its pod. */
 export const RELEASE_ANNOTATION = 'belay.dev/release';
 export const CLAIM_TERMINATING = 'ClaimTerminating';
 
 export interface TerminatingClaim {
-  readonly claim: KubeObject;
+  readonly claim: Claim;
   /** The pods that keep it. */
-  readonly pods: readonly KubeObject[];
+  readonly pods: readonly Pod[];
   readonly released: boolean;
 }
 
 const nameOf = ({ metadata }: KubeObject): string => metadata.name;
 
-export const claimNames = (pod: KubeObject): readonly string[] =>
-  listAt(pod.spec, 'volumes').flatMap((volume) => textAt(volume, 'persistentVolumeClaim', 'claimName') ?? []);
+export const claimNames = (pod: Pod): readonly string[] =>
+  (pod.spec?.volumes ?? []).flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? []);
 
 /** Only a scheduled pod keeps a claim. One that is being deleted leaves nothing to hold. */
-const keeps = (pod: KubeObject, claim: KubeObject): boolean =>
-  !isDeleting(pod) && textAt(pod.spec, 'nodeName') !== undefined && claimNames(pod).includes(nameOf(claim));
+const keeps = (pod: Pod, claim: Claim): boolean =>
+  !isDeleting(pod) && pod.spec?.nodeName !== undefined && claimNames(pod).includes(nameOf(claim));
 
 export const terminatingClaims = (
-  pods: readonly KubeObject[],
-  claims: readonly KubeObject[],
+  pods: readonly Pod[],
+  claims: readonly Claim[],
 ): readonly TerminatingClaim[] =>
   claims
-    .filter((claim) => isDeleting(claim) && textAt(claim.spec, 'volumeName') !== undefined)
+    .filter((claim) => isDeleting(claim) && claim.spec?.volumeName !== undefined)
     .map((claim) => ({
       claim,
       pods: pods.filter((pod) => keeps(pod, claim)),
@@ -49,15 +49,15 @@ const losesData = (terminating: readonly TerminatingClaim[], pod: string): boole
   terminating.some(({ claim }) => nameOf(claim) === `data-${pod}`);
 
 /** A pod whose claim is released counts as outdated, so the rollout replaces it. */
-export const outdatedIfReleased = (pod: KubeObject, terminating: readonly TerminatingClaim[]): KubeObject =>
+export const outdatedIfReleased = (pod: Pod, terminating: readonly TerminatingClaim[]): KubeObject =>
   usedBy(terminating, nameOf(pod)).some(({ released }) => released)
     ? merge(pod, { metadata: { labels: { 'controller-revision-hash': 'released' } } })
     : pod;
 
 export interface Deployment {
-  readonly config: Loose;
+  readonly config: AutomationConfig;
   readonly goal: Goal;
-  readonly pods: readonly KubeObject[];
+  readonly pods: readonly Pod[];
   readonly terminating: readonly TerminatingClaim[];
 }
 
@@ -72,7 +72,7 @@ export interface Hold {
  * Why the pod must not be deleted, if it must not. A member's volume may go while a majority of its replica set is healthy
  * on other volumes that stay, because the member then copies the data again.
  */
-export function holdOf(pod: KubeObject, { config, goal, pods, terminating }: Deployment): Hold | undefined {
+export function holdOf(pod: Pod, { config, goal, pods, terminating }: Deployment): Hold | undefined {
   const name = nameOf(pod);
   const claims = usedBy(terminating, name).flatMap(({ claim, released }) => (released ? [] : nameOf(claim)));
   if (claims.length === 0) return undefined;
@@ -84,10 +84,10 @@ export function holdOf(pod: KubeObject, { config, goal, pods, terminating }: Dep
   // Ops Manager does not say which members have the data, and only the data volume is replicated.
   if (goal.belay === undefined || claims.some((claim) => claim !== `data-${name}`)) return hold(true, '');
   const set = replicaSetIn(config, pod.metadata.labels?.[STATEFULSET_LABEL]);
-  const voters = listAt(set, 'members').filter((member) => numberAt(member, 'votes') !== 0);
+  const voters = (set?.members ?? []).filter((member) => member.votes !== 0);
   const staying = voters
-    .filter((member) => !numberAt(member, 'secondaryDelaySecs'))
-    .map((member) => textAt(member, 'host') ?? '')
+    .filter((member) => !member.secondaryDelaySecs)
+    .map((member) => member.host ?? '')
     .filter((host) => !losesData(terminating, host));
   if (staying.length === 0) return hold(true, ', and no other copy of the data would stay');
   if (staying.length * 2 <= voters.length) return hold(true, ', and most members would lose their data');
@@ -103,10 +103,11 @@ export function holdOf(pod: KubeObject, { config, goal, pods, terminating }: Dep
 }
 
 /** Found by its first member, because an adopted replica set has another name than its StatefulSet. */
-const replicaSetIn = (config: Loose, statefulSet: string | undefined): unknown =>
-  listAt(config, 'replicaSets').find(
-    (set) => textAt(listAt(set, 'members')[0], 'host') === `${statefulSet}-0`,
-  );
+const replicaSetIn = (
+  config: AutomationConfig,
+  statefulSet: string | undefined,
+): ReplicaSetConfig | undefined =>
+  config.replicaSets?.find((set) => set.members?.[0]?.host === `${statefulSet}-0`);
 
 /** Scaling down deletes the data of the removed members, so most of the others must keep theirs. */
 export function scaleDownHold(
@@ -115,7 +116,7 @@ export function scaleDownHold(
 ): string | undefined {
   for (const { name, size, memberConfig } of groups) {
     const set = replicaSetIn(config, name);
-    if (listAt(set, 'members').length <= size) continue;
+    if ((set?.members ?? []).length <= size) continue;
     const voters = range(size).flatMap((i) => (memberConfig[i]?.votes === 0 ? [] : `${name}-${i}`));
     const doomed = voters.filter((pod) => losesData(terminating, pod));
     if (doomed.length * 2 >= voters.length)
@@ -130,7 +131,7 @@ export function replacementHold(
   terminating: readonly TerminatingClaim[],
 ): string | undefined {
   const setOf = (pod: string): string => pod.replace(/-\d+$/, '');
-  const isPeer = (pod: KubeObject): boolean =>
+  const isPeer = (pod: Pod): boolean =>
     nameOf(pod) !== member && setOf(nameOf(pod)) === setOf(member) && isReady(pod);
   const peer = terminating.find(
     ({ claim, pods, released }) =>
@@ -156,7 +157,7 @@ export function claimRisk({ claim, pods }: TerminatingClaim, rolls: boolean): Ri
     { op: 'replace', path: '/spec/persistentVolumeReclaimPolicy', value: 'Retain' },
     { op: 'replace', path: '/spec/claimRef', value: { namespace, name } },
   ];
-  const volume = textAt(claim.spec, 'volumeName') ?? '';
+  const volume = claim.spec?.volumeName ?? '';
   const reserve = commandLine(
     'kubectl',
     'patch',

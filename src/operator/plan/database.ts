@@ -3,7 +3,8 @@ import type { MongodbComSpec, PodSpec } from '../../model/convert/mongodbComSche
 import { DEFAULT_PORT, type MemberConfig, type MongoDBSpec } from '../../model/index.ts';
 import { type Loose, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import { merge } from './merge.ts';
-import { type KubeObject, range, type StringMap } from './objects.ts';
+import { range, type StringMap } from './objects.ts';
+import type { Resource } from './shapes.ts';
 
 export interface Group {
   /** Name of the StatefulSet. */
@@ -21,7 +22,7 @@ export interface Group {
 }
 
 export interface Database {
-  readonly resource: KubeObject;
+  readonly resource: Resource;
   readonly name: string;
   /** For the fields that only Kubernetes has. */
   readonly spec: MongodbComSpec;
@@ -43,19 +44,16 @@ export const horizonsOf = ({ model }: Database, ordinal: number): StringMap | un
 export const servesClients = ({ role }: Group): boolean => role !== 'config' && role !== 'shard';
 
 /** The headless Service that applications connect to. */
-export function clientService({ metadata, spec }: KubeObject): string {
+export function clientService({ metadata, spec }: Resource): string {
   const override =
     spec?.['type'] === 'ShardedCluster' ? undefined : textAt(spec, 'statefulSet', 'spec', 'serviceName');
-  return override ?? textAt(spec, 'service') ?? `${metadata.name}-svc`;
+  return override ?? spec?.service ?? `${metadata.name}-svc`;
 }
 
-export const serviceDomain = (
-  { metadata, spec }: KubeObject,
-  service: string,
-  clusterDomain: string,
-): string => `${service}.${metadata.namespace}.svc.${textAt(spec, 'clusterDomain') ?? clusterDomain}`;
+export const serviceDomain = ({ metadata, spec }: Resource, service: string, clusterDomain: string): string =>
+  `${service}.${metadata.namespace}.svc.${spec?.clusterDomain ?? clusterDomain}`;
 
-export function describeDatabase(resource: KubeObject, model: MongoDBSpec, clusterDomain: string): Database {
+export function describeDatabase(resource: Resource, model: MongoDBSpec, clusterDomain: string): Database {
   const { name } = resource.metadata;
   const spec = withoutNulls(resource.spec) as Database['spec'];
   const behind = (service: string) => ({ service, domain: serviceDomain(resource, service, clusterDomain) });

@@ -1,7 +1,8 @@
 /** Pod defaults that changed after a release. They restart members, so a database gets them with its next change. */
-import { type Loose, numberAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { hashOf } from './certificates.ts';
 import type { KubeObject } from './objects.ts';
+import type { Resource } from './shapes.ts';
 
 /** Revision 1 is that of Belay 0.2.0, which did not record it. */
 const CURRENT_REVISION = 2;
@@ -11,20 +12,20 @@ export const changeHash = ({ spec }: KubeObject): string =>
   hashOf(JSON.stringify({ ...spec, paused: undefined, suspend: undefined }));
 
 /** The value of `status.defaults`. */
-export function defaultsStatus(resource: KubeObject): Loose {
+export function defaultsStatus(resource: Resource): Loose {
   const { status } = resource;
-  const deployed = textAt(status, 'projectId') !== undefined;
-  const revision = numberAt(status, 'defaults', 'revision') ?? (deployed ? 1 : CURRENT_REVISION);
+  const deployed = status?.projectId !== undefined;
+  const revision = status?.defaults?.revision ?? (deployed ? 1 : CURRENT_REVISION);
   const specHash = changeHash(resource);
-  const unchanged = (textAt(status, 'defaults', 'specHash') ?? specHash) === specHash;
+  const unchanged = (status?.defaults?.specHash ?? specHash) === specHash;
   return revision < CURRENT_REVISION && unchanged ? { revision, specHash } : { revision: CURRENT_REVISION };
 }
 
 /** Whether Belay 0.2.0 deployed the MongoDB, and its spec has not changed since. */
-export const keepsOldDefaults = (resource: KubeObject): boolean =>
+export const keepsOldDefaults = (resource: Resource): boolean =>
   defaultsStatus(resource)['revision'] !== CURRENT_REVISION;
 
-export function defaultsWarnings(resource: KubeObject, isBelay: boolean): readonly string[] {
+export function defaultsWarnings(resource: Resource, isBelay: boolean): readonly string[] {
   if (!keepsOldDefaults(resource)) return [];
   const missing = isBelay
     ? 'no default resource requests, and a default WiredTiger cache of 0.25 GB whatever their memory'

@@ -1,21 +1,21 @@
 /** The order in which a drain evicts the control plane and the database pods of a node. */
-import { textAt } from '../../model/schema/paths.ts';
 import { isDeleting, type KubeObject, OWNER_LABEL } from './objects.ts';
 import { isReady, isRunning } from './pods.ts';
+import type { Pod } from './shapes.ts';
 
 /**
  * The control plane goes last. It grants the evictions of the database pods, and if its volume is local to the node, it does
  * not return before the drain ends.
  */
-export function controlPlaneRefusal(server: KubeObject, cached: Iterable<KubeObject>): string | undefined {
+export function controlPlaneRefusal(server: Pod, cached: Iterable<KubeObject>): string | undefined {
   const { name, namespace } = server.metadata;
-  const node = textAt(server.status, 'hostIP');
+  const node = server.status?.hostIP;
   if (!isReady(server) || isDeleting(server)) return undefined;
   const neighbour = [...cached].find(
-    (pod) =>
+    (pod: Pod) =>
       pod.kind === 'Pod' &&
       pod.metadata.labels?.[OWNER_LABEL] !== undefined &&
-      textAt(pod.status, 'hostIP') === node &&
+      pod.status?.hostIP === node &&
       isRunning(pod) &&
       !isDeleting(pod),
   )?.metadata;

@@ -1,8 +1,8 @@
 /** The health that the control plane reports for a MongoDB, as a status field, a condition and Events. */
 import { z } from 'zod';
 import { nextStepText } from '../../model/display/summary.ts';
-import { listAt, textAt } from '../../model/schema/paths.ts';
 import { reportedIn } from './reported.ts';
+import type { ResourceStatus } from './shapes.ts';
 
 /** Loose, because a newer control plane may add fields and values. */
 export const reportedHealthSchema = z.looseObject({
@@ -91,14 +91,13 @@ export function healthEvent(
 
 /** An Event for each change of state in `status.otherObjects`. */
 export function otherObjectEvents(
-  before: unknown,
-  status: unknown,
+  before: ResourceStatus | undefined,
+  status: ResourceStatus | undefined,
 ): readonly (Reported & { readonly type: 'Normal' })[] {
-  const describe = (object: unknown): string =>
-    `${textAt(object, 'kind')} ${textAt(object, 'name')} (${textAt(object, 'summary')}) is ${textAt(object, 'state')}`;
-  const known = listAt(before, 'otherObjects').map(describe);
-  return listAt(status, 'otherObjects')
-    .map(describe)
+  const describe = ({ otherObjects = [] }: ResourceStatus = {}): readonly string[] =>
+    otherObjects.map(({ kind, name, summary, state }) => `${kind} ${name} (${summary}) is ${state}`);
+  const known = describe(before);
+  return describe(status)
     .filter((text) => !known.includes(text))
     .map((text) => ({
       type: 'Normal',

@@ -1,9 +1,10 @@
 /** The pod that lists the MongoDB binaries of an image, so that no member has to stop to find out. */
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
+import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import type { ImageContents } from './architecture.ts';
 import { hashOf } from './certificates.ts';
 import { type KubeObject, MANAGED_BY_LABEL, type Manifest, OPERATOR, ownedBy } from './objects.ts';
 import { podErrors } from './pods.ts';
+import type { Pod, Resource } from './shapes.ts';
 import { databaseContainer } from './statefulSet.ts';
 import { failed, type Outcome, pending } from './status.ts';
 
@@ -28,7 +29,7 @@ const POD_FIELDS = [
 export const checkPodName = ({ metadata }: KubeObject): string => `${metadata.name}-image-check`;
 
 /** It has none of the template's labels, by which Services select members. `resources` default to small ones. */
-export function checkPodOf(resource: KubeObject, template: Loose, resources?: unknown): Manifest {
+export function checkPodOf(resource: Resource, template: Loose, resources?: unknown): Manifest {
   const { image, imagePullPolicy, securityContext, env } = databaseContainer(template);
   const container = {
     name: CONTAINER,
@@ -61,24 +62,21 @@ export const checking = (image: string, detail?: string): Outcome =>
     [`Checking which versions of MongoDB the image ${image} has`, detail].filter(Boolean).join(': '),
   );
 
-export function checkResult(pod: KubeObject, image: string): ImageContents | Outcome {
-  const own = listAt(pod.status, 'containerStatuses').find((status) => textAt(status, 'name') === CONTAINER);
-  const ended = mapAt(own, 'state', 'terminated');
-  const exitCode = numberAt(ended, 'exitCode');
+export function checkResult(pod: Pod, image: string): ImageContents | Outcome {
+  const own = pod.status?.containerStatuses?.find(({ name }) => name === CONTAINER);
+  const ended = own?.state?.terminated ?? {};
+  const exitCode = ended.exitCode;
   if (exitCode === 0) {
-    const versionsOf = (line: RegExp): readonly string[] =>
-      [...new Set(textAt(ended, 'message')?.match(line))].sort();
+    const versionsOf = (line: RegExp): readonly string[] => [...new Set(ended.message?.match(line))].sort();
     return {
       image,
       mongod: versionsOf(/(?<=^db version v)\S+/gm),
       mongos: versionsOf(/(?<=^mongos version v)\S+/gm),
     };
   }
-  if (exitCode === undefined && textAt(pod.status, 'phase') !== 'Failed')
+  if (exitCode === undefined && pod.status?.phase !== 'Failed')
     return checking(image, podErrors(pod)[0]?.message);
-  const cause = [textAt(ended, 'reason'), textAt(ended, 'message') ?? textAt(pod.status, 'message')]
-    .filter(Boolean)
-    .join(': ');
+  const cause = [ended.reason, ended.message ?? pod.status?.message].filter(Boolean).join(': ');
   return failed(
     'ImageCheckFailed',
     `Pod ${pod.metadata.name} could not list the binaries of the image ${image}, which must be built from Belay's Dockerfile: ${cause}`,

@@ -1,15 +1,14 @@
 /** X.509 between members. Earlier releases ignored the field, and upgrading the operator must restart no member. */
 import { asksForX509 } from '../../model/convert/security.ts';
-import { booleanAt, textAt } from '../../model/schema/paths.ts';
 import type { Database } from './database.ts';
-import type { KubeObject } from './objects.ts';
+import type { Resource } from './shapes.ts';
 
 const START_ANNOTATION = 'belay.dev/internal-cluster';
 
 /** The value of `status.internalClusterDeferred`, which a MongoDB that an earlier release deployed lacks. */
-export function isX509Deferred({ metadata, spec, status }: KubeObject): boolean {
-  const asks = asksForX509(textAt(spec, 'security', 'authentication', 'internalCluster'));
-  const ignored = booleanAt(status, 'internalClusterDeferred') ?? textAt(status, 'projectId') !== undefined;
+export function isX509Deferred({ metadata, spec, status }: Resource): boolean {
+  const asks = asksForX509(spec?.security?.authentication?.internalCluster);
+  const ignored = status?.internalClusterDeferred ?? status?.projectId !== undefined;
   return asks && ignored && !asksForX509(metadata.annotations?.[START_ANNOTATION]);
 }
 

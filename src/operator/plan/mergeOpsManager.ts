@@ -13,7 +13,7 @@ const optionId = (group: Group, key: string): string => `${group.name} ${key}`;
 const settingId = (group: Group, ordinal: number, key: string): string =>
   `${group.name} members[${ordinal}].${key}`;
 const recorded = ({ resource }: Database): readonly string[] =>
-  listAt(resource.status, 'configuredSettings').map(String);
+  (resource.status?.configuredSettings ?? []).map(String);
 
 /** The value of `status.configuredSettings`. Former settings stay in it until their removal has been published. */
 export function configuredSettings(database: Database, published: boolean): readonly string[] {

@@ -1,7 +1,7 @@
 /** Decides what a reconcile of a MongoDB does next, from the desired and the observed state alone. */
 import { equalValues } from '../../base/equal.ts';
 import type { Millis } from '../../base/units.ts';
-import { type Loose, numberAt, withoutNulls } from '../../model/schema/paths.ts';
+import { type Loose, withoutNulls } from '../../model/schema/paths.ts';
 import { isApplied } from './apply.ts';
 import {
   automationConfigOf,
@@ -25,19 +25,20 @@ import { hasDataAtRoot } from './opsManagerPod.ts';
 import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
 import { planRollout, type Rollout, type Workload } from './rollout.ts';
 import { servicesOf } from './services.ts';
+import type { AutomationConfig, Claim, Pod, StatefulSet } from './shapes.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
 import { failed, Halt, type Outcome, pending, ready } from './status.ts';
 import { expansionOf, keepsTemplates, storedTemplates } from './volumes.ts';
 
 export interface Observed {
-  readonly config: Loose;
+  readonly config: AutomationConfig;
   readonly goal: Goal;
   /** Hostnames of the registered agents. Belay accepts processes before their agents register. */
   readonly agents: readonly string[] | 'any';
-  readonly statefulSets: readonly KubeObject[];
+  readonly statefulSets: readonly StatefulSet[];
   readonly services: readonly KubeObject[];
-  readonly pods: readonly KubeObject[];
-  readonly claims: readonly KubeObject[];
+  readonly pods: readonly Pod[];
+  readonly claims: readonly Claim[];
   readonly terminating: readonly TerminatingClaim[];
   readonly accepted: ReadonlyMap<string, string>;
   readonly now: Millis;
@@ -105,7 +106,7 @@ export function planWorkloads(
   // A removed process keeps its pod until it has left its replica set.
   const inUse = [...hostnamesOf(config), ...goal.processes.map(({ hostname }) => hostname)];
   const groups = nextStep(database, observed).groups.map((group) => {
-    const replicas = numberAt(named(observed.statefulSets, group.name)?.spec, 'replicas') ?? 0;
+    const replicas = named(observed.statefulSets, group.name)?.spec?.replicas ?? 0;
     const held = agent.isBelay || isReached(config, goal) ? 0 : replicas;
     return { ...group, size: Math.max(group.size, podsFor(group.name, inUse), held) };
   });

@@ -12,7 +12,7 @@ interface OwnerReference {
 }
 
 /** An object to create or apply. */
-export type Manifest = Loose & {
+export type Manifest<Spec = Loose> = Loose & {
   readonly apiVersion: string;
   readonly kind: Kind;
   readonly metadata: {
@@ -23,11 +23,11 @@ export type Manifest = Loose & {
     readonly annotations?: StringMap;
     readonly ownerReferences?: readonly OwnerReference[];
   };
-  readonly spec?: Loose;
+  readonly spec?: Spec;
 };
 
-/** An object that the API server has stored. */
-export type KubeObject = Manifest & {
+/** An object that the API server has stored. shapes.ts has the types of the kinds. */
+export type KubeObject<Spec = Loose, Status = Loose> = Manifest<Spec> & {
   readonly metadata: {
     readonly uid: string;
     readonly resourceVersion: string;
@@ -36,7 +36,7 @@ export type KubeObject = Manifest & {
     readonly deletionTimestamp?: string;
     readonly finalizers?: readonly string[];
   };
-  readonly status?: Loose;
+  readonly status?: Status;
 };
 
 /** API version and plural name of each kind. */

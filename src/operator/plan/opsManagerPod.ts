@@ -1,7 +1,7 @@
 /** What MongoDB's database image and agent launcher need in a pod. */
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import type { Database, Group } from './database.ts';
-import type { KubeObject } from './objects.ts';
+import type { Claim, StatefulSet } from './shapes.ts';
 
 export const INIT_CONTAINER = 'mongodb-kubernetes-init-database';
 const INIT_IMAGE = `quay.io/mongodb/${INIT_CONTAINER}:1.6.1`;
@@ -21,18 +21,12 @@ const LOG_FILES = {
 };
 
 /** Belay 0.2.0 kept the data at the root of the volume, where a mount of a subdirectory would hide it. */
-export function hasDataAtRoot(
-  group: Group,
-  set: KubeObject | undefined,
-  claims: readonly KubeObject[],
-): boolean {
+export function hasDataAtRoot(group: Group, set: StatefulSet | undefined, claims: readonly Claim[]): boolean {
   const known =
     set === undefined
       ? claims.filter(({ metadata }) => metadata.name.replace(/\d+$/, '') === `data-${group.name}-`)
-      : listAt(set.spec, 'volumeClaimTemplates').filter(
-          (claim) => textAt(claim, 'metadata', 'name') === 'data',
-        );
-  return known.some((claim) => textAt(claim, 'metadata', 'annotations', LAYOUT_ANNOTATION) === undefined);
+      : (set.spec?.volumeClaimTemplates ?? []).filter((claim) => claim.metadata?.name === 'data');
+  return known.some((claim) => claim.metadata?.annotations?.[LAYOUT_ANNOTATION] === undefined);
 }
 
 /** Merged over the base pod, of which `container` is the database container. */

@@ -1,31 +1,31 @@
 /** What the status of pods says about a StatefulSet. */
 import type { Millis } from '../../base/units.ts';
-import { listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
-import { isDeleting, type KubeObject, range } from './objects.ts';
+import { isDeleting, range } from './objects.ts';
+import type { KubeEvent, Pod, PodCondition, StatefulSet } from './shapes.ts';
 import { CONTAINER } from './statefulSet.ts';
 
-export const isRunning = (pod: KubeObject): boolean =>
-  listAt(pod.status, 'containerStatuses').some(
-    (status) => textAt(status, 'name') === CONTAINER && 'running' in mapAt(status, 'state'),
-  );
+export const isRunning = ({ status }: Pod): boolean =>
+  (status?.containerStatuses ?? []).some(({ name, state }) => name === CONTAINER && state?.running);
 
-const conditionOf = (pod: KubeObject, type: string): unknown =>
-  listAt(pod.status, 'conditions').find((condition) => textAt(condition, 'type') === type);
+const conditionOf = (pod: Pod, type: string): PodCondition | undefined =>
+  pod.status?.conditions?.find((condition) => condition.type === type);
 
-export const isReady = (pod: KubeObject): boolean => textAt(conditionOf(pod, 'Ready'), 'status') === 'True';
+export const isReady = (pod: Pod): boolean => conditionOf(pod, 'Ready')?.status === 'True';
 
-export const readySince = (pod: KubeObject): Millis =>
-  Date.parse(textAt(conditionOf(pod, 'Ready'), 'lastTransitionTime') ?? '');
+export const isScheduled = (pod: Pod): boolean => conditionOf(pod, 'PodScheduled')?.status === 'True';
+
+export const readySince = (pod: Pod): Millis =>
+  Date.parse(conditionOf(pod, 'Ready')?.lastTransitionTime ?? '');
 
 /** Deleted but still serving, as during a preStop hook. The control plane counts it as healthy, and its lock may have ended. */
-export const isAboutToStop = (pod: KubeObject): boolean => isDeleting(pod) && isReady(pod);
+export const isAboutToStop = (pod: Pod): boolean => isDeleting(pod) && isReady(pod);
 
 /** Whether the StatefulSet controller has seen the current spec. */
-export const isObserved = (set: KubeObject): boolean =>
-  numberAt(set.status, 'observedGeneration') === set.metadata.generation;
+export const isObserved = (set: StatefulSet): boolean =>
+  set.status?.observedGeneration === set.metadata.generation;
 
-export const isUpdated = (set: KubeObject, pod: KubeObject): boolean =>
-  pod.metadata.labels?.['controller-revision-hash'] === textAt(set.status, 'updateRevision');
+export const isUpdated = (set: StatefulSet, pod: Pod): boolean =>
+  pod.metadata.labels?.['controller-revision-hash'] === set.status?.updateRevision;
 
 export interface NotReady {
   readonly kind: 'StatefulSet';
@@ -37,8 +37,8 @@ export interface NotReady {
 export function notReady(
   name: string,
   wanted: number,
-  set: KubeObject | undefined,
-  pods: readonly KubeObject[],
+  set: StatefulSet | undefined,
+  pods: readonly Pod[],
 ): NotReady | undefined {
   const live = pods.filter((pod) => !isDeleting(pod));
   const updated = set !== undefined && isObserved(set) ? live.filter((pod) => isUpdated(set, pod)).length : 0;
@@ -48,45 +48,38 @@ export function notReady(
   return { kind: 'StatefulSet', name, message, errors: live.flatMap(podErrors) };
 }
 
-export function podErrors(pod: KubeObject): NotReady['errors'] {
-  const containers = [
-    ...listAt(pod.status, 'initContainerStatuses'),
-    ...listAt(pod.status, 'containerStatuses'),
-  ];
+export function podErrors(pod: Pod): NotReady['errors'] {
+  const containers = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
   // With cgroup v2 the kernel kills the whole container, so no agent is left to report the cause.
   const killed = containers.filter(
-    (status) =>
-      mapAt(status)['ready'] !== true &&
-      ['state', 'lastState'].some((state) => textAt(status, state, 'terminated', 'reason') === 'OOMKilled'),
+    ({ ready, state, lastState }) =>
+      !ready && [state, lastState].some((each) => each?.terminated?.reason === 'OOMKilled'),
   );
   return [
     conditionOf(pod, 'PodScheduled'),
     ...killed.map((status) => ({
       reason: 'OOMKilled',
-      message: `the kernel killed container ${textAt(status, 'name')} because memory ran out`,
+      message: `the kernel killed container ${status.name} because memory ran out`,
     })),
-    ...containers.map((status) => mapAt(status, 'state', 'waiting')),
+    ...containers.map((status) => status.state?.waiting),
   ].flatMap((state) => {
-    const [reason, message] = [textAt(state, 'reason'), textAt(state, 'message')];
+    const { reason, message } = state ?? {};
     return reason && message ? { reason, message: `Pod ${pod.metadata.name}: ${message}` } : [];
   });
 }
 
-export const missingPods = (set: KubeObject, pods: readonly KubeObject[]): readonly string[] =>
-  range(numberAt(set.spec, 'replicas') ?? 0)
+export const missingPods = (set: StatefulSet, pods: readonly Pod[]): readonly string[] =>
+  range(set.spec?.replicas ?? 0)
     .map((ordinal) => `${set.metadata.name}-${ordinal}`)
     .filter((name) => !pods.some(({ metadata }) => metadata.name === name));
 
 /** Why the StatefulSet cannot create one of these pods. A repeated Event is updated in place, so its version gives the order. */
-export function creationError(events: readonly KubeObject[], missing: readonly string[]): string | undefined {
+export function creationError(events: readonly KubeEvent[], missing: readonly string[]): string | undefined {
   const ordered = events.toSorted((a, b) =>
     Number(BigInt(a.metadata.resourceVersion) - BigInt(b.metadata.resourceVersion)),
   );
   const latest = missing.map((name) =>
-    ordered.findLast((event) => textAt(event, 'message')?.includes(` Pod ${name} in `)),
+    ordered.findLast((event) => event.message?.includes(` Pod ${name} in `)),
   );
-  return textAt(
-    latest.find((event) => event?.['reason'] === 'FailedCreate'),
-    'message',
-  );
+  return latest.find((event) => event?.reason === 'FailedCreate')?.message;
 }

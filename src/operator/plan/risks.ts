@@ -1,8 +1,8 @@
 /** How the risks of a MongoDB show in its status. */
 import { formatCount } from '../../base/units.ts';
 import type { Risk } from '../../model/kinds/risk.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import { EVENT_MESSAGE_LIMIT } from './health.ts';
+import type { ResourceStatus } from './shapes.ts';
 
 /** The remedies that keep data come first, and those that discard it last. */
 export function withRiskRemedies(risks: readonly Risk[], others: readonly unknown[]): readonly unknown[] {
@@ -12,15 +12,15 @@ export function withRiskRemedies(risks: readonly Risk[], others: readonly unknow
 
 /** The DataAtRisk condition, which exists only while it is True. */
 export function riskCondition(
-  status: Loose,
+  status: ResourceStatus,
 ): { readonly status: 'True'; readonly reason: string; readonly message: string } | undefined {
-  const [first, ...others] = listAt(status, 'risks');
+  const [first, ...others] = status.risks ?? [];
   if (first === undefined) return undefined;
   const more = others.length === 0 ? '' : ` (and ${formatCount(others.length, 'other risk')})`;
   return {
     status: 'True',
-    reason: textAt(first, 'reason') ?? '',
-    message: `${textAt(first, 'message')}${more}`,
+    reason: first.reason ?? '',
+    message: `${first.message}${more}`,
   };
 }
 

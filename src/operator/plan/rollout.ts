@@ -1,9 +1,9 @@
 /** Which outdated pods to replace next. A pod template must run in one pod before it reaches another. */
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
-import { listAt, numberAt } from '../../model/schema/paths.ts';
 import type { Group } from './database.ts';
 import { isDeleting, type KubeObject, range } from './objects.ts';
 import { isAboutToStop, isReady, isRunning, isUpdated, readySince } from './pods.ts';
+import type { Pod, StatefulSet } from './shapes.ts';
 import { type Outcome, pending } from './status.ts';
 
 /** A container that crashes repeatedly is ready for a moment after each start. */
@@ -13,15 +13,15 @@ const REJOIN_TIME: Millis = 30 * SECOND;
 const REJOINING = ['WouldLoseMajority', 'TooManyUnavailableMembers', 'WaitingForMembers', 'LastCopy'];
 
 export interface Restart {
-  readonly pod: KubeObject;
+  readonly pod: Pod;
   readonly hostname: string;
 }
 
 /** A group whose StatefulSet has the desired template. */
 export interface Workload {
   readonly group: Group;
-  readonly set: KubeObject;
-  readonly pods: readonly KubeObject[];
+  readonly set: StatefulSet;
+  readonly pods: readonly Pod[];
   /** Names of the pods that must stay, even if they are outdated. */
   readonly held?: readonly string[];
 }
@@ -40,15 +40,12 @@ export interface Rollout {
 
 const nameOf = ({ metadata }: KubeObject): string => metadata.name;
 
-function isProven(set: KubeObject, pod: KubeObject, now: Millis): boolean {
+function isProven(set: StatefulSet, pod: Pod, now: Millis): boolean {
   const crashed = [
-    ...listAt(pod.status, 'containerStatuses'),
-    ...listAt(pod.status, 'initContainerStatuses'),
-  ].some((status) => numberAt(status, 'restartCount'));
-  const wait = Math.max(
-    crashed ? STABLE_AFTER_CRASH : 0,
-    (numberAt(set.spec, 'minReadySeconds') ?? 0) * SECOND,
-  );
+    ...(pod.status?.containerStatuses ?? []),
+    ...(pod.status?.initContainerStatuses ?? []),
+  ].some((status) => status.restartCount);
+  const wait = Math.max(crashed ? STABLE_AFTER_CRASH : 0, (set.spec?.minReadySeconds ?? 0) * SECOND);
   return isReady(pod) && (wait === 0 || now - readySince(pod) >= wait);
 }
 

@@ -3,8 +3,9 @@ import { scratchNameInPods } from '../../model/kinds/drill.ts';
 import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from './architecture.ts';
 import { merge } from './merge.ts';
-import { type KubeObject, type Manifest, ownedBy } from './objects.ts';
+import { type Manifest, ownedBy } from './objects.ts';
 import { OPERATOR_ANNOTATION, operatorOf } from './ownership.ts';
+import type { Resource } from './shapes.ts';
 import { CONTAINER } from './statefulSet.ts';
 
 /** The uid of the drill in the control plane. */
@@ -36,7 +37,7 @@ function statefulSetOf(owner: unknown, memory: string | undefined): Loose {
 }
 
 /** `drill` is the RestoreDrill of the control plane, whose status gives the topology, version and backup. */
-export function scratchOf(source: KubeObject, drill: Loose): Manifest {
+export function scratchOf(source: Resource, drill: Loose): Manifest {
   const { spec = {}, metadata } = source;
   const name = scratchNameInPods(metadata.name);
   const wanted = mapAt(drill, 'status', 'scratchSpec');
@@ -62,7 +63,7 @@ export function scratchOf(source: KubeObject, drill: Loose): Manifest {
     }),
   };
   const operator = operatorOf(source);
-  const architecture = textAt(source.status, 'architecture', 'mode');
+  const architecture = source.status?.architecture?.mode;
   const annotations = {
     ...(architecture && { [ARCHITECTURE_ANNOTATION]: architecture }),
     [DRILL_ANNOTATION]: textAt(drill, 'metadata', 'uid') ?? '',

@@ -1,10 +1,10 @@
 /** The outcome of a reconcile and the status that reports it. */
 import { formatMoment, type Millis } from '../../base/units.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { availability, healthIn } from './health.ts';
-import type { KubeObject } from './objects.ts';
 import { reportedIn } from './reported.ts';
 import { riskCondition } from './risks.ts';
+import type { Resource } from './shapes.ts';
 
 export interface Outcome {
   readonly phase: 'Pending' | 'Running' | 'Updated' | 'Ready' | 'Succeeded' | 'Failed' | 'Unsupported';
@@ -35,7 +35,7 @@ function progressType({ phase, reason, ready }: Outcome): 'Reconciling' | 'Stall
 
 /** Equal inputs give a status equal to the stored one, whatever the time. */
 export function statusOf(
-  { metadata, status }: KubeObject,
+  { metadata, status }: Resource,
   outcome: Outcome,
   fields: Loose,
   now: Millis,
@@ -45,9 +45,9 @@ export function statusOf(
   const since = (same: boolean, time: string | undefined): string =>
     (same ? time : undefined) ?? formatMoment(now);
   const condition = (type: string, draft: { readonly status: string }): Loose => {
-    const before = listAt(status, 'conditions').find((other) => textAt(other, 'type') === type);
-    const unchanged = textAt(before, 'status') === draft.status;
-    const lastTransitionTime = since(unchanged, textAt(before, 'lastTransitionTime'));
+    const before = status?.conditions?.find((other) => other.type === type);
+    const unchanged = before?.status === draft.status;
+    const lastTransitionTime = since(unchanged, before?.lastTransitionTime);
     return { type, ...draft, observedGeneration, lastTransitionTime };
   };
   const progress = progressType(outcome);
@@ -61,7 +61,7 @@ export function statusOf(
     phase,
     message,
     observedGeneration,
-    lastTransition: since(status?.['phase'] === phase, textAt(status, 'lastTransition')),
+    lastTransition: since(status?.['phase'] === phase, status?.lastTransition),
     conditions: [
       condition('Ready', readiness),
       ...(health === undefined ? [] : [condition('Available', availability(health))]),

@@ -1,7 +1,8 @@
 /** Users in the automation config, and their connection strings. */
 import { withHorizonPort } from '../../model/kinds/horizons.ts';
-import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
-import { idOf, isDeleting, type KubeObject, type StringMap } from './objects.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
+import { idOf, isDeleting, type StringMap } from './objects.ts';
+import type { AutomationConfig, Json, Resource } from './shapes.ts';
 
 export const ALLOW_USERS_ANNOTATION = 'belay.dev/allow-users-from';
 
@@ -11,8 +12,8 @@ export interface Identity {
 }
 
 /** NAMESPACE/NAME of the MongoDB that a resource refers to. */
-export const databaseOf = ({ spec, metadata }: KubeObject): string =>
-  `${textAt(spec, 'mongodbResourceRef', 'namespace') || metadata.namespace}/${textAt(spec, 'mongodbResourceRef', 'name')}`;
+export const databaseOf = ({ spec, metadata }: Resource): string =>
+  `${spec?.mongodbResourceRef?.namespace || metadata.namespace}/${spec?.mongodbResourceRef?.name}`;
 
 /** From a spec or a status. */
 export function identityOf(section: Loose | undefined): Identity | undefined {
@@ -24,7 +25,7 @@ export const sameIdentity = (a: Identity | undefined, b: Identity | undefined): 
   a?.username === b?.username && a?.db === b?.db;
 
 /** Without the database's consent, any namespace could give itself a root user. */
-export function acceptsUser({ metadata }: KubeObject, user: KubeObject): boolean {
+export function acceptsUser({ metadata }: Resource, user: Resource): boolean {
   const allowed = [
     metadata.namespace,
     ...(metadata.annotations?.[ALLOW_USERS_ANNOTATION] ?? '').split(/\s*,\s*/),
@@ -35,10 +36,10 @@ export function acceptsUser({ metadata }: KubeObject, user: KubeObject): boolean
 /** The resource that owns a user name: the one whose status records it, or else the oldest that asks for it. */
 export function holderOf(
   identity: Identity,
-  database: KubeObject,
-  users: readonly KubeObject[],
-): KubeObject | undefined {
-  const age = (user: KubeObject): string => `${user.metadata.creationTimestamp} ${idOf(user)}`;
+  database: Resource,
+  users: readonly Resource[],
+): Resource | undefined {
+  const age = (user: Resource): string => `${user.metadata.creationTimestamp} ${idOf(user)}`;
   const sorted = users.toSorted((a, b) => (age(a) < age(b) ? -1 : 1));
   return (
     sorted.find(
@@ -51,17 +52,19 @@ export function holderOf(
   );
 }
 
-export const findUser = <T>(users: readonly T[], { username, db }: Identity): T | undefined =>
-  users.find((user) => textAt(user, 'user') === username && textAt(user, 'db') === db);
+export const findUser = <T extends Json<{ user: string; db: string }>>(
+  users: readonly T[],
+  { username, db }: Identity,
+): T | undefined => users.find((user) => user.user === username && user.db === db);
 
 /** Adds, replaces or, without an entry, removes a user. */
-export function withUser(config: Loose, identity: Identity, entry?: Loose): Loose {
-  const users = listAt(config, 'auth', 'usersWanted');
+export function withUser(config: AutomationConfig, identity: Identity, entry?: Loose): Loose {
+  const users = config.auth?.usersWanted ?? [];
   const existing = findUser(users, identity);
   const added = entry === undefined ? [] : [entry];
   const usersWanted =
     existing === undefined ? [...users, ...added] : users.toSpliced(users.indexOf(existing), 1, ...added);
-  return { ...config, auth: { ...mapAt(config, 'auth'), usersWanted } };
+  return { ...config, auth: { ...config.auth, usersWanted } };
 }
 
 export const defaultSecretName = (database: string, user: string, db: string): string =>
@@ -73,36 +76,32 @@ export const defaultSecretName = (database: string, user: string, db: string): s
 
 /** Taken from the published config, so that an invalid MongoDB spec does not affect users. */
 export function connectionData(
-  config: Loose,
+  config: AutomationConfig,
   srvHost: string,
   { username, db }: Identity,
   password: string | undefined,
   copyPassword = true,
 ): StringMap {
-  const all = listAt(config, 'processes');
-  const routers = all.filter((process) => textAt(process, 'processType') === 'mongos');
+  const all = config.processes ?? [];
+  const routers = all.filter((process) => process.processType === 'mongos');
   const processes = routers.length > 0 ? routers : all;
-  const options = mapAt(processes[0], 'args2_6');
-  const replicaSet = textAt(options, 'replication', 'replSetName');
+  const options = processes[0]?.args2_6 ?? {};
+  const replicaSet = options.replication?.replSetName;
   const query = new URLSearchParams({
     authSource: db,
     ...(password === undefined ? { authMechanism: 'MONGODB-X509' } : {}),
     ...(replicaSet === undefined ? {} : { replicaSet }),
-    tls: String(textAt(options, 'net', 'tls', 'mode') !== 'disabled'),
+    tls: String(options.net?.tls?.mode !== 'disabled'),
   });
   const copied = copyPassword ? password : undefined;
   const credentials =
     copied === undefined ? '' : `${encodeURIComponent(username)}:${encodeURIComponent(copied)}@`;
   const uri = (hosts: readonly string[]): string => `mongodb://${credentials}${hosts.join(',')}/?${query}`;
-  const hosts = processes.map(
-    (process) => `${textAt(process, 'hostname')}:${numberAt(process, 'args2_6', 'net', 'port')}`,
-  );
-  const horizons = listAt(listAt(config, 'replicaSets')[0], 'members').map((member) =>
-    mapAt(member, 'horizons'),
-  );
+  const hosts = processes.map((process) => `${process.hostname}:${process.args2_6?.net?.port}`);
+  const horizons = (config.replicaSets?.[0]?.members ?? []).map((member) => member.horizons ?? {});
   const external = Object.keys(horizons[0] ?? {}).map((name) => [
     `connectionString.horizon.${name}`,
-    uri(horizons.flatMap((horizon) => textAt(horizon, name) ?? []).map(withHorizonPort)),
+    uri(horizons.flatMap((horizon) => horizon[name] ?? []).map(withHorizonPort)),
   ]);
   return {
     'connectionString.standard': uri(hosts),

@@ -11,7 +11,7 @@ export type Server = Exclude<Target, 'hosts'>;
 
 /** Known once a MongoDB has been deployed: only in Ops Manager does its link lead to the project. */
 export function serverOf({ status }: Manifest): Server | undefined {
-  const [link, id] = [textAt(status, 'link'), textAt(status, 'projectId')];
+  const [link, id] = [status?.link, status?.projectId];
   if (link === undefined) return undefined;
   return link.endsWith(`/v2/${id}`) ? 'opsManager' : 'kubernetes';
 }

@@ -10,9 +10,9 @@ import {
   validateChange,
 } from '../../model/index.ts';
 import { adoptionChangeProblems } from '../../model/kinds/adoption.ts';
-import { numberAt, textAt } from '../../model/schema/paths.ts';
 import { type Database, describeDatabase, hostnameOf } from './database.ts';
 import { type KubeObject, range } from './objects.ts';
+import type { Resource } from './shapes.ts';
 import { check, type Server } from './validate.ts';
 
 const FCV = 'spec.featureCompatibilityVersion';
@@ -58,11 +58,11 @@ function hostnameProblems({ groups, spec }: Database): readonly Problem[] {
   return hostname === undefined ? [] : [{ path, message: `is too long for the hostname ${hostname}` }];
 }
 
-function runningDatabase(resource: KubeObject, server: Server): Database | undefined {
+function runningDatabase(resource: Resource, server: Server): Database | undefined {
   const { status, metadata } = resource;
   // A database that has since lost a member still runs that spec.
-  const observed = textAt(status, 'phase') === 'Running' ? numberAt(status, 'observedGeneration') : undefined;
-  if ((observed ?? numberAt(status, 'runningGeneration')) !== metadata.generation) return undefined;
+  const observed = status?.phase === 'Running' ? status?.observedGeneration : undefined;
+  if ((observed ?? status?.runningGeneration) !== metadata.generation) return undefined;
   const { object } = check(resource, undefined, server);
   return object?.kind === 'MongoDB' ? describeDatabase(resource, object.spec, '') : undefined;
 }
@@ -100,7 +100,7 @@ function shardProblems(before: Database, after: Database): readonly Problem[] {
 
 function versionProblems(before: Database, after: Database): readonly Problem[] {
   const [from = '', to = ''] = [before, after].map(({ spec }) => seriesOf(spec.version));
-  const actual = textAt(before.resource.status, 'featureCompatibilityVersion');
+  const actual = before.resource.status?.featureCompatibilityVersion;
   const refuse = (path: string, message: string): readonly Problem[] => [{ path, message }];
   const step = upgradeStep(from, to);
   if (step === 'down')

@@ -1,18 +1,19 @@
 /** Volume expansion, and the changes that existing StatefulSets cannot follow. */
 import { equalValues } from '../../base/equal.ts';
 import type { Problem } from '../../base/error.ts';
-import { formatPath, isMap, type Loose, listAt, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
+import { formatPath, isMap, type Loose, listAt, mapAt, valueAt } from '../../model/schema/paths.ts';
 import type { Database, Group } from './database.ts';
 import { contains, merge, quantity } from './merge.ts';
-import { type KubeObject, range, STATEFULSET_LABEL } from './objects.ts';
+import { range, STATEFULSET_LABEL } from './objects.ts';
 import { LAYOUT_ANNOTATION } from './opsManagerPod.ts';
+import type { Claim, ClaimTemplate, StatefulSet } from './shapes.ts';
 import { claimTemplates, DOMAIN_ANNOTATION, TYPE_ANNOTATION } from './statefulSet.ts';
 
-const nameOf = (claim: unknown): string => textAt(claim, 'metadata', 'name') ?? '';
-const requestOf = (claim: unknown): string =>
-  String(valueAt(claim, ['spec', 'resources', 'requests', 'storage']));
-export const storedTemplates = (set: KubeObject): readonly unknown[] =>
-  listAt(set.spec, 'volumeClaimTemplates');
+const nameOf = (claim: ClaimTemplate | undefined): string => claim?.metadata?.name ?? '';
+const requestOf = (claim: ClaimTemplate | undefined): string =>
+  String(claim?.spec?.resources?.requests?.storage);
+export const storedTemplates = (set: StatefulSet): readonly ClaimTemplate[] =>
+  set.spec?.volumeClaimTemplates ?? [];
 
 const POD_SPEC_FIELDS = {
   standalone: 'podSpec',
@@ -23,7 +24,7 @@ const POD_SPEC_FIELDS = {
 };
 
 /** Compares with what exists rather than with the previous spec, so that a refused change can be reverted. */
-export function changeProblems(database: Database, sets: readonly KubeObject[]): readonly Problem[] {
+export function changeProblems(database: Database, sets: readonly StatefulSet[]): readonly Problem[] {
   const { type } = database.model;
   if (sets.some(({ metadata }) => (metadata.annotations?.[TYPE_ANNOTATION] ?? type) !== type))
     return [{ path: 'spec.type', message: "'resourceType' cannot be changed once created" }];
@@ -35,25 +36,25 @@ export function changeProblems(database: Database, sets: readonly KubeObject[]):
   });
 }
 
-function hostnameProblems({ spec }: Database, group: Group, set: KubeObject): readonly Problem[] {
-  const domain = textAt(set.spec, 'template', 'metadata', 'annotations', DOMAIN_ANNOTATION) ?? group.domain;
+function hostnameProblems({ spec }: Database, group: Group, set: StatefulSet): readonly Problem[] {
+  const domain = set.spec?.template?.metadata?.annotations?.[DOMAIN_ANNOTATION] ?? group.domain;
   const message = `cannot be changed once created: the hostnames of ${group.name} end in ${domain}`;
-  if (textAt(set.spec, 'serviceName') !== group.service) return [{ path: 'spec.service', message }];
+  if (set.spec?.serviceName !== group.service) return [{ path: 'spec.service', message }];
   if (domain === group.domain) return [];
   const internal =
     spec.externalAccess?.externalDomain === undefined && domain.startsWith(`${group.service}.`);
   return [{ path: internal ? 'spec.clusterDomain' : 'spec.externalAccess.externalDomain', message }];
 }
 
-function volumeProblems(database: Database, group: Group, set: KubeObject): readonly Problem[] {
+function volumeProblems(database: Database, group: Group, set: StatefulSet): readonly Problem[] {
   const [stored, desired] = [storedTemplates(set), claimTemplates(database, group)];
-  const isData = (claim: unknown): boolean => nameOf(claim) === 'data';
+  const isData = (claim: ClaimTemplate | undefined): boolean => nameOf(claim) === 'data';
   if (stored.some(isData) !== desired.some(isData))
     return [{ path: 'spec.persistent', message: 'cannot be changed once created' }];
   const path = `spec.${POD_SPEC_FIELDS[group.role]}.persistence`;
-  const identity = (claim: unknown): readonly unknown[] => [
+  const identity = (claim: ClaimTemplate | undefined): readonly unknown[] => [
     nameOf(claim),
-    textAt(claim, 'spec', 'storageClassName'),
+    claim?.spec?.storageClassName,
   ];
   if (!equalValues(stored.map(identity), desired.map(identity)))
     return [{ path, message: `only the size of the volumes of ${group.name} can be changed once created` }];
@@ -70,10 +71,10 @@ function volumeProblems(database: Database, group: Group, set: KubeObject): read
 }
 
 /** The fields of a claim template that cannot change, without those that the API server or the operator adds. */
-const fixedPart = (claim: unknown): Loose =>
+const fixedPart = (claim: ClaimTemplate | undefined): Loose =>
   merge(
     { spec: { volumeMode: 'Filesystem' } },
-    { metadata: mapAt(claim, 'metadata'), spec: mapAt(claim, 'spec') },
+    { metadata: mapAt(claim?.metadata), spec: mapAt(claim?.spec) },
     {
       metadata: { creationTimestamp: null, annotations: { [LAYOUT_ANNOTATION]: null } },
       spec: { resources: { requests: { storage: null } } },
@@ -91,7 +92,7 @@ function fieldsMissingFrom(other: unknown, value: unknown, at: Path = []): reado
 
 function fixedFieldProblem(group: Group, claim: Loose, field: Path, persistence: string): Problem {
   const given = listAt(group.statefulSet, 'spec', 'volumeClaimTemplates');
-  const index = given.findIndex((other) => nameOf(other) === nameOf(claim));
+  const index = given.findIndex((other) => nameOf(mapAt(other)) === nameOf(claim));
   const verb = { labels: 'label', annotations: 'annotate' }[field[1] ?? ''];
   const fix =
     verb === undefined
@@ -107,7 +108,7 @@ function fixedFieldProblem(group: Group, claim: Loose, field: Path, persistence:
 }
 
 /** Fields that only the stored claim templates have. They are not refused, because a mutating webhook may have added them. */
-function keptFields(database: Database, group: Group, set: KubeObject): readonly string[] {
+function keptFields(database: Database, group: Group, set: StatefulSet): readonly string[] {
   return claimTemplates(database, group).flatMap((claim, index) =>
     fieldsMissingFrom(fixedPart(claim), fixedPart(storedTemplates(set)[index])).map(
       (field) => `${formatPath(field)} of ${nameOf(claim)}`,
@@ -115,10 +116,10 @@ function keptFields(database: Database, group: Group, set: KubeObject): readonly
   );
 }
 
-export const keepsTemplates = (database: Database, group: Group, set: KubeObject): boolean =>
+export const keepsTemplates = (database: Database, group: Group, set: StatefulSet): boolean =>
   keptFields(database, group, set).length > 0;
 
-export function changeWarnings(database: Database, sets: readonly KubeObject[]): readonly string[] {
+export function changeWarnings(database: Database, sets: readonly StatefulSet[]): readonly string[] {
   return database.groups.flatMap((group) => {
     const set = sets.find(({ metadata }) => metadata.name === group.name);
     const kept = set === undefined ? [] : keptFields(database, group, set);
@@ -131,7 +132,7 @@ export function changeWarnings(database: Database, sets: readonly KubeObject[]):
 interface Expansion {
   /** Claims whose capacity is below the desired size. */
   readonly claims: readonly {
-    readonly claim: KubeObject;
+    readonly claim: Claim;
     readonly size: string;
     readonly requested: boolean;
   }[];
@@ -142,8 +143,8 @@ interface Expansion {
 export function expansionOf(
   database: Database,
   group: Group,
-  set: KubeObject,
-  claims: readonly KubeObject[],
+  set: StatefulSet,
+  claims: readonly Claim[],
 ): Expansion {
   const templates = claimTemplates(database, group);
   return {
@@ -157,8 +158,7 @@ export function expansionOf(
       return claims
         .filter(
           (claim) =>
-            names.includes(nameOf(claim)) &&
-            quantity(textAt(claim.status, 'capacity', 'storage')) < quantity(size),
+            names.includes(nameOf(claim)) && quantity(claim.status?.capacity?.storage) < quantity(size),
         )
         .map((claim) => ({ claim, size, requested: quantity(requestOf(claim)) >= quantity(size) }));
     }),

@@ -7,7 +7,7 @@ import { parse } from 'yaml';
 import { equalValues } from '../../base/equal.ts';
 import type { Log } from '../../base/log.ts';
 import type { Risk } from '../../model/kinds/risk.ts';
-import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { decodeSecret } from '../controllers/reader.ts';
 import { encodeSecret } from '../controllers/scope.ts';
 import { hasStatus, messageOf } from '../http.ts';
@@ -15,6 +15,7 @@ import type { KubeClient } from '../kubernetes/client.ts';
 import { contains, quantity } from '../plan/merge.ts';
 import type { KubeObject, Manifest, StringMap } from '../plan/objects.ts';
 import { riskText } from '../plan/risks.ts';
+import type { Claim } from '../plan/shapes.ts';
 import type { WebhookCredentials } from '../servers.ts';
 import {
   completedWebhooks,
@@ -111,7 +112,7 @@ export class ReleaseMaintainer {
 
   async #read(): Promise<Release> {
     const configMap = await this.#client.get('ConfigMap', this.#namespace, this.#configMap);
-    const text = textAt(configMap, 'data', 'release.yaml');
+    const text = configMap?.data?.['release.yaml'];
     if (text === undefined) throw new Error(`ConfigMap ${this.#configMap} has no key release.yaml`);
     return { ...releaseSchema.parse(parse(text)), namespace: this.#namespace };
   }
@@ -137,7 +138,7 @@ export class ReleaseMaintainer {
     return created;
   }
 
-  #claim({ name, namespace }: Release): Promise<KubeObject | undefined> {
+  #claim({ name, namespace }: Release): Promise<Claim | undefined> {
     return this.#client.get('PersistentVolumeClaim', namespace, `data-${name}-server-0`);
   }
 
@@ -193,7 +194,7 @@ export class ReleaseMaintainer {
 
   async #expand(release: Release): Promise<void> {
     const claim = release.storage ? await this.#claim(release) : undefined;
-    const requested = quantity(textAt(claim?.spec, 'resources', 'requests', 'storage'));
+    const requested = quantity(claim?.spec?.resources?.requests?.storage);
     if (claim === undefined || !(quantity(release.storage) > requested)) return;
     await this.#client.patch(claim, { spec: { resources: { requests: { storage: release.storage } } } });
     this.#log.info("expanding the control plane's volume", { size: release.storage });
@@ -215,14 +216,14 @@ export class ReleaseMaintainer {
       ? undefined
       : await this.#client.get('ConfigMap', namespace, `${release.name}-project`);
     // Helm refuses to take over the ConfigMap of another release with this name, and so must the operator.
-    if (!isOwn && !textAt(project, 'data', 'baseUrl')?.includes(`//${release.hostname}:`))
+    if (!isOwn && !project?.data?.baseUrl?.includes(`//${release.hostname}:`))
       throw new Error(`ConfigMap ${release.name}-project is missing or belongs to another release`);
     // It has no owner, because database pods mount it and outlive the release.
     if (ca !== undefined) await this.#write({ ...header('ConfigMap', 'ca'), data: { 'mms-ca.crt': ca } });
     if (project !== undefined && apiKey !== undefined && !release.vault)
       await this.#write({
         ...header('Secret', 'credentials', deletedWith(project)),
-        data: mapAt(apiKey, 'data'),
+        data: apiKey['data'] ?? {},
       });
   }
 

@@ -3,12 +3,13 @@ import { hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import type { Risk } from '../../model/kinds/risk.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import type { Loose } from '../../model/schema/paths.ts';
 import { issueFromNewCa, splitCombined } from '../../security/ca.ts';
 import { generateMasterKeyText } from '../../security/seal.ts';
 import { claimRisk, terminatingClaims } from '../plan/claims.ts';
 import { merge } from '../plan/merge.ts';
 import { isDeleting, type KubeObject, type StringMap } from '../plan/objects.ts';
+import type { Claim, Lease, Pod, WebhookConfiguration } from '../plan/shapes.ts';
 
 /** The chart's release.yaml. An empty text means that the value is not set. */
 export const releaseSchema = z.object({
@@ -49,8 +50,8 @@ export async function newCertificate({
  * Whether a control plane may have written to the claim. It cannot start without a master key, so it has not if the
  * claim is newer than the last sign of an operator, as in a first installation.
  */
-export function mayHoldStore(claim: KubeObject | undefined, lease: KubeObject | undefined): boolean {
-  const renewed = textAt(lease?.spec, 'renewTime');
+export function mayHoldStore(claim: Claim | undefined, lease: Lease | undefined): boolean {
+  const renewed = lease?.spec?.renewTime;
   if (claim === undefined || renewed === undefined) return false;
   return Date.parse(claim.metadata.creationTimestamp) <= Date.parse(renewed);
 }
@@ -58,14 +59,14 @@ export function mayHoldStore(claim: KubeObject | undefined, lease: KubeObject | 
 /** The deleted objects of which only the control plane's pod still has a copy. */
 export function controlPlaneRisks(
   release: string,
-  pod: KubeObject,
-  claim: KubeObject | undefined,
+  pod: Pod,
+  claim: Claim | undefined,
   hasMasterKey: boolean,
 ): readonly Risk[] {
   const risks = terminatingClaims([pod], claim === undefined ? [] : [claim]).map((one) =>
     claimRisk(one, false),
   );
-  if (hasMasterKey || isDeleting(pod) || textAt(pod.status, 'phase') !== 'Running') return risks;
+  if (hasMasterKey || isDeleting(pod) || pod.status?.phase !== 'Running') return risks;
   const { namespace, name } = pod.metadata;
   const secret = `${release}-master-key`;
   const read = `${kubectl(namespace, 'exec', name, '-c', 'server')} -- cat /etc/belay/belay-master-key`;
@@ -103,12 +104,16 @@ export const evictionToken = (configuration: KubeObject | undefined, tlsKey: str
   configuration?.metadata.annotations?.['belay.dev/eviction-token'] ??
   hash('sha256', `eviction:${base64(tlsKey)}`);
 
-export const completedWebhooks = (configuration: KubeObject, ca: string, token: string): readonly Loose[] =>
-  listAt(configuration, 'webhooks').map((webhook) =>
+export const completedWebhooks = (
+  configuration: WebhookConfiguration,
+  ca: string,
+  token: string,
+): readonly Loose[] =>
+  (configuration.webhooks ?? []).map((webhook) =>
     merge(
-      mapAt(webhook),
+      webhook,
       { clientConfig: { caBundle: base64(ca) } },
-      textAt(webhook, 'name') === 'evict.belay.dev' && {
+      webhook.name === 'evict.belay.dev' && {
         clientConfig: { service: { path: `/evict/${token}` } },
       },
     ),

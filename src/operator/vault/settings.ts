@@ -1,7 +1,5 @@
 /** The Vault settings, from the ConfigMap that MongoDB's operator documents. */
-import { mapAt, textAt } from '../../model/schema/paths.ts';
 import type { KubeClient } from '../kubernetes/client.ts';
-import type { StringMap } from '../plan/objects.ts';
 import { misconfigured } from './fault.ts';
 
 const CONFIG_MAP = 'secret-configuration';
@@ -37,7 +35,7 @@ export async function readSettings(
     throw misconfigured(
       `SECRET_BACKEND is VAULT_BACKEND, but ${source} does not exist; the chart creates it with operator.vaultSecretBackend.enabled`,
     );
-  const data = mapAt(configMap, 'data') as StringMap;
+  const data = configMap?.data ?? {};
   const text = (key: string): string => data[key]?.trim() ?? '';
   const invalid = (key: string, rule: string): Error => misconfigured(`${key} in ${source} ${rule}`);
   const path = (key: keyof typeof PATHS): string => {
@@ -54,7 +52,7 @@ export async function readSettings(
   const caSecret = text('TLS_SECRET_REF');
   if (caSecret !== '' && !address.startsWith('https:'))
     throw invalid('VAULT_SERVER_ADDRESS', 'must be an https URL, because TLS_SECRET_REF is set');
-  const encoded = caSecret && textAt(await client.get('Secret', namespace, caSecret), 'data', 'ca.crt');
+  const encoded = caSecret && (await client.get('Secret', namespace, caSecret))?.data?.['ca.crt'];
   const ca = encoded ? Buffer.from(encoded, 'base64').toString() : undefined;
   if (caSecret !== '' && !ca)
     throw misconfigured(`Secret ${namespace}/${caSecret} must exist and have Vault's CA in the key ca.crt`);
