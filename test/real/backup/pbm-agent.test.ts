@@ -124,7 +124,7 @@ test('wrong keys, an unknown CA and a missing bucket are reported', async () => 
     { kind: 'configure', storage: wrong, pitr: { enabled: false } },
     'failed',
   );
-  expect(message).toContain('403');
+  expect(message).toContain('signature');
 });
 
 test('A11.2 a backup goes to S3 with a custom CA and is found there without the database', async () => {
