@@ -1,6 +1,5 @@
 /** Runs discovery before the pods of an adoption are created, and gives the replica set back before they are deleted. */
 import { kubectlCreate } from '../../model/remedies/kubectl.ts';
-import { textAt } from '../../model/schema/paths.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { compared, type Finding, isUnfinished, reportSchema, stageOf } from '../plan/adoption.ts';
@@ -42,13 +41,15 @@ export async function prepareAdoption(
   await refuseTakenNames(scope, database);
   const { name } = database;
   const { document, findings } = reportSchema.parse(
-    await project.call('POST', 'belay/discoveries', {
-      name,
-      connectionString: `mongodb://${model.adoption.seeds.join(',')}/`,
-      keyfile,
-      caPem: certificates?.ca,
-      certificatePem: certificates?.byGroup[name],
-      clientPem: certificates?.clusterByGroup?.[name] ?? certificates?.byGroup[name],
+    await project.belay('POST belay/discoveries', {
+      body: {
+        name,
+        connectionString: `mongodb://${model.adoption.seeds.join(',')}/`,
+        keyfile,
+        caPem: certificates?.ca,
+        certificatePem: certificates?.byGroup[name],
+        clientPem: certificates?.clusterByGroup?.[name] ?? certificates?.byGroup[name],
+      },
     }),
   );
   const adoption = compared(scope.resource, model, document?.spec ?? {}, findings);
@@ -117,9 +118,9 @@ async function abort(scope: Scope): Promise<boolean> {
   const writer = scope.asLeader(project);
   if (stored.config.belay?.spec?.paused)
     await writer.publish(merge(stored.config, { belay: { spec: { paused: null } } }), stored);
-  const operation = `belay/operations/abort-${uid}`;
+  const params = { name: `abort-${uid}` };
   const { status } = await writer
-    .call('PUT', operation, { spec: { type: 'AbortAdoption' } })
+    .belay('PUT belay/operations/{name}', { params, body: { spec: { type: 'AbortAdoption' } } })
     .catch((error) => {
       if (!hasStatus(error, 400)) throw error;
       const finish = kubectlCreate(namespace, name, 'Operation', { type: 'FinishAdoption' });
@@ -127,8 +128,8 @@ async function abort(scope: Scope): Promise<boolean> {
       throw new Halt(failed('CannotAbort', `The deletion waits: ${error.message}. ${keep}`));
     });
   // The next reconcile tries again.
-  if (['Failed', 'Cancelled', 'Superseded'].includes(textAt(status, 'state') ?? ''))
-    await writer.call('DELETE', operation);
+  if (['Failed', 'Cancelled', 'Superseded'].includes(status?.state ?? ''))
+    await writer.belay('DELETE belay/operations/{name}', { params });
   const detail = goal.belay?.message ?? stage;
   const outcome = goal.belay?.blocked ? failed : pending;
   throw new Halt(outcome('AbortingAdoption', `The deletion waits for the abort of the adoption: ${detail}`));

@@ -1,7 +1,11 @@
 /** Sends BackupStorages and jobs (Backup, Restore, RestoreDrill, Operation) to the control plane and mirrors their status. */
+
+import type { Input } from '../../api/client.ts';
+import type { ApiObject } from '../../api/objects.ts';
+import type { OpsManager } from '../../api/opsManager.ts';
 import { MINUTE } from '../../base/units.ts';
 import type { BackupStorage } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt, valueAt, withoutNulls } from '../../model/schema/paths.ts';
+import { type Loose, mapAt, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
 import { finishedStatus, jobOutcome, storageNames, storageOutcome } from '../plan/backups.ts';
@@ -41,7 +45,16 @@ const remoteName = ({ kind, metadata: { name, uid } }: KubeObject): string =>
     ? name
     : `${name.slice(0, 50).replace(/[.-]+$/, '')}-${uid.slice(0, 8)}`;
 
-const pathOf = (resource: Resource): string => `belay/${RESOURCES[resource.kind][1]}/${remoteName(resource)}`;
+type JobKind = 'Backup' | 'Restore' | 'RestoreDrill' | 'Operation';
+type Job = ApiObject<JobKind>;
+
+const jobPath = ({ kind }: Resource): `belay/${Lowercase<JobKind>}s/{name}` =>
+  `belay/${RESOURCES[kind as JobKind][1]}/{name}`;
+const named = (resource: Resource): { params: { name: string } } => ({
+  params: { name: remoteName(resource) },
+});
+const getJob = (project: Project, resource: Resource): Promise<Job | undefined> =>
+  project.belay(`GET ${jobPath(resource)}`, named(resource)).catch(ignoreNotFound);
 
 function requireBelay(project: Project): void {
   if (!project.isBelay)
@@ -60,7 +73,11 @@ async function open(scope: Scope, projectRef: ProjectRef): Promise<Project> {
   return project;
 }
 
-export async function publishStorage(scope: Scope, project: Project, name: string): Promise<Loose> {
+export async function publishStorage(
+  scope: Scope,
+  project: Project,
+  name: string,
+): Promise<ApiObject<'BackupStorage'>> {
   requireBelay(project);
   const storage = scope.get('BackupStorage', `${scope.namespace}/${name}`);
   if (storage === undefined)
@@ -97,12 +114,10 @@ export async function reconcileStorage(scope: Scope): Promise<Outcome> {
     if (hasStatus(error, 404)) scope.context.sessions.delete(resource.metadata.uid);
     throw error;
   });
-  const status = mapAt(stored, 'status');
-  scope.status['backups'] = status['backups'];
-  scope.warnings.push(...listAt(status, 'warnings').map(String));
-  const outcome = storageOutcome(
-    status['observedGeneration'] === valueAt(stored, ['metadata', 'generation']) ? status : {},
-  );
+  const { status, metadata } = stored;
+  scope.status['backups'] = status?.backups;
+  scope.warnings.push(...(status?.warnings ?? []));
+  const outcome = storageOutcome(status && status.observedGeneration === metadata.generation ? status : {});
   return outcome.ready ? ((await showContents(scope, project)) ?? outcome) : outcome;
 }
 
@@ -124,13 +139,14 @@ async function showContents(scope: Scope, project: Project): Promise<Outcome | u
   const { metadata, status } = scope.resource;
   const revision = hashOf(JSON.stringify(metadata.annotations ?? {}));
   try {
-    const listed = await project.call('GET', `${pathOf(scope.resource)}/contents?revision=${revision}`);
-    const contents = listAt(listed, 'results');
+    const input = { ...named(scope.resource), query: { revision } };
+    const { results: contents, totalCount } = await project.belay(
+      'GET belay/backupstorages/{name}/contents',
+      input,
+    );
     scope.status['contents'] = contents;
-    if (listed['totalCount'] !== contents.length)
-      scope.warnings.push(
-        `status.contents has the newest ${contents.length} of ${listed['totalCount']} backups`,
-      );
+    if (totalCount !== contents.length)
+      scope.warnings.push(`status.contents has the newest ${contents.length} of ${totalCount} backups`);
   } catch (error) {
     if (!hasStatus(error, 409)) return ignoreNotFound(error);
     if (status?.['contents'] === undefined) return pending('Listing', error.message);
@@ -150,7 +166,7 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   if (kind !== 'Backup' && status['finishedAt'] !== undefined)
     return kind === 'Restore' && saved !== undefined ? followKeptData(scope, saved) : jobOutcome(status);
   const project = await open(scope, saved ?? projectRefOf(publishedDatabase(scope, databaseOf(resource))));
-  let stored = await readJob(project, resource).catch((error: unknown) => {
+  const stored = await readJob(project, resource).catch((error: unknown) => {
     if (kind !== 'Backup' || status['phase'] !== 'Succeeded') throw error;
     scope.warnings.push(`the status may be out of date: ${messageOf(error)}`);
     throw new Halt(jobOutcome(status));
@@ -162,28 +178,31 @@ export async function reconcileJob(scope: Scope): Promise<Outcome> {
   if (submitted === undefined) {
     // Reporting an earlier backup as this one would promise data that it does not contain. The margin is for clock skew.
     if (
-      Date.parse(textAt(stored, 'metadata', 'creationTimestamp') ?? '') <
+      Date.parse(stored?.metadata.creationTimestamp ?? '') <
       Date.parse(metadata.creationTimestamp) - MINUTE
     )
       return failed('NameConflict', `An earlier backup is named ${metadata.name}; choose another name`);
-    stored = await submit(scope, project);
+    const created = await submit(scope, project);
     // A cancellation has no object in the control plane to read its result from later.
     await scope.saveStatus({
       submittedGeneration: metadata.generation,
-      ...(isCancellation(resource) && mapAt(stored, 'status')),
+      ...(isCancellation(resource) && created.status),
     });
+    return mirror(scope, statusIn(created));
   }
-  return mirror(scope, mapAt(withoutNulls(stored), 'status'));
+  return mirror(scope, statusIn(stored));
 }
 
 /** Undefined if the project does not have the job. Fails while a control plane that lost its store lacks the project too. */
-const readJob = (project: Project, resource: Resource): Promise<Loose | undefined> =>
-  project.call('GET', pathOf(resource)).catch(async (error: unknown) => {
-    ignoreNotFound(error);
-    await project.call('GET', '');
-    // The project may have been recovered between the two requests.
-    return project.call('GET', pathOf(resource)).catch(ignoreNotFound);
-  });
+async function readJob(project: Project, resource: Resource): Promise<Job | undefined> {
+  const job = await getJob(project, resource);
+  if (job !== undefined) return job;
+  await project.call('GET', '');
+  // The project may have been recovered between the two requests.
+  return getJob(project, resource);
+}
+
+const statusIn = (job: { readonly status?: Loose } | undefined): Loose => mapAt(withoutNulls(job?.status));
 
 function mirror(scope: Scope, remote: ResourceStatus): Outcome {
   Object.assign(scope.status, CLEARED, remote);
@@ -198,7 +217,7 @@ async function followKeptData(scope: Scope, ref: ProjectRef): Promise<Outcome> {
   try {
     const project = await reconnect(scope, resource, ref);
     const stored = await readJob(project, resource);
-    return mirror(scope, finishedStatus(status, stored && mapAt(withoutNulls(stored), 'status')));
+    return mirror(scope, finishedStatus(status, stored && statusIn(stored)));
   } catch (error) {
     if (status['undoUntil'] !== undefined)
       scope.warnings.push(`undoUntil may be out of date: ${messageOf(error)}`);
@@ -220,7 +239,7 @@ function defaultsOf(scope: Scope): Loose {
   return settings;
 }
 
-async function submit(scope: Scope, project: Project): Promise<Loose> {
+async function submit(scope: Scope, project: Project): Promise<{ readonly status?: Loose }> {
   const { resource } = scope;
   for (const name of storageNames(resource)) await publishStorage(scope, project, name);
   const backup = scope.get('Backup', `${scope.namespace}/${textAt(resource.spec, 'backup') ?? ''}`);
@@ -235,7 +254,8 @@ async function submit(scope: Scope, project: Project): Promise<Loose> {
     if (isCancellation(resource)) {
       const cancelled = scope.get('Operation', `${scope.namespace}/${resource.spec?.operation ?? ''}`);
       const request = { ...resource.spec, ...(cancelled && { operation: remoteName(cancelled) }) };
-      return await scope.asLeader(project).call('POST', 'belay/cancellations', request);
+      const body = request as Input<OpsManager['POST belay/cancellations']>['body'];
+      return await scope.asLeader(project).belay('POST belay/cancellations', { body });
     }
     const spec = {
       ...defaultsOf(scope),
@@ -244,7 +264,9 @@ async function submit(scope: Scope, project: Project): Promise<Loose> {
       mongodbResourceRef: undefined,
       backupNamespace: undefined,
     };
-    return await scope.asLeader(project).call('PUT', pathOf(resource), { spec });
+    return await scope
+      .asLeader(project)
+      .belay(`PUT ${jobPath(resource)}`, { ...named(resource), body: { spec } });
   } catch (error) {
     if (resource.kind === 'Backup' || !hasStatus(error, 400, 404)) throw error;
     // A job that was reported as failed must not change the database later.
@@ -262,9 +284,9 @@ export async function finalizeJob(scope: Scope): Promise<void> {
   await scope.cleanUp(async () => {
     const project = scope.asLeader(await reconnect(scope, resource, ref));
     await project
-      .call('DELETE', pathOf(resource) + (keepFiles ? '?keepFiles=true' : ''))
+      .belay(`DELETE ${jobPath(resource)}`, { ...named(resource), query: keepFiles ? { keepFiles } : {} })
       .catch(ignoreNotFound);
-    if ((await project.call('GET', pathOf(resource)).catch(ignoreNotFound)) !== undefined)
+    if ((await getJob(project, resource)) !== undefined)
       throw new Halt(pending('Deleting', `Waiting for the control plane to delete the ${resource.kind}`));
   });
 }
@@ -279,7 +301,7 @@ export async function finalizeStorage(scope: Scope): Promise<void> {
   await scope.cleanUp(async () => {
     const project = scope.asLeader(await reconnect(scope, resource, ref));
     await project
-      .call('DELETE', pathOf(resource))
+      .belay('DELETE belay/backupstorages/{name}', named(resource))
       .catch((error: unknown) =>
         hasStatus(error, 400, 409)
           ? scope.event('Normal', 'InUse', `The control plane keeps the storage: ${error.message}`)

@@ -1,4 +1,7 @@
 /** Finds the backup that `spec.dataSource.storage` asks for, before any pod is created. */
+
+import type { Input } from '../../api/client.ts';
+import type { OpsManager } from '../../api/opsManager.ts';
 import { type Loose, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
@@ -43,11 +46,11 @@ async function choose(scope: Scope, project: Project, wanted: Loose): Promise<un
     throw new Halt(pending('Waiting', 'Waiting for the pods of the deleted MongoDB to end'));
   await publishStorage(scope, project, String(wanted['storage']));
   try {
-    return (
-      (await scope.asLeader(project).call('POST', `belay/dataSource?emptyVolumes=${emptyVolumes}`, wanted))[
-        'dataSource'
-      ] ?? undefined
-    );
+    const body = wanted as Input<OpsManager['POST belay/dataSource']>['body'];
+    const chosen = await scope
+      .asLeader(project)
+      .belay('POST belay/dataSource', { query: { emptyVolumes }, body });
+    return chosen.dataSource ?? undefined;
   } catch (error) {
     if (hasStatus(error, 409)) throw new Halt(pending('StorageNotReady', error.message));
     if (hasStatus(error, 400)) throw new Halt(failed('BackupNotFound', error.message));

@@ -1,10 +1,10 @@
 /** The control plane runs restore drills, and the operator provides their scratch databases. */
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
-import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { controllerOf, isDeleting, type KubeObject } from '../plan/objects.ts';
+import { controllerOf, isDeleting } from '../plan/objects.ts';
 import { DRILL_ANNOTATION, scratchOf } from '../plan/scratch.ts';
+import type { Resource } from '../plan/shapes.ts';
 import type { Outcome } from '../plan/status.ts';
 import { databaseOf } from '../plan/users.ts';
 import { reconcileJob } from './backups.ts';
@@ -21,22 +21,22 @@ export async function reconcileDrill(scope: Scope): Promise<Outcome> {
 }
 
 /** Creates or deletes the scratch database of `source`. A failure is a warning: it must not hold up the source. */
-export async function provideScratch(scope: Scope, project: Project, source: KubeObject): Promise<void> {
+export async function provideScratch(scope: Scope, project: Project, source: Resource): Promise<void> {
   const name = scratchNameInPods(source.metadata.name);
   const existing = scope.get('MongoDB', `${scope.namespace}/${name}`);
   const isSource = scope.resource.kind === 'MongoDB';
   const idle = isSource && existing === undefined && source.spec?.['backup'] === undefined;
   if (idle || !project.isBelay) return;
   try {
-    const drills = await project.call('GET', 'belay/drillStatus').catch(ignoreNotFound);
-    const drill = drills?.['active'];
-    if (isSource) scope.status['drills'] = drills?.['summary'];
+    const drills = await project.belay('GET belay/drillStatus').catch(ignoreNotFound);
+    const drill = drills?.active;
+    if (isSource) scope.status['drills'] = drills?.summary;
     if (existing === undefined) {
-      if (textAt(drill, 'status', 'stage') !== 'Creating') return;
-      scope.context.cache.record(await scope.writer.create(scratchOf(source, mapAt(drill))));
+      if (drill?.status?.stage !== 'Creating') return;
+      scope.context.cache.record(await scope.writer.create(scratchOf(source, drill)));
     } else if (controllerOf(existing)?.uid !== source.metadata.uid) {
       if (drill !== undefined) scope.warnings.push(`a restore drill needs the name of MongoDB ${name}`);
-    } else if (existing.metadata.annotations?.[DRILL_ANNOTATION] !== textAt(drill, 'metadata', 'uid')) {
+    } else if (existing.metadata.annotations?.[DRILL_ANNOTATION] !== drill?.metadata?.uid) {
       if (!isDeleting(existing)) await scope.writer.delete(existing);
     } else if (existing.status?.['phase'] === 'Failed')
       scope.warnings.push(

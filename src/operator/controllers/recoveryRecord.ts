@@ -1,7 +1,6 @@
 /** Keeps each database's recovery record in a Secret, and hands it to a control plane that has lost its store. */
 import { commandLine } from '../../base/commandLine.ts';
 import { MINUTE } from '../../base/units.ts';
-import { textAt, valueAt } from '../../model/schema/paths.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import { OpsManagerClient } from '../opsmanager/client.ts';
 import { isRestored, type Project } from '../opsmanager/project.ts';
@@ -74,9 +73,10 @@ export async function readWithRecord(scope: Scope, project: Project): ReturnType
 }
 
 async function importRecord(scope: Scope, client: OpsManagerClient, record: string): Promise<void> {
-  const { body } = await scope.asLeader(client).send('POST', '/belay/recoveryRecords', { record });
+  const call = scope.asLeader(client).routes();
+  const { imported } = await call('POST /belay/recoveryRecords', { body: { record } });
   const { name } = secretOf(scope.resource).metadata;
-  if (valueAt(body, ['imported']) === true)
+  if (imported)
     await scope.event(
       'Warning',
       'ProjectRecovered',
@@ -97,10 +97,10 @@ async function save(scope: Scope, project: Project): Promise<void> {
   const header = secretOf(scope.resource);
   const conflict = stored && ownershipConflict(stored, header);
   if (conflict !== undefined) throw new Halt(conflict);
-  const known = encodeURIComponent(decodeSecret(stored)['version'] ?? '');
+  const known = decodeSecret(stored)['version'] ?? '';
   // An older control plane does not have this route.
-  const answer = await project.call('GET', `belay/recoveryRecord?known=${known}`).catch(ignoreNotFound);
-  const [version, record] = [textAt(answer, 'version'), textAt(answer, 'record')];
+  const answer = await project.belay('GET belay/recoveryRecord', { query: { known } }).catch(ignoreNotFound);
+  const { version, record } = answer ?? {};
   if (version === undefined || record === undefined) return;
   // The record is already in base64.
   const data = { ...encodeSecret({ version, projectId: project.id }), record };

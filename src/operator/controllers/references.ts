@@ -65,7 +65,7 @@ const pemOf = (data: StringMap | undefined): string =>
   `${data?.['tls.crt']?.trim()}\n${data?.['tls.key']?.trim()}\n`;
 
 export function readRoles(scope: Scope, { spec, model }: Database): readonly Loose[] {
-  const referenced = (spec.security?.roleRefs ?? []).map((ref) => {
+  const referenced = (spec.security?.roleRefs ?? []).map(({ name }) => {
     if (!scope.context.clusterRoles)
       refuse([
         {
@@ -73,7 +73,6 @@ export function readRoles(scope: Scope, { spec, model }: Database): readonly Loo
           message: 'the operator runs with --no-cluster-roles; use spec.security.roles',
         },
       ]);
-    const name = ref.name;
     const role = scope.get('ClusterMongoDBRole', `/${name}`);
     if (role === undefined)
       throw new Halt(pending('RoleMissing', `ClusterMongoDBRole ${name} does not exist`));

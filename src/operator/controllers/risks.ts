@@ -81,7 +81,7 @@ async function notify(scope: Scope, project: Project, risks: readonly Risk[]): P
   if (project.knownRisks === undefined || equalValues(project.knownRisks, risks)) return;
   await scope
     .asLeader(project)
-    .call('PUT', 'belay/risks', { risks })
+    .belay('PUT belay/risks', { body: { risks } })
     .catch(ignoreNotFound)
     .catch((error) => scope.context.log.warn('cannot report risks', { error: messageOf(error) }));
 }

@@ -1,6 +1,8 @@
 /** Ops Manager public API requests with HTTP digest authentication. */
 import { createHash, randomBytes } from 'node:crypto';
-import { textAt } from '../../model/schema/paths.ts';
+import { type Client, client } from '../../api/client.ts';
+import type { OpsManager } from '../../api/opsManager.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { ApiError, type JsonResponse, requestJson, unknownCaCode } from '../http.ts';
 import type { StringMap } from '../plan/objects.ts';
 import { failed, Halt } from '../plan/status.ts';
@@ -30,6 +32,14 @@ export class OpsManagerClient {
 
   get baseUrl(): string {
     return this.#connection.baseUrl;
+  }
+
+  /** Calls Belay's own routes. A relative path is below `base`. */
+  routes(base = '/'): Client<OpsManager> {
+    return client<OpsManager>(
+      async (method, url, { body }) => mapAt((await this.send(method, url, body)).body),
+      base,
+    );
   }
 
   async send(method: string, path: string, body?: unknown, headers: StringMap = {}): Promise<JsonResponse> {

@@ -1,4 +1,8 @@
 /** The calls that the operator makes on one project. */
+
+import type { Client, Input } from '../../api/client.ts';
+import type { ApiObject } from '../../api/objects.ts';
+import type { OpsManager } from '../../api/opsManager.ts';
 import { equalValues } from '../../base/equal.ts';
 import { type Loose, listAt, mapAt, numberAt, textAt } from '../../model/schema/paths.ts';
 import { ApiError, ignoreNotFound } from '../http.ts';
@@ -41,6 +45,12 @@ export class Project {
     return this.#client.isBelay;
   }
 
+  /** Calls the routes that Belay adds to the Ops Manager API. */
+  get belay(): Client<OpsManager> {
+    return this.#client.routes(this.#path(''));
+  }
+
+  /** Calls a route that Ops Manager has too. */
   async call(method: string, path: string, body?: unknown): Promise<Loose> {
     return mapAt((await this.#client.send(method, this.#path(path), body)).body);
   }
@@ -123,21 +133,24 @@ export class Project {
     dryRun = false,
   ): Promise<Grant> {
     const pods = restarts.map(({ hostname, pod }) => ({ hostname, uid: pod.metadata.uid }));
-    const answer = await this.call('POST', 'belay/disruptions', { cause, dryRun, pods });
+    const answer = await this.belay('POST belay/disruptions', { body: { cause, dryRun, pods } });
     return {
-      granted: restarts.filter(({ pod }) => listAt(answer, 'granted').includes(pod.metadata.uid)),
-      reason: textAt(answer, 'reason'),
-      message: textAt(answer, 'message') ?? 'waiting for the maintenance service',
+      granted: restarts.filter(({ pod }) => answer.granted?.includes(pod.metadata.uid)),
+      reason: answer.reason,
+      message: answer.message ?? 'waiting for the maintenance service',
     };
   }
 
   /** Returns the stored BackupStorage. Credentials cannot be read back, so the last write is remembered. */
-  async putStorage(name: string, body: Loose): Promise<Loose> {
-    const path = `belay/backupstorages/${name}`;
+  async putStorage(
+    name: string,
+    body: Input<OpsManager['PUT belay/backupstorages/{name}']>['body'],
+  ): Promise<ApiObject<'BackupStorage'>> {
+    const params = { name };
     const known = equalValues(this.#storages.get(name), body)
-      ? await this.call('GET', path).catch(ignoreNotFound)
+      ? await this.belay('GET belay/backupstorages/{name}', { params }).catch(ignoreNotFound)
       : undefined;
-    const stored = known ?? (await this.call('PUT', path, body));
+    const stored = known ?? (await this.belay('PUT belay/backupstorages/{name}', { params, body }));
     this.#storages.set(name, body);
     return stored;
   }

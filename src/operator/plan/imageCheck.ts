@@ -64,10 +64,9 @@ export const checking = (image: string, detail?: string): Outcome =>
 
 export function checkResult(pod: Pod, image: string): ImageContents | Outcome {
   const own = pod.status?.containerStatuses?.find(({ name }) => name === CONTAINER);
-  const ended = own?.state?.terminated ?? {};
-  const exitCode = ended.exitCode;
+  const { exitCode, reason, message } = own?.state?.terminated ?? {};
   if (exitCode === 0) {
-    const versionsOf = (line: RegExp): readonly string[] => [...new Set(ended.message?.match(line))].sort();
+    const versionsOf = (line: RegExp): readonly string[] => [...new Set(message?.match(line))].sort();
     return {
       image,
       mongod: versionsOf(/(?<=^db version v)\S+/gm),
@@ -76,7 +75,7 @@ export function checkResult(pod: Pod, image: string): ImageContents | Outcome {
   }
   if (exitCode === undefined && pod.status?.phase !== 'Failed')
     return checking(image, podErrors(pod)[0]?.message);
-  const cause = [ended.reason, ended.message ?? pod.status?.message].filter(Boolean).join(': ');
+  const cause = [reason, message ?? pod.status?.message].filter(Boolean).join(': ');
   return failed(
     'ImageCheckFailed',
     `Pod ${pod.metadata.name} could not list the binaries of the image ${image}, which must be built from Belay's Dockerfile: ${cause}`,

@@ -12,8 +12,7 @@ const MEMBER_SETTINGS = Object.keys(memberSettings(undefined)) as readonly (keyo
 const optionId = (group: Group, key: string): string => `${group.name} ${key}`;
 const settingId = (group: Group, ordinal: number, key: string): string =>
   `${group.name} members[${ordinal}].${key}`;
-const recorded = ({ resource }: Database): readonly string[] =>
-  (resource.status?.configuredSettings ?? []).map(String);
+const recorded = ({ resource }: Database): readonly string[] => resource.status?.configuredSettings ?? [];
 
 /** The value of `status.configuredSettings`. Former settings stay in it until their removal has been published. */
 export function configuredSettings(database: Database, published: boolean): readonly string[] {

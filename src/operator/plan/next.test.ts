@@ -314,7 +314,7 @@ test('keeps users, foreign roles and unknown fields, and drops its own former ro
     { memberConfig: [{ priority: '2.5' }, { hidden: true }] },
     { configuredRoles: ['former@admin'] },
   );
-  expect(automationConfigOf(db, inputs(true), { ...kept, roles: [foreign, former] })).toMatchObject({
+  expect(automationConfigOf(db, inputs(true), { ...kept, roles: [foreign!, former!] })).toMatchObject({
     ...kept,
     roles: [foreign],
     replicaSets: [{ members: [{ priority: 2.5 }, { priority: 0, hidden: true }, { priority: 1 }] }],

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { resourceOf } from '../../../test/support/operator.ts';
+import type { ApiObject } from '../../api/objects.ts';
 import { scratchOf } from './scratch.ts';
 import { check } from './validate.ts';
 
@@ -32,7 +33,7 @@ test.each([{ type: 'ReplicaSet', members: 1 }, SHARDED])(
       metadata: { uid: 'u' },
       spec: { memory: '1Gi' },
       status: { scratchSpec },
-    });
+    } as unknown as ApiObject<'RestoreDrill'>);
     expect(check(JSON.parse(JSON.stringify(scratch))).problems).toEqual([]);
     expect(JSON.stringify(scratch)).not.toContain('production');
     expect(scratch.spec).toMatchObject({ ...shape, podSpec: { podTemplate: { spec: podTemplate.spec } } });

@@ -1,6 +1,8 @@
 /** The scratch MongoDB of a restore drill. It runs like its source, but no client of the source can reach it by mistake. */
+
+import type { ApiObject } from '../../api/objects.ts';
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
-import { isMap, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { isMap, type Loose, listAt, mapAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from './architecture.ts';
 import { merge } from './merge.ts';
 import { type Manifest, ownedBy } from './objects.ts';
@@ -37,11 +39,11 @@ function statefulSetOf(owner: unknown, memory: string | undefined): Loose {
 }
 
 /** `drill` is the RestoreDrill of the control plane, whose status gives the topology, version and backup. */
-export function scratchOf(source: Resource, drill: Loose): Manifest {
+export function scratchOf(source: Resource, drill: ApiObject<'RestoreDrill'>): Manifest {
   const { spec = {}, metadata } = source;
   const name = scratchNameInPods(metadata.name);
-  const wanted = mapAt(drill, 'status', 'scratchSpec');
-  const memory = textAt(drill, 'spec', 'memory');
+  const wanted = drill.status?.scratchSpec ?? {};
+  const memory = drill.spec.memory;
   const header = ownedBy(source, 'MongoDB', name);
   const options = (component: unknown): Loose => pick(component, ['additionalMongodConfig']);
   const sharded = wanted['type'] === 'ShardedCluster' && {
@@ -66,7 +68,7 @@ export function scratchOf(source: Resource, drill: Loose): Manifest {
   const architecture = source.status?.architecture?.mode;
   const annotations = {
     ...(architecture && { [ARCHITECTURE_ANNOTATION]: architecture }),
-    [DRILL_ANNOTATION]: textAt(drill, 'metadata', 'uid') ?? '',
+    [DRILL_ANNOTATION]: drill.metadata.uid,
     'belay.dev/delete-volumes': 'true',
     ...(operator && { [OPERATOR_ANNOTATION]: operator }),
   };

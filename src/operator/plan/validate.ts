@@ -5,13 +5,14 @@ import { type BelayObject, validate } from '../../model/index.ts';
 import { type Loose, textAt, withoutNulls } from '../../model/schema/paths.ts';
 import type { Manifest } from './objects.ts';
 import { recoveryProblems, withoutStorageProject } from './recoveryResources.ts';
+import type { ResourceStatus } from './shapes.ts';
 
 /** The server of a project: Belay's control plane (`kubernetes`), or Ops Manager. */
 export type Server = Exclude<Target, 'hosts'>;
 
 /** Known once a MongoDB has been deployed: only in Ops Manager does its link lead to the project. */
-export function serverOf({ status }: Manifest): Server | undefined {
-  const [link, id] = [status?.link, status?.projectId];
+export function serverOf({ status }: Manifest & { readonly status?: ResourceStatus }): Server | undefined {
+  const { link, projectId: id } = status ?? {};
   if (link === undefined) return undefined;
   return link.endsWith(`/v2/${id}`) ? 'opsManager' : 'kubernetes';
 }

@@ -9,7 +9,7 @@ import { LAYOUT_ANNOTATION } from './opsManagerPod.ts';
 import type { Claim, ClaimTemplate, StatefulSet } from './shapes.ts';
 import { claimTemplates, DOMAIN_ANNOTATION, TYPE_ANNOTATION } from './statefulSet.ts';
 
-const nameOf = (claim: ClaimTemplate | undefined): string => claim?.metadata?.name ?? '';
+const nameOf = (claim: ClaimTemplate): string => claim.metadata?.name ?? '';
 const requestOf = (claim: ClaimTemplate | undefined): string =>
   String(claim?.spec?.resources?.requests?.storage);
 export const storedTemplates = (set: StatefulSet): readonly ClaimTemplate[] =>
@@ -48,13 +48,13 @@ function hostnameProblems({ spec }: Database, group: Group, set: StatefulSet): r
 
 function volumeProblems(database: Database, group: Group, set: StatefulSet): readonly Problem[] {
   const [stored, desired] = [storedTemplates(set), claimTemplates(database, group)];
-  const isData = (claim: ClaimTemplate | undefined): boolean => nameOf(claim) === 'data';
+  const isData = (claim: ClaimTemplate): boolean => nameOf(claim) === 'data';
   if (stored.some(isData) !== desired.some(isData))
     return [{ path: 'spec.persistent', message: 'cannot be changed once created' }];
   const path = `spec.${POD_SPEC_FIELDS[group.role]}.persistence`;
-  const identity = (claim: ClaimTemplate | undefined): readonly unknown[] => [
+  const identity = (claim: ClaimTemplate): readonly unknown[] => [
     nameOf(claim),
-    claim?.spec?.storageClassName,
+    claim.spec?.storageClassName,
   ];
   if (!equalValues(stored.map(identity), desired.map(identity)))
     return [{ path, message: `only the size of the volumes of ${group.name} can be changed once created` }];
