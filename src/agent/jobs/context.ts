@@ -12,7 +12,7 @@ export interface RecoveryContext {
   readonly directory: string;
   readonly restic: ResticBuild;
   readonly mongod: string;
-  /** Of `mongod`. */
+  /** The version of the executable in `mongod`. */
   readonly version: string;
   readonly environment: Readonly<Record<string, string>>;
   /** The member's mongod options by dotted name, with the source's file layout. */
@@ -33,7 +33,7 @@ export type MongodContext = Omit<RecoveryContext, 'restic' | 'progress' | 'retry
 
 type Measure = () => number | Promise<number>;
 
-/** For work that counts no bytes. */
+/** Counts changes of `measure` as progress, during work that reports no bytes. */
 export function measuring<T>({ measures }: RecoveryContext, measure: Measure, work: Promise<T>): Promise<T> {
   measures.add(measure);
   return work.finally(() => measures.delete(measure));

@@ -10,13 +10,13 @@ export const RESTIC_RUNS = 5;
 export const ABORT_GRACE: Millis = 8 * SECOND;
 /** How long a killed mongod is waited for. */
 export const KILL_LIMIT: Millis = 5 * SECOND;
-/** For a removal of files that frees no space. */
+/** A removal of files fails when it has freed no space for this long. */
 export const REMOVAL_LIMIT: Millis = 5 * MINUTE;
 /** How often a job reports progress and checks the free space. */
 export const WATCH_INTERVAL: Millis = SECOND;
 /** A job gives up before it leaves the running member less space than this. */
 export const SPACE_RESERVE: Bytes = 128 * MIB;
-/** For the journal files of a temporary mongod. */
+/** A temporary mongod needs this much for its journal files. */
 export const WORKING_SPACE: Bytes = 200 * MIB;
 export const BATCH_BYTES: Bytes = 4 * MIB;
 export const BATCH_DOCUMENTS = 10_000;

@@ -17,7 +17,7 @@ interface Watched {
 
 const watched = new Set<Watched>();
 
-/** Of all members of this agent. */
+/** Counts the recovery jobs of all members of this agent. */
 export const runningJobs = (): number => watched.size;
 
 /** Returns the function that stops watching. */

@@ -66,7 +66,7 @@ const STAGES: Readonly<Record<RecoveryStage, string>> = {
 
 interface RecoveryOptions {
   readonly serviceId: string;
-  /** For the reports, in the service's directory. */
+  /** The reports are stored here, in the service's directory. */
   readonly directory: string;
   readonly inventory: Inventory;
   readonly data: MemberData;

@@ -38,5 +38,5 @@ export function storageOutcome(status: ResourceStatus): Outcome {
   const condition = status.conditions?.find((item) => item.type === 'Ready');
   if (condition?.status === 'True') return ready('Ready');
   const message = condition?.message || 'Waiting for the first access check';
-  return (status['phase'] === 'Failed' ? failed : pending)(condition?.reason ?? 'Waiting', message);
+  return (status.phase === 'Failed' ? failed : pending)(condition?.reason ?? 'Waiting', message);
 }

@@ -61,7 +61,7 @@ export function statusOf(
     phase,
     message,
     observedGeneration,
-    lastTransition: since(status?.['phase'] === phase, status?.lastTransition),
+    lastTransition: since(status?.phase === phase, status?.lastTransition),
     conditions: [
       condition('Ready', readiness),
       ...(health === undefined ? [] : [condition('Available', availability(health))]),
