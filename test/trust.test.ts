@@ -11,10 +11,10 @@ import { runAgent } from '../src/agent/index.ts';
 import { Secret } from '../src/base/secret.ts';
 import { HOUR } from '../src/base/units.ts';
 import { type AgentIdentity, isRejected, joinHost } from '../src/channel/index.ts';
-import { ApiClient } from '../src/cli/core/connection/client.ts';
 import type { CertificateAuthority } from '../src/security/types.ts';
 import { systemClock as clock } from '../src/server/core/clock.ts';
 import { type RunningServer, startServer } from '../src/server/start.ts';
+import { TestClient } from './support/apiClient.ts';
 import { silentLog as log } from './support/engine/bench.ts';
 
 const dataDir = mkdtempSync(path.join(os.tmpdir(), 'belay-trust-'));
@@ -81,7 +81,7 @@ test.each(Object.entries(ISSUERS))(
     const { caFile, caFingerprint } = server;
     const token = await tokenFor('db1');
 
-    await expect(new ApiClient(mockUrl, token, { caFile }).get('/api/v1/whoami')).rejects.toMatchObject({
+    await expect(new TestClient(mockUrl, token, { caFile }).get('/api/v1/whoami')).rejects.toMatchObject({
       code: 'ServerUntrusted',
     });
     await expect(joinHost({ url: mockUrl, token, caFingerprint, hostName: 'db1' })).rejects.toThrow(

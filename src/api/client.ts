@@ -23,6 +23,10 @@ export type Input<R extends Declared> = ([ParamsOf<R['route']>] extends [never]
 /** The response to a request without `dryRun=plan`. */
 export type Output<R extends Declared> = Exclude<ResponseOf<R>, PlanAnswer>;
 
+/** The request body and the response of a REST route. */
+export type BodyOf<Key extends keyof Rest> = Input<Rest[Key]> extends { body: infer Body } ? Body : never;
+export type Reply<Key extends keyof Rest> = Output<Rest[Key]>;
+
 /** `Options` are further fields of the input that the transport reads, such as an abort signal. */
 export interface Client<Api extends Record<keyof Api, Declared> = Rest, Options = unknown> {
   <Key extends keyof Api>(

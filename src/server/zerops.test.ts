@@ -2,11 +2,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { scratch } from '../../test/support/agent/scratch.ts';
+import { TestClient } from '../../test/support/apiClient.ts';
 import { silentLog } from '../../test/support/engine/bench.ts';
 import { type Json, orders } from '../../test/support/server/rig.ts';
 import { FakeZerops } from '../../test/support/zerops/fake.ts';
 import { Secret } from '../base/secret.ts';
-import { ApiClient, objectPath } from '../cli/core/connection/client.ts';
+import { objectPath } from '../cli/core/connection/client.ts';
 import { zeropsOf } from '../cli/features/daemons/zeropsFlags.ts';
 import { runtimeName } from '../platforms/zerops/names.ts';
 import { type RunningServer, startServer } from './start.ts';
@@ -15,7 +16,7 @@ import type { ZeropsOptions } from './zerops.ts';
 const directory = scratch();
 let fake: FakeZerops;
 let server: RunningServer;
-let admin: ApiClient;
+let admin: TestClient;
 
 function start(name: string, change: Partial<ZeropsOptions> = {}): Promise<RunningServer> {
   const listen = { host: '127.0.0.1', port: 0 };
@@ -41,7 +42,7 @@ function start(name: string, change: Partial<ZeropsOptions> = {}): Promise<Runni
 beforeAll(async () => {
   fake = await FakeZerops.start();
   server = await start('server');
-  admin = new ApiClient(server.url, new Secret(readFileSync(server.tokenFile, 'utf8').trim()));
+  admin = new TestClient(server.url, new Secret(readFileSync(server.tokenFile, 'utf8').trim()));
 });
 afterAll(async () => {
   await server.close();
@@ -148,7 +149,7 @@ test('a scoped operator may use the project only in the listed namespaces', asyn
     namespaces: ['shop', 'blog'],
     validFor: null,
   });
-  const team = new ApiClient(server.url, token);
+  const team = new TestClient(server.url, token);
   await apply('team', { paused: true }, team, 'shop');
   await expect(apply('team', { paused: true }, team, 'blog')).rejects.toThrow('--zerops-namespaces');
   await apply('team', { paused: true }, admin, 'blog');

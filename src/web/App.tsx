@@ -2,7 +2,6 @@ import { Button, Menu, useComputedColorScheme, useMantineColorScheme } from '@ma
 import { useMutation } from '@tanstack/react-query';
 import { Component, lazy, type ReactNode, Suspense } from 'react';
 import { Link, Route, Switch, useLocation } from 'wouter';
-import type { Session } from '../api/access.ts';
 import { useGet } from './api/client.ts';
 import { IdentityContext, signOut, useCan, useIdentity } from './api/session.ts';
 import { Hosts } from './hosts/Hosts.tsx';
@@ -20,7 +19,7 @@ const Adopt = lazy(async () => ({ default: (await import('./adopt/Adopt.tsx')).A
 const NewDatabase = lazy(async () => ({ default: (await import('./change/Change.tsx')).NewDatabase }));
 
 export function App({ signInError }: { signInError: Error | null }): ReactNode {
-  const session = useGet<Session>('/session', 3000);
+  const session = useGet('GET session', {}, 3000);
   if (!session.data?.identity)
     return (
       <main className="sign-in stack">

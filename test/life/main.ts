@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import type { ApiObject } from '../../src/api/objects.ts';
 import { makeRng, type Rng } from '../../src/base/rng.ts';
-import type { ApiObject } from '../../src/cli/core/connection/client.ts';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { replicaSet, user } from '../support/documents.ts';
 import { crashControlPlane } from '../support/hosts.ts';

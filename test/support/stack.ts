@@ -10,9 +10,11 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { MongoClient, type MongoClientOptions } from 'mongodb';
+import type { ApiObject } from '../../src/api/objects.ts';
 import { Secret } from '../../src/base/secret.ts';
-import { ApiClient, type ApiObject, objectPath } from '../../src/cli/core/connection/client.ts';
+import { objectPath } from '../../src/cli/core/connection/client.ts';
 import { type AnyStatus, statusOf } from '../../src/cli/core/display/status.ts';
+import { TestClient } from './apiClient.ts';
 import { freePort } from './engine/freePort.ts';
 import { MONGODB_DIR } from './mongodb.ts';
 
@@ -29,7 +31,7 @@ export interface Server {
   readonly url: string;
   readonly agentUrl: string;
   readonly token: string;
-  readonly api: ApiClient;
+  readonly api: TestClient;
 }
 
 export interface ServerStart {
@@ -121,7 +123,7 @@ export class Stack {
         url,
         agentUrl: `https://${agents}`,
         token,
-        api: new ApiClient(url, new Secret(token)),
+        api: new TestClient(url, new Secret(token)),
       };
       await stack.#configureHost('local', 0);
       return stack;
@@ -160,7 +162,7 @@ export class Stack {
       url: ready.url,
       agentUrl: ready.agents[0] as string,
       token,
-      api: new ApiClient(ready.url, new Secret(token)),
+      api: new TestClient(ready.url, new Secret(token)),
     };
   }
 

@@ -1,13 +1,14 @@
 /** Creates and waits for a Backup, Restore, RestoreDrill or Rehearsal. Unlike a database, each runs once and ends. */
 
 import { randomBytes } from 'node:crypto';
+import type { ApiObject } from '../../api/objects.ts';
 import { belay } from '../../base/commandLine.ts';
 import { BelayError } from '../../base/error.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
 import { nextSteps, nextStepText } from '../../model/display/summary.ts';
 import { API_VERSION } from '../../model/schema/meta.ts';
 import type { Loose } from '../../model/schema/paths.ts';
-import { type ApiObject, hasKind, objectPath } from './connection/client.ts';
+import { hasKind } from './connection/client.ts';
 import { type ApiKind, type Context, kindOf, printResult } from './context.ts';
 import { follow } from './display/progress.ts';
 import { statusOf } from './display/status.ts';
@@ -142,5 +143,5 @@ export function jobDocument(
 
 export async function create({ client, namespace }: Context, body: Loose): Promise<ApiObject> {
   const { plural } = await kindOf(String(body['kind']));
-  return client.request('POST', objectPath(plural, namespace), { body });
+  return client.call('POST namespaces/{ns}/{plural}', { params: { ns: namespace, plural }, body });
 }

@@ -1,15 +1,14 @@
 /** Discovers an external replica set, and leads to the plan that watches it or takes it over. */
 import { Button, FileInput, PasswordInput, Radio, SimpleGrid, TextInput } from '@mantine/core';
 import { useMutation } from '@tanstack/react-query';
-import type { ReactNode } from 'react';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { useSearch } from 'wouter';
 import type { DiscoveryReport } from '../../api/external.ts';
 import { formatBytes, formatCount, KIB } from '../../base/units.ts';
-import type { MongoDB } from '../../model/index.ts';
 import { editable } from '../../model/schema/editable.ts';
-import { collectionPath, get, hasStatus, objectPath, request } from '../api/client.ts';
+import { at, call, hasStatus } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import type { MongoDB } from '../api/types.ts';
 import { Change } from '../change/Change.tsx';
 import { Card, Empty, Failure, Notice, PageHeader, Pill, Table } from '../ui/parts.tsx';
 
@@ -41,17 +40,19 @@ const fieldsFor = (watch: boolean): readonly FileField[] =>
   watch ? FOR_WATCHING : (Object.keys(FILES) as FileField[]);
 
 async function discover({ namespace, files, ...input }: Input): Promise<Result> {
-  const body: Record<string, unknown> = { ...input };
+  const body: typeof input & Partial<Record<FileField, string>> = { ...input };
   for (const field of fieldsFor(input.watch)) {
     const file = files[field];
     if (file && file.size > MAX_FILE) throw new Error(`${file.name} is larger than ${formatBytes(MAX_FILE)}`);
     if (file) body[field] = await file.text();
   }
-  const report = await request<DiscoveryReport>('POST', collectionPath('discoveries', namespace), body);
-  const live = await get<MongoDB>(objectPath('mongodb', { namespace, name: input.name })).catch((error) => {
-    if (!hasStatus(error, 404)) throw error;
-    return undefined;
-  });
+  const report = await call('POST namespaces/{ns}/discoveries', { params: { ns: namespace }, body });
+  const live = await call('GET namespaces/{ns}/mongodb/{name}', at({ namespace, name: input.name })).catch(
+    (error) => {
+      if (!hasStatus(error, 404)) throw error;
+      return undefined;
+    },
+  );
   return { report, live };
 }
 

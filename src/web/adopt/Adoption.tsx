@@ -4,7 +4,7 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { navigate } from 'wouter/use-browser-location';
 import type { AdoptionStage } from '../../model/kinds/adoption.ts';
-import { deleteObject, withQuery } from '../api/client.ts';
+import { deleteObject } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
@@ -110,7 +110,7 @@ export function WatchActions({ database }: DatabaseProps): ReactNode {
   return (
     <>
       {useCan('operator') && (
-        <Button component={Link} href={withQuery('/adopt', { name, namespace })}>
+        <Button component={Link} href={`/adopt?${new URLSearchParams({ name, namespace })}`}>
           Take over…
         </Button>
       )}
@@ -133,7 +133,7 @@ function Removal({
   children,
 }: DatabaseProps & { title: string; onClose: () => void; children: ReactNode }): ReactNode {
   const remove = async (): Promise<void> => {
-    await deleteObject('mongodb', metadata, '?keepBackups=true');
+    await deleteObject('mongodb', metadata, { keepBackups: true });
     navigate('/');
   };
   return (

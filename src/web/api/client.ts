@@ -11,8 +11,12 @@ import {
   useQuery,
 } from '@tanstack/react-query';
 import type { Session } from '../../api/access.ts';
+import { type Client, client, type Input, type Reply, type Rest, urlOf } from '../../api/client.ts';
+import type { ApiList, ApiObject } from '../../api/objects.ts';
+import type { ProblemDocument } from '../../api/problem.ts';
+import type { Plurals } from '../../api/resources.ts';
 import type { Problem } from '../../base/error.ts';
-import type { List, ObjectName } from './types.ts';
+import type { ObjectName } from './types.ts';
 
 export class ApiError extends Error {
   /** 0 if there was no response. */
@@ -20,7 +24,7 @@ export class ApiError extends Error {
   readonly fix: string | undefined;
   readonly problems: readonly Problem[];
 
-  constructor(status: number, body: { detail?: string; fix?: string; errors?: readonly Problem[] }) {
+  constructor(status: number, body: Partial<ProblemDocument>) {
     super(body.detail ?? `the control plane answered with status ${status}`);
     this.status = status;
     this.fix = body.fix;
@@ -45,17 +49,16 @@ export const queries = new QueryClient({
   },
 });
 
-export async function request<T>(
-  method: string,
-  path: string,
-  body?: unknown,
-  headers: Readonly<Record<string, string>> = {},
-): Promise<T> {
-  const response = await fetch(`/api/v1${path}`, {
+export const SESSION = urlOf('GET session', {});
+
+/** Calls a route of `src/api`, such as `GET tokens`. */
+export const call: Client = client(async (method, url, { body, headers }) => {
+  const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
+  const response = await fetch(url, {
     method,
     headers: {
-      'x-belay-csrf': queries.getQueryData<Session>(['/session'])?.csrfToken ?? '',
-      ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+      'x-belay-csrf': queries.getQueryData<Session>([SESSION])?.csrfToken ?? '',
+      ...(body === undefined ? {} : { 'content-type': type }),
       ...headers,
     },
     body: JSON.stringify(body),
@@ -64,39 +67,42 @@ export async function request<T>(
     const fix = method === 'GET' ? undefined : 'check whether the request took effect before you repeat it';
     throw new ApiError(0, { detail: 'the control plane did not respond', fix });
   });
-  if (response.ok) return response.status === 204 ? (undefined as T) : response.json();
-  if (response.status === 401 && path !== '/session')
-    void queries.invalidateQueries({ queryKey: ['/session'] });
+  if (response.ok) return response.status === 204 ? undefined : response.json();
+  if (response.status === 401 && url !== SESSION) void queries.invalidateQueries({ queryKey: [SESSION] });
   throw new ApiError(response.status, await response.json().catch(() => ({})));
-}
+});
 
-export const get = <T>(path: string): Promise<T> => request('GET', path);
+/** The input of a route that names one object. */
+export const at = ({ namespace, name }: ObjectName): { params: { ns: string; name: string } } => ({
+  params: { ns: namespace, name },
+});
 
-/** Empty values are omitted. */
-export const withQuery = (path: string, values: Readonly<Record<string, string | undefined>>): string =>
-  `${path}?${new URLSearchParams(Object.entries(values).flatMap(([key, value]) => (value ? [[key, value]] : [])))}`;
+export const withoutEmpty = (values: Readonly<Record<string, string>>): Record<string, string> =>
+  Object.fromEntries(Object.entries(values).filter(([, value]) => value));
 
-export const collectionPath = (plural: string, namespace: string): string =>
-  `/namespaces/${encodeURIComponent(namespace)}/${plural}`;
-export const objectPath = (plural: string, { namespace, name }: ObjectName): string =>
-  `${collectionPath(plural, namespace)}/${encodeURIComponent(name)}`;
+export const createObject = (plural: keyof Plurals, ns: string, body: unknown): Promise<ApiObject> =>
+  call('POST namespaces/{ns}/{plural}', { params: { ns, plural }, body });
 
 /** Deletes the object that the user saw, never a newer one with its name. Status updates in between are retried. */
 export async function deleteObject(
-  plural: string,
+  plural: keyof Plurals,
   seen: ObjectName & { readonly uid?: string },
-  query = '',
+  query: { readonly keepBackups?: boolean } = {},
   attempts = 5,
 ): Promise<void> {
-  const path = objectPath(plural, seen);
-  const { metadata } = await get<{ metadata: { uid: string; resourceVersion: string } }>(path);
+  const params = { ...at(seen).params, plural };
+  const { metadata } = await call('GET namespaces/{ns}/{plural}/{name}', { params });
   if (metadata.uid !== seen.uid)
     throw new ApiError(409, {
       detail: `${seen.name} has been deleted and created again, so nothing was deleted`,
       fix: 'close this dialog and check the new one',
     });
   try {
-    await request('DELETE', path + query, undefined, { 'if-match': metadata.resourceVersion });
+    await call('DELETE namespaces/{ns}/{plural}/{name}', {
+      params,
+      query,
+      headers: { 'if-match': metadata.resourceVersion },
+    });
   } catch (error) {
     if (attempts === 1 || !hasStatus(error, 412)) throw error;
     await deleteObject(plural, seen, query, attempts - 1);
@@ -117,31 +123,54 @@ export const uniqueName = (prefix: string): string =>
 export const jobOf = (kind: string, { namespace, name }: ObjectName, spec: object = {}): object =>
   documentOf(kind, { namespace, name: uniqueName(name) }, { mongodbResourceRef: { name }, ...spec });
 
-export const useGet = <T>(path: string, millis = 2000): UseQueryResult<T> =>
-  useQuery({ queryKey: [path], queryFn: () => get<T>(path), refetchInterval: pollEvery(millis) });
-
-/** Every page of a list. Null disables the query. */
-export const useList = <T>(path: string | null): UseQueryResult<readonly T[]> =>
+/** Polls a route. The response is cached under its URL. */
+export const useGet = <Key extends keyof Rest & `GET ${string}`>(
+  route: Key,
+  input: Input<Rest[Key]>,
+  millis = 2000,
+): UseQueryResult<Reply<Key>> =>
   useQuery({
-    queryKey: [path],
-    enabled: path !== null,
+    queryKey: [urlOf(route, input as never)],
+    queryFn: () => call<Key>(route, ...([input] as never)),
+    refetchInterval: pollEvery(millis),
+  });
+
+/** Polls every page of a list, in one namespace or in all. */
+export const useList = <Plural extends keyof Plurals>(
+  plural: Plural,
+  ns = '',
+  enabled = true,
+): UseQueryResult<readonly ApiObject<Plurals[Plural]>[]> =>
+  useQuery({
+    queryKey: [plural, ns, enabled],
+    enabled,
     refetchInterval: pollEvery(5000),
     queryFn: async () => {
-      const items: T[] = [];
+      const route = ns === '' ? 'GET {plural}' : 'GET namespaces/{ns}/{plural}';
+      const items: ApiObject[] = [];
       let next: string | undefined;
       do {
-        const page = await get<List<T>>(withQuery(path!, { limit: '1000', continue: next }));
+        const page: ApiList = await call(route, {
+          params: { ns, plural },
+          query: { limit: 1000, continue: next },
+        });
         items.push(...page.items);
-        next = page.metadata?.continue;
+        next = page.metadata.continue;
       } while (next !== undefined);
-      return items;
+      return items as ApiObject<Plurals[Plural]>[];
     },
   });
 
-export const useRelated = <T extends { kind: string }>(
+const RELATED = 'GET namespaces/{ns}/mongodb/{name}/related';
+type Related = Reply<typeof RELATED>['items'][number];
+type RelatedOf<Kind> = { readonly items: readonly Extract<Related, { kind: Kind }>[] };
+
+/** The server returns only objects of this kind. */
+export const useRelated = <Kind extends Related['kind']>(
   database: ObjectName,
-  kind: T['kind'],
-): UseQueryResult<List<T>> => useGet(`${objectPath('mongodb', database)}/related?kind=${kind}&limit=1000`);
+  kind: Kind,
+): UseQueryResult<RelatedOf<Kind>> =>
+  useGet(RELATED, { ...at(database), query: { kind, limit: 1000 } }) as UseQueryResult<RelatedOf<Kind>>;
 
 /** A write, after which the page's data is read again. */
 export const useAction = <Input = void, Output = unknown>(

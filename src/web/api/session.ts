@@ -1,7 +1,7 @@
 import { createContext, useContext } from 'react';
 import type { Session } from '../../api/access.ts';
 import type { Role } from '../../base/access.ts';
-import { queries, request } from './client.ts';
+import { call, queries, SESSION } from './client.ts';
 
 type Identity = NonNullable<Session['identity']>;
 const ROLES: readonly unknown[] = ['viewer', 'operator', 'admin'];
@@ -16,14 +16,14 @@ export function useCan(role: Role, namespace = '*'): boolean {
 }
 
 export async function signIn(token: string): Promise<void> {
-  const session = await request<Session>('POST', '/session', { token });
+  const session = await call('POST session', { body: { token } });
   await queries.cancelQueries();
-  queries.removeQueries({ predicate: ({ queryKey }) => queryKey[0] !== '/session' });
-  queries.setQueryData(['/session'], session);
+  queries.removeQueries({ predicate: ({ queryKey }) => queryKey[0] !== SESSION });
+  queries.setQueryData([SESSION], session);
 }
 
 export async function signOut(): Promise<void> {
-  await request('DELETE', '/session');
+  await call('DELETE session');
   sessionStorage.clear();
   location.assign('/');
 }

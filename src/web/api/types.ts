@@ -1,19 +1,15 @@
-/** The parts of generic responses that the console reads. */
-export interface ObjectName {
-  readonly namespace: string;
-  readonly name: string;
-}
+/** Short names for the types of responses. */
+import type { Reply } from '../../api/client.ts';
+import type { ApiObject } from '../../api/objects.ts';
 
-export interface List<T> {
-  readonly items: readonly T[];
-  readonly metadata?: { readonly continue?: string };
-}
-
-export interface JournalEntry {
-  readonly id: string;
-  readonly step: string;
-  readonly target: string;
-  readonly reason: string;
-  readonly at: number;
-  readonly outcome: { readonly kind: string; readonly at: number; readonly message: string } | null;
-}
+export type MongoDB = ApiObject<'MongoDB'>;
+export type MongoDBUser = ApiObject<'MongoDBUser'>;
+export type Backup = ApiObject<'Backup'>;
+export type BackupStorage = ApiObject<'BackupStorage'>;
+export type Restore = ApiObject<'Restore'>;
+export type RestoreDrill = ApiObject<'RestoreDrill'>;
+export type Rehearsal = ApiObject<'Rehearsal'>;
+export type Operation = ApiObject<'Operation'>;
+export type Host = ApiObject<'Host'>;
+export type ObjectName = Pick<ApiObject['metadata'], 'namespace' | 'name'>;
+export type JournalEntry = Reply<'GET namespaces/{ns}/mongodb/{name}/operations'>['items'][number];

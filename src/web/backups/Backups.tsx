@@ -3,17 +3,8 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
-import type { Backup, Restore } from '../../model/index.ts';
-import type { RestoreDrill } from '../../model/kinds/drill.ts';
-import {
-  collectionPath,
-  deleteObject,
-  jobOf,
-  objectPath,
-  request,
-  useAction,
-  useRelated,
-} from '../api/client.ts';
+import { at, call, createObject, deleteObject, jobOf, useAction, useRelated } from '../api/client.ts';
+import type { Backup, Restore, RestoreDrill } from '../api/types.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { isActive } from '../change/run.ts';
 import { type DatabaseProps, managerOf, useRights } from '../database/rights.ts';
@@ -41,8 +32,8 @@ import { snapshotCost } from './snapshots.ts';
 export function Backups({ database }: DatabaseProps): ReactNode {
   const { metadata, spec } = database;
   const { edit } = useRights(database);
-  const backups = useRelated<Backup>(metadata, 'Backup');
-  const drills = useRelated<RestoreDrill>(metadata, 'RestoreDrill').data?.items ?? [];
+  const backups = useRelated(metadata, 'Backup');
+  const drills = useRelated(metadata, 'RestoreDrill').data?.items ?? [];
   return (
     <>
       {spec.backup ? (
@@ -123,7 +114,7 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
   const [deleting, setDeleting] = useState<Backup['metadata']>();
   const [creating, setCreating] = useState(false);
   const cancel = useAction(({ metadata }: Backup) =>
-    request('POST', `${objectPath('backups', metadata)}/cancel`),
+    call('POST namespaces/{ns}/backups/{name}/cancel', at(metadata)),
   );
   return (
     <Card
@@ -213,12 +204,12 @@ const canCancel = ({ status }: Restore): boolean =>
 function History({ database, drills }: DatabaseProps & { drills: readonly RestoreDrill[] }): ReactNode {
   const { edit, operate } = useRights(database);
   const [job, setJob] = useState<Job>();
-  const restores = useRelated<Restore>(database.metadata, 'Restore');
+  const restores = useRelated(database.metadata, 'Restore');
   const settings = { ...database.spec.backup?.drill, cron: undefined };
   const drill = useAction(() =>
-    request(
-      'POST',
-      collectionPath('restoredrills', database.metadata.namespace),
+    createObject(
+      'restoredrills',
+      database.metadata.namespace,
       jobOf('RestoreDrill', database.metadata, settings),
     ),
   );
@@ -243,7 +234,7 @@ function History({ database, drills }: DatabaseProps & { drills: readonly Restor
         {({ items }) => (
           <Table
             rows={[...items, ...drills].sort((a, b) =>
-              b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!),
+              b.metadata.creationTimestamp.localeCompare(a.metadata.creationTimestamp),
             )}
             rowKey={byUid}
             pageSize={5}

@@ -1,7 +1,6 @@
 import { NativeSelect } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
-import type { BackupStorage } from '../../model/index.ts';
-import { collectionPath, jobOf, request, useList } from '../api/client.ts';
+import { createObject, jobOf, useList } from '../api/client.ts';
 import type { DatabaseProps } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { BACKUP_METHODS } from './Schedules.tsx';
@@ -9,7 +8,7 @@ import { versionProblem } from './snapshots.ts';
 
 export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: () => void }): ReactNode {
   const { metadata, spec } = database;
-  const storages = useList<BackupStorage>(collectionPath('backupstorages', metadata.namespace)).data;
+  const storages = useList('backupstorages', metadata.namespace).data;
   const [storage, setStorage] = useState(spec.backup?.storage ?? '');
   const [chosen, setChosen] = useState<string>();
   const encrypted = storages?.find((each) => each.metadata.name === storage)?.spec.encryption !== undefined;
@@ -24,13 +23,7 @@ export function CreateBackup({ database, onClose }: DatabaseProps & { onClose: (
       title={`Back up ${metadata.namespace}/${metadata.name}`}
       submit="Start backup"
       disabled={storages === undefined}
-      action={() =>
-        request(
-          'POST',
-          collectionPath('backups', metadata.namespace),
-          jobOf('Backup', metadata, { type, storage }),
-        )
-      }
+      action={() => createObject('backups', metadata.namespace, jobOf('Backup', metadata, { type, storage }))}
       onClose={onClose}
     >
       <NativeSelect

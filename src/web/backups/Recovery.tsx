@@ -3,12 +3,11 @@ import { Button, Checkbox, Group, NativeSelect, TextInput } from '@mantine/core'
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { formatMoment, MINUTE } from '../../base/units.ts';
-import type { Backup } from '../../model/index.ts';
-import type { RestoreDrill } from '../../model/kinds/drill.ts';
 import { rangeNote, selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
 import { selectSnapshot } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf } from '../api/client.ts';
+import type { Backup, RestoreDrill } from '../api/types.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';

@@ -1,18 +1,8 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
-import type { BackupStorage } from '../../model/index.ts';
-import {
-  collectionPath,
-  deleteObject,
-  documentOf,
-  get,
-  objectPath,
-  request,
-  uniqueName,
-  useList,
-} from '../api/client.ts';
+import { at, call, createObject, deleteObject, documentOf, uniqueName, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
-import type { ObjectName } from '../api/types.ts';
+import type { BackupStorage, ObjectName } from '../api/types.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { byUid, Card, Empty, Loaded, SmallButton, State, Table } from '../ui/parts.tsx';
 
@@ -27,27 +17,27 @@ const PasswordInput = ({ required }: { required?: boolean }): ReactNode => (
   />
 );
 
+const putSecret = (metadata: ObjectName, stringData: object): Promise<unknown> =>
+  call('PUT namespaces/{ns}/secrets/{name}', {
+    ...at(metadata),
+    body: { apiVersion: 'v1', kind: 'Secret', metadata, stringData },
+  });
+
 /** Never replaces a password, since existing snapshots would need the old one. */
 async function setPassword(storage: ObjectName, password: string | undefined): Promise<void> {
-  const path = objectPath('backupstorages', storage);
-  const { metadata, spec } = await get<BackupStorage>(path);
+  const path = 'namespaces/{ns}/backupstorages/{name}';
+  const { metadata, spec } = await call(`GET ${path}`, at(storage));
   if (spec.encryption !== undefined) throw new Error(`${storage.name} already has a password.`);
   const secret = { namespace: storage.namespace, name: uniqueName(storage.name) };
   const patch = { spec: { encryption: { passwordSecretKeyRef: { name: secret.name } } } };
-  const headers = { 'content-type': 'application/merge-patch+json' };
-  await request('PATCH', `${path}?dryRun=validate`, patch, headers);
-  await request('PUT', objectPath('secrets', secret), {
-    apiVersion: 'v1',
-    kind: 'Secret',
-    metadata: secret,
-    stringData: { password },
-  });
-  await request('PATCH', path, patch, { ...headers, 'if-match': metadata.resourceVersion! });
+  const headers = { 'if-match': metadata.resourceVersion };
+  await call(`PATCH ${path}`, { ...at(storage), body: patch, query: { dryRun: 'validate' } });
+  await putSecret(secret, { password });
+  await call(`PATCH ${path}`, { ...at(storage), body: patch, headers });
 }
 
 export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: boolean }): ReactNode {
-  const path = collectionPath('backupstorages', namespace);
-  const storages = useList<BackupStorage>(path);
+  const storages = useList('backupstorages', namespace);
   const [adding, setAdding] = useState(false);
   const [type, setType] = useState('S3');
   const [deleting, setDeleting] = useState<BackupStorage>();
@@ -75,15 +65,17 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
       },
     );
     // Validated first, so that a refused storage leaves no secret behind.
-    await request('POST', `${path}?dryRun=validate`, storage);
+    await call('POST namespaces/{ns}/backupstorages', {
+      params: { ns: namespace },
+      body: storage,
+      query: { dryRun: 'validate' },
+    });
     if (accessKeyId || password)
-      await request('PUT', objectPath('secrets', secret), {
-        apiVersion: 'v1',
-        kind: 'Secret',
-        metadata: secret,
-        stringData: { ...(accessKeyId && { accessKeyId, secretAccessKey }), ...(password && { password }) },
+      await putSecret(secret, {
+        ...(accessKeyId && { accessKeyId, secretAccessKey }),
+        ...(password && { password }),
       });
-    await request('POST', path, storage);
+    await createObject('backupstorages', namespace, storage);
   };
   return (
     <Card

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { MIB } from '../../base/units.ts';
-import type { BackupStorage } from '../../model/index.ts';
+import type { BackupStorage } from '../api/types.ts';
 import { canSnapshot, snapshotAdvice, snapshotCost } from './snapshots.ts';
 
 const STORAGE = { spec: { encryption: { passwordSecretKeyRef: { name: 'password' } } } } as BackupStorage;

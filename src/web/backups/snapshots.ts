@@ -1,8 +1,8 @@
 /** When the console recommends snapshots, and how it describes one. */
 import { formatBytes, formatDuration } from '../../base/units.ts';
-import type { Backup, BackupStorage } from '../../model/index.ts';
 import { shardedSnapshotProblem } from '../../model/kinds/snapshotRules.ts';
 import { listAt, numberAt, textAt } from '../../model/schema/paths.ts';
+import type { Backup, BackupStorage } from '../api/types.ts';
 
 /** Why the database's version has no snapshots, as a sentence; null if it has. */
 export function versionProblem(document: unknown): string | null {

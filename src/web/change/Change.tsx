@@ -5,25 +5,17 @@ import { useDebouncedValue } from '@mantine/hooks';
 import { type ReactNode, useEffect, useMemo, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { stringify } from 'yaml';
+import { urlOf } from '../../api/client.ts';
 import type { Plan } from '../../api/preview.ts';
 import { equalValues } from '../../base/equal.ts';
-import type { MongoDB } from '../../model/index.ts';
 import { parseDocuments } from '../../model/input/yaml.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { DEFAULT_SERIES } from '../../model/mongodb/series.ts';
 import { editable, sameDocument } from '../../model/schema/editable.ts';
 import { textAt } from '../../model/schema/paths.ts';
-import {
-  ApiError,
-  collectionPath,
-  documentOf,
-  get,
-  hasStatus,
-  objectPath,
-  queries,
-  request,
-} from '../api/client.ts';
+import { ApiError, at, call, documentOf, hasStatus, queries } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
+import type { MongoDB } from '../api/types.ts';
 import { databaseUrl } from '../ui/format.ts';
 import { Card, Empty, Notice, PageHeader, SmallButton } from '../ui/parts.tsx';
 import { metadataChanges, rebase, withFields } from './draft.ts';
@@ -60,14 +52,20 @@ export function NewDatabase(): ReactNode {
   );
 }
 
+const cache = (database: MongoDB): unknown =>
+  queries.setQueryData([urlOf('GET namespaces/{ns}/mongodb/{name}', at(database.metadata))], database);
+
 /** Returns null if the document has changed. Status updates also change the resourceVersion, and are retried. */
 async function replace(base: MongoDB, document: unknown, attempts = 5): Promise<MongoDB | null> {
-  const path = objectPath('mongodb', base.metadata);
-  const current = await get<MongoDB>(path);
-  queries.setQueryData([path], current);
+  const current = await call('GET namespaces/{ns}/mongodb/{name}', at(base.metadata));
+  cache(current);
   if (!sameDocument(base, current)) return null;
   try {
-    return await request('PUT', path, document, { 'if-match': current.metadata.resourceVersion! });
+    return await call('PUT namespaces/{ns}/mongodb/{name}', {
+      ...at(base.metadata),
+      body: document,
+      headers: { 'if-match': current.metadata.resourceVersion },
+    });
   } catch (error) {
     if (attempts > 1 && hasStatus(error, 412)) return replace(base, document, attempts - 1);
     throw error;
@@ -129,16 +127,13 @@ export function Change({
   const typed = useMemo(() => parse(text).document?.value, [text]);
   const { document, syntax } = useMemo(() => parse(settledText), [settledText]);
   const name = base?.metadata.name ?? textAt(document?.value, 'metadata', 'name');
-  const path = base
-    ? objectPath('mongodb', base.metadata)
-    : collectionPath('mongodb', textAt(document?.value, 'metadata', 'namespace') || 'default');
+  const ns = base?.metadata.namespace ?? (textAt(document?.value, 'metadata', 'namespace') || 'default');
   const wanted =
     document !== undefined &&
     (base ? draft !== undefined && !equalValues(document.value, editable(base)) : name !== '');
   const conflict = base !== undefined && live !== undefined && !sameDocument(base, live);
   const plan = usePlan(
-    base ? 'PUT' : 'POST',
-    path,
+    { plural: 'mongodb', ns, name: base?.metadata.name },
     document?.value,
     wanted && !conflict,
     base && metadataChanges(editable(base), document?.value),
@@ -160,15 +155,15 @@ export function Change({
     const after = base ? await lastStepTime(base.metadata) : 0;
     const stored = await (base
       ? replace(base, document?.value)
-      : request<MongoDB>('POST', path, document?.value));
+      : call('POST namespaces/{ns}/mongodb', { params: { ns }, body: document?.value }));
     if (stored === null) return;
     drafts.delete(uid);
-    queries.setQueryData([objectPath('mongodb', stored.metadata)], stored);
+    cache(stored);
     saveRun(stored, {
       title: `${verb ?? (base ? 'Change' : 'Create')} ${name}`,
       plan: reviewed,
       after,
-      goal: stored.metadata.generation!,
+      goal: stored.metadata.generation,
     });
     navigate(databaseUrl(stored.metadata, 'activity'));
   };

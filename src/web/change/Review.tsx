@@ -6,9 +6,8 @@ import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import type { Plan } from '../../api/preview.ts';
 import { formatCount } from '../../base/units.ts';
-import type { MongoDB } from '../../model/index.ts';
-import { collectionPath, hasStatus, jobOf, objectPath, request } from '../api/client.ts';
-import type { ObjectName } from '../api/types.ts';
+import { call, createObject, hasStatus, jobOf } from '../api/client.ts';
+import type { MongoDB } from '../api/types.ts';
 import { Dialog } from '../ui/FormDialog.tsx';
 import { databaseUrl } from '../ui/format.ts';
 import { Failure, Loading, Notice, SmallButton } from '../ui/parts.tsx';
@@ -16,18 +15,22 @@ import { PlanView } from './PlanView.tsx';
 import { lastStepTime, saveRun } from './run.ts';
 import { isDestructive, needsNewReview } from './steps.ts';
 
-/** Never refreshed in the background: a plan must not change while it is being read. */
+/** Plans a creation or, with a name, a replacement. It is never refreshed, so that it cannot change while it is read. */
 export const usePlan = (
-  method: string,
-  path: string,
+  { plural, ns, name = '' }: { plural: string; ns: string; name?: string },
   document: unknown,
   enabled = true,
   otherChanges: Plan['changes'] = [],
 ): UseQueryResult<Plan> =>
   useQuery({
-    queryKey: [path, 'plan', JSON.stringify(document)],
+    queryKey: [plural, ns, name, 'plan', JSON.stringify(document)],
     queryFn: async () => {
-      const plan = await request<Plan>(method, `${path}?dryRun=plan`, document);
+      const route = name === '' ? 'POST namespaces/{ns}/{plural}' : 'PUT namespaces/{ns}/{plural}/{name}';
+      const plan = await call(route, {
+        params: { plural, ns, name },
+        body: document,
+        query: { dryRun: 'plan' },
+      });
       return { ...plan, changes: [...otherChanges, ...plan.changes] };
     },
     enabled,
@@ -140,15 +143,14 @@ export function JobDialog({
   onClose: () => void;
 }): ReactNode {
   const { metadata } = database;
-  const plural = `${kind.toLowerCase()}s`;
-  const path = collectionPath(plural, metadata.namespace);
+  const plural = kind === 'Operation' ? 'operations' : 'restores';
   const [document] = useState(() => jobOf(kind, metadata, spec));
   const [busy] = useState(database.status?.phase === 'Reconciling');
-  const query = usePlan('POST', path, document);
+  const query = usePlan({ plural, ns: metadata.namespace }, document);
   const apply = async (plan: Plan): Promise<void> => {
     const after = await lastStepTime(metadata);
-    const created = await request<{ metadata: ObjectName }>('POST', path, document);
-    saveRun(database, { title, plan, after, goal: objectPath(plural, created.metadata) });
+    const created = await createObject(plural, metadata.namespace, document);
+    saveRun(database, { title, plan, after, goal: `${plural}/${created.metadata.name}` });
     onClose();
     navigate(databaseUrl(metadata, 'activity'));
   };

@@ -4,11 +4,11 @@ import { Checkbox, Divider, NativeSelect, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import type { ReactNode } from 'react';
 import type { Problem } from '../../base/error.ts';
-import type { BackupStorage } from '../../model/index.ts';
 import { SUPPORTED_SERIES } from '../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../model/schema/paths.ts';
-import { collectionPath, useList } from '../api/client.ts';
+import { useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import type { BackupStorage } from '../api/types.ts';
 import { newSchedule, ScheduleFields } from '../backups/Schedules.tsx';
 import { TYPE_OPTIONS } from '../ui/format.ts';
 
@@ -34,9 +34,7 @@ interface Props {
 
 export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
   const [namespace] = useDebouncedValue(textAt(document, 'metadata', 'namespace') || 'default', 400);
-  const storages = useList<BackupStorage>(
-    useCan('viewer', namespace) ? collectionPath('backupstorages', namespace) : null,
-  );
+  const storages = useList('backupstorages', namespace, useCan('viewer', namespace));
   const at = (path: string): unknown => valueAt(document, path.split('.'));
   const bind = (path: string, fields = (text: string): Loose => ({ [path]: text || undefined })) => ({
     value: String(at(path) ?? ''),

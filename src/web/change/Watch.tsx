@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect } from 'react';
 import { formatCount } from '../../base/units.ts';
 import { needsAttention, nextSteps, summarize } from '../../model/display/summary.ts';
-import type { MongoDB } from '../../model/index.ts';
+import type { MongoDB } from '../api/types.ts';
 import { NextSteps } from '../database/Status.tsx';
 import { Topology } from '../database/Topology.tsx';
 import { labelTone } from '../ui/format.ts';

@@ -24,7 +24,14 @@ const plan = (...steps: PlanStep[]): Plan => ({
 const journal = (...lines: string[]): JournalEntry[] =>
   lines.map((line, at) => {
     const [step = '', target = '', kind = 'done'] = line.split(' ');
-    return { id: line, step, target, at, reason: 'ScaleUp', outcome: { kind, at, message: '' } };
+    return {
+      id: line,
+      step,
+      target,
+      at,
+      reason: 'ScaleUp',
+      outcome: { kind, at, message: '' },
+    } as JournalEntry;
   });
 const STEPS = [step('publish', 'a', 'b'), step('stepDown', 'a'), step('reload', 'a')];
 

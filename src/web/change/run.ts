@@ -1,10 +1,10 @@
 /** An applied plan. The tab remembers it across reloads; the work itself never depends on the browser. */
 
 import { useSyncExternalStore } from 'react';
+import type { ApiObject } from '../../api/objects.ts';
 import type { Plan } from '../../api/preview.ts';
-import type { MongoDB, Operation, Restore } from '../../model/index.ts';
-import { get, objectPath } from '../api/client.ts';
-import type { JournalEntry, List, ObjectName } from '../api/types.ts';
+import { at, call } from '../api/client.ts';
+import type { JournalEntry, MongoDB, ObjectName } from '../api/types.ts';
 import { matchJournal, type StepProgress } from './steps.ts';
 
 export interface Run {
@@ -12,7 +12,7 @@ export interface Run {
   readonly plan: Plan;
   /** The time of the last journal entry before it. */
   readonly after: number;
-  /** The generation to reach, or the API path of an Operation or Restore. */
+  /** The generation to reach, or a path that ends with `operations/NAME` or `restores/NAME`. */
   readonly goal: number | string;
   /** Set when it has ended, so that later work does not alter it. */
   readonly result?: RunProgress;
@@ -42,7 +42,7 @@ export const useRun = (database: MongoDB): Run | null =>
   JSON.parse(useSyncExternalStore(subscribe, () => sessionStorage.getItem(keyOf(database)) ?? 'null'));
 
 const journalOf = async (database: ObjectName, limit: number): Promise<readonly JournalEntry[]> =>
-  (await get<List<JournalEntry>>(`${objectPath('mongodb', database)}/operations?limit=${limit}`)).items;
+  (await call('GET namespaces/{ns}/mongodb/{name}/operations', { ...at(database), query: { limit } })).items;
 
 export const lastStepTime = async (database: ObjectName): Promise<number> =>
   (await journalOf(database, 1))[0]?.at ?? 0;
@@ -54,10 +54,20 @@ function changeState({ metadata, spec, status }: MongoDB, goal: Run['goal']): st
     : 'Running';
 }
 
+function goalObject(
+  database: ObjectName,
+  goal: Run['goal'],
+): Promise<ApiObject<'MongoDB' | 'Operation' | 'Restore'>> {
+  if (typeof goal === 'number') return call('GET namespaces/{ns}/mongodb/{name}', at(database));
+  const [plural, name = ''] = goal.split('/').slice(-2);
+  const input = at({ ...database, name });
+  return plural === 'restores'
+    ? call('GET namespaces/{ns}/restores/{name}', input)
+    : call('GET namespaces/{ns}/operations/{name}', input);
+}
+
 export async function progressOf(database: ObjectName, { plan, after, goal }: Run): Promise<RunProgress> {
-  const object = await get<MongoDB | Operation | Restore>(
-    typeof goal === 'string' ? goal : objectPath('mongodb', database),
-  );
+  const object = await goalObject(database, goal);
   const state = object.kind === 'MongoDB' ? changeState(object, goal) : (object.status?.state ?? 'Waiting');
   const message = state === 'Superseded' ? 'A newer change has replaced this one.' : object.status?.message;
   if (object.kind === 'Restore') {

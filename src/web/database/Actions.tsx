@@ -19,7 +19,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
   );
   const fcv = status?.featureCompatibilityVersion;
   const remove = async ({ keep }: Readonly<Record<string, string>>): Promise<void> => {
-    await deleteObject('mongodb', metadata, `?keepBackups=${keep !== undefined}`);
+    await deleteObject('mongodb', metadata, { keepBackups: keep !== undefined });
     navigate('/');
   };
   return (

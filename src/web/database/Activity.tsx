@@ -1,9 +1,8 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { blocksOf } from '../../model/display/summary.ts';
-import type { BelayEvent, Operation } from '../../model/index.ts';
-import { objectPath, request, useAction, useGet, useRelated } from '../api/client.ts';
-import type { JournalEntry, List } from '../api/types.ts';
+import { at, call, useAction, useGet, useRelated } from '../api/client.ts';
+import type { Operation } from '../api/types.ts';
 import { isActive, useRun } from '../change/run.ts';
 import { journalLabel } from '../change/steps.ts';
 import { Watch } from '../change/Watch.tsx';
@@ -24,10 +23,9 @@ import {
 import { type DatabaseProps, useRights } from './rights.ts';
 
 export function Activity({ database }: DatabaseProps): ReactNode {
-  const path = objectPath('mongodb', database.metadata);
   const run = useRun(database);
-  const events = useGet<List<BelayEvent>>(`${path}/events`, 3000);
-  const journal = useGet<List<JournalEntry>>(`${path}/operations`, 3000);
+  const events = useGet('GET namespaces/{ns}/mongodb/{name}/events', at(database.metadata), 3000);
+  const journal = useGet('GET namespaces/{ns}/mongodb/{name}/operations', at(database.metadata), 3000);
   const now = database.status?.now;
   const blocked = blocksOf(database.status).length > 0;
   return (
@@ -98,10 +96,10 @@ export function Activity({ database }: DatabaseProps): ReactNode {
 }
 
 function Operations({ database }: DatabaseProps): ReactNode {
-  const { data, error } = useRelated<Operation>(database.metadata, 'Operation');
+  const { data, error } = useRelated(database.metadata, 'Operation');
   const { operate } = useRights(database);
   const cancel = useAction(({ metadata }: Operation) =>
-    request('POST', `${objectPath('operations', metadata)}/cancel`),
+    call('POST namespaces/{ns}/operations/{name}/cancel', at(metadata)),
   );
   const cancellable = ({ status }: Operation): boolean =>
     operate && isActive(status?.state) && status?.cancellable === true && !status.cancelRequested;

@@ -3,13 +3,15 @@ import { NativeSelect, useComputedColorScheme } from '@mantine/core';
 import { useElementSize } from '@mantine/hooks';
 import { type ReactNode, useEffect, useMemo, useState } from 'react';
 import uPlot from 'uplot';
+import type { Samples } from '../../api/queries.ts';
 import { GIB } from '../../base/units.ts';
-import { objectPath, useGet } from '../api/client.ts';
+import { at, useGet } from '../api/client.ts';
 import { utc } from '../ui/format.ts';
 import { Card, Empty, Loaded } from '../ui/parts.tsx';
 import type { DatabaseProps } from './rights.ts';
 
-type Sample = Readonly<Record<string, number | null>> & { readonly at: number };
+type Series = Samples['members'][number];
+type Sample = Series['samples'][number];
 
 interface Metric {
   readonly title: string;
@@ -17,7 +19,7 @@ interface Metric {
 }
 
 const scaled =
-  (field: string, unit = 1): Metric['value'] =>
+  (field: keyof Sample, unit = 1): Metric['value'] =>
   (sample) => {
     const value = sample[field];
     return value == null ? null : value / unit;
@@ -39,26 +41,17 @@ const METRICS: readonly Metric[] = [
   { title: 'Free disk space (GiB)', value: scaled('diskFreeBytes', GIB) },
 ];
 
-interface Series {
-  readonly name: string;
-  readonly error?: string;
-  readonly samples: readonly Sample[];
-}
-
 const COLORS = ['#5c7cfa', '#12b886', '#f08c00', '#cc5de8', '#15aabf', '#f06595', '#82c91e'];
 const MAX_POINTS = 240;
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 }).format;
 
 export function Charts({ database }: DatabaseProps): ReactNode {
-  const query = useGet<{ intervalMillis: number; members: readonly Series[] }>(
-    `${objectPath('mongodb', database.metadata)}/samples`,
-    15_000,
-  );
+  const query = useGet('GET namespaces/{ns}/mongodb/{name}/samples', at(database.metadata), 15_000);
   const groups = Map.groupBy(database.status?.members ?? [], ({ role, replicaSet = '' }) =>
     role === 'router' ? 'Routers' : replicaSet,
   );
   const [chosen, setChosen] = useState<string>();
-  const group = chosen ?? database.status?.replicaSets.find(({ role }) => role !== 'config')?.name ?? '';
+  const group = chosen ?? database.status?.replicaSets?.find(({ role }) => role !== 'config')?.name ?? '';
   const names =
     groups
       .get(group)

@@ -1,8 +1,8 @@
 import { useMutation } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { belay } from '../../base/commandLine.ts';
-import type { MongoDBUser } from '../../model/index.ts';
-import { deleteObject, objectPath, request, useRelated } from '../api/client.ts';
+import { at, call, deleteObject, useRelated } from '../api/client.ts';
+import type { MongoDBUser } from '../api/types.ts';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
 import {
   byUid,
@@ -16,7 +16,7 @@ import {
   State,
   Table,
 } from '../ui/parts.tsx';
-import { type Connection, ConnectionStrings } from './ConnectionStrings.tsx';
+import { ConnectionStrings } from './ConnectionStrings.tsx';
 import { type DatabaseProps, managerOf, useRights } from './rights.ts';
 import { AddUser, EditUser, ResetPassword } from './UserForms.tsx';
 
@@ -55,7 +55,7 @@ const hasPassword = ({ spec }: MongoDBUser): boolean =>
 function Users({ database }: DatabaseProps): ReactNode {
   const { namespace } = database.metadata;
   const { edit, readPasswords } = useRights(database);
-  const users = useRelated<MongoDBUser>(database.metadata, 'MongoDBUser');
+  const users = useRelated(database.metadata, 'MongoDBUser');
   const [adding, setAdding] = useState(false);
   const [deleting, setDeleting] = useState<MongoDBUser>();
   const [editing, setEditing] = useState<MongoDBUser>();
@@ -63,11 +63,7 @@ function Users({ database }: DatabaseProps): ReactNode {
   const [reset, setReset] = useState<{ username: string; applied: boolean }>();
   const reveal = useMutation({
     mutationFn: (user: string) =>
-      request<Connection & { password?: string }>(
-        'POST',
-        `${objectPath('mongodb', database.metadata)}/connection`,
-        { user },
-      ),
+      call('POST namespaces/{ns}/mongodb/{name}/connection', { ...at(database.metadata), body: { user } }),
   });
   const empty = (
     <Empty title="No application users">

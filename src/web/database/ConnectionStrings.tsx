@@ -1,23 +1,19 @@
 import type { ReactNode } from 'react';
+import type { Connection } from '../../api/connections.ts';
 import { belay } from '../../base/commandLine.ts';
-import { get, objectPath, useAction } from '../api/client.ts';
+import { at, call, useAction } from '../api/client.ts';
 import { Copyable, Empty, Failure, SmallButton } from '../ui/parts.tsx';
 import type { DatabaseProps } from './rights.ts';
-
-export interface Connection {
-  readonly connectionString?: string;
-  readonly publicConnectionString?: string;
-}
 
 /** The strings name the files that a client needs, relative to its working directory. */
 export function ConnectionStrings({
   database: { metadata },
   connection: { connectionString, publicConnectionString },
   user,
-}: DatabaseProps & { connection: Connection; user?: string }): ReactNode {
+}: DatabaseProps & { connection: Partial<Connection>; user?: string }): ReactNode {
   const caFile = `${metadata.name}-ca.pem`;
   const download = useAction(async () => {
-    const { caPem } = await get<{ caPem: string }>(`${objectPath('mongodb', metadata)}/connection`);
+    const { caPem } = await call('GET namespaces/{ns}/mongodb/{name}/connection', at(metadata));
     const href = `data:application/x-pem-file,${encodeURIComponent(caPem)}`;
     Object.assign(document.createElement('a'), { href, download: caFile }).click();
   });

@@ -3,11 +3,10 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { stringify } from 'yaml';
 import { summarize } from '../../model/display/summary.ts';
-import type { MongoDB } from '../../model/index.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { editable } from '../../model/schema/editable.ts';
 import { WatchActions } from '../adopt/Adoption.tsx';
-import { hasStatus, objectPath, useGet } from '../api/client.ts';
+import { at, hasStatus, useGet } from '../api/client.ts';
 import type { ObjectName } from '../api/types.ts';
 import { Backups } from '../backups/Backups.tsx';
 import { Change } from '../change/Change.tsx';
@@ -39,7 +38,7 @@ const TABS = new Map([
 const WATCHED_TABS = ['overview', 'configuration', 'activity'];
 
 export function Database({ tab = 'overview', ...key }: ObjectName & { tab?: string }): ReactNode {
-  const query = useGet<MongoDB>(objectPath('mongodb', key), 1000);
+  const query = useGet('GET namespaces/{ns}/mongodb/{name}', at(key), 1000);
   if (hasStatus(query.error, 404))
     return (
       <>

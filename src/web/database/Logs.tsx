@@ -5,7 +5,7 @@ import { memo, type ReactNode, useState } from 'react';
 import { useSearchParams } from 'wouter';
 import { HOUR, MINUTE } from '../../base/units.ts';
 import { attributeLines, readableEntry } from '../../protocol/logEntry.ts';
-import { get, objectPath, queries, withQuery } from '../api/client.ts';
+import { at, call, queries } from '../api/client.ts';
 import { utc } from '../ui/format.ts';
 import { Empty, Loaded, Loading } from '../ui/parts.tsx';
 import type { DatabaseProps } from './rights.ts';
@@ -30,7 +30,7 @@ const PERIODS: Readonly<Record<string, number>> = {
 const TONES: Readonly<Record<string, string>> = { W: 'warn', E: 'bad', F: 'bad' };
 
 interface Selection {
-  readonly path: string;
+  readonly params: Record<'ns' | 'name' | 'member', string>;
   /** Absent for the latest lines. */
   readonly range?: {
     readonly since: string;
@@ -57,14 +57,15 @@ function matches(text: string, filter: string, kind: string): boolean {
 
 /** A time range is read page by page, and only its matching lines are kept. */
 async function readMore(selection: Selection): Promise<Tail> {
-  const { path, range } = selection;
+  const { params, range } = selection;
   const before = queries.getQueryData<Tail>([selection]);
   if (before && range && (!before.more || before.lines.length >= KEPT_LINES)) return before;
   const { cursor, lines = [] } = before ?? {};
   const start = range ? { since: range.since } : { tail: '200' };
-  const page = await get<{ lines: string[]; cursor: string; more: boolean; gap: boolean }>(
-    withQuery(path, { ...(cursor ? { cursor } : start), until: range?.until }),
-  );
+  const page = await call('GET namespaces/{ns}/mongodb/{name}/members/{member}/log', {
+    params,
+    query: { ...(cursor ? { cursor } : start), until: range?.until },
+  });
   const first = (lines.at(-1)?.id ?? 0) + 1;
   const wanted = page.lines.filter((text) => !range || matches(text, range.filter, range.kind));
   const added = [...(page.gap ? ['Some lines are missing here.'] : []), ...wanted].map((text, i) => ({
@@ -81,7 +82,7 @@ const epoch = (input: string): string | undefined =>
 
 export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNode {
   const names =
-    status?.members.filter(({ hostName }) => hostName !== undefined).map(({ name }) => name) ?? [];
+    status?.members?.filter(({ hostName }) => hostName !== undefined).map(({ name }) => name) ?? [];
   const [params, setParams] = useSearchParams();
   const [primary] = useState(status?.primary);
   const member = names.find((name) => name === (params.get('member') ?? primary)) ?? names[0];
@@ -93,10 +94,10 @@ export function Logs({ database: { metadata, status } }: DatabaseProps): ReactNo
   const [to, setTo] = useState('');
   const [follow, setFollow] = useState(true);
   const isLatest = PERIODS[period] === 0;
-  const path = `${objectPath('mongodb', metadata)}/members/${member}/log`;
+  const log = { ...at(metadata).params, member: member ?? '' };
   const selection: Selection = isLatest
-    ? { path }
-    : { path, range: { since: epoch(from) ?? '0', until: epoch(to), filter, kind } };
+    ? { params: log }
+    : { params: log, range: { since: epoch(from) ?? '0', until: epoch(to), filter, kind } };
   const tail = useQuery({
     queryKey: [selection],
     queryFn: () => readMore(selection),

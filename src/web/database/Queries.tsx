@@ -2,23 +2,18 @@ import { Checkbox, NativeSelect } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { belay } from '../../base/commandLine.ts';
 import { formatCount, formatDuration, formatLimit, HOUR, SECOND } from '../../base/units.ts';
-import type {
-  CurrentOpReport,
-  MemberOp,
-  MissingMember,
-  SlowQuery,
-  SlowQueryReport,
-  UnusedIndexReport,
-} from '../../protocol/queries.ts';
 import {
   DEFAULT_UNUSED_SECONDS,
   estimateText,
+  type MemberOp,
+  type MissingMember,
   planText,
+  type SlowQuery,
   stateOf,
   suggestedChanges,
   transactionText,
 } from '../../protocol/queries.ts';
-import { objectPath, request, useGet } from '../api/client.ts';
+import { at, call, useGet } from '../api/client.ts';
 import { Verify } from '../rehearsals/RehearsalForm.tsx';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { capitalize, utc } from '../ui/format.ts';
@@ -104,8 +99,9 @@ function SlowQueries({ database }: DatabaseProps): ReactNode {
   const { metadata, spec } = database;
   const [hours, select] = usePeriod('Period', PERIODS, '24');
   const [all, setAll] = useState(false);
-  const query = useGet<SlowQueryReport>(
-    `${objectPath('mongodb', metadata)}/slow-queries?limit=100&hours=${hours}&all=${all}`,
+  const query = useGet(
+    'GET namespaces/{ns}/mongodb/{name}/slow-queries',
+    { ...at(metadata), query: { limit: 100, hours, all } },
     15_000,
   );
   return (
@@ -185,8 +181,9 @@ function SlowQueries({ database }: DatabaseProps): ReactNode {
 
 function UnusedIndexes({ database }: DatabaseProps): ReactNode {
   const [period, select] = usePeriod('Time without use', UNUSED_PERIODS, String(DEFAULT_UNUSED_SECONDS));
-  const query = useGet<UnusedIndexReport>(
-    `${objectPath('mongodb', database.metadata)}/unused-indexes?periodSeconds=${period}`,
+  const query = useGet(
+    'GET namespaces/{ns}/mongodb/{name}/unused-indexes',
+    { ...at(database.metadata), query: { periodSeconds: period } },
     120_000,
   );
   return (
@@ -240,8 +237,8 @@ function UnusedIndexes({ database }: DatabaseProps): ReactNode {
 function CurrentOps({ database }: DatabaseProps): ReactNode {
   const [all, setAll] = useState(false);
   const [chosen, setChosen] = useState<MemberOp>();
-  const path = `${objectPath('mongodb', database.metadata)}/current-ops`;
-  const query = useGet<CurrentOpReport>(`${path}?all=${all}`, 3000);
+  const { params } = at(database.metadata);
+  const query = useGet('GET namespaces/{ns}/mongodb/{name}/current-ops', { params, query: { all } }, 3000);
   return (
     <Card
       title="Current operations"
@@ -298,7 +295,11 @@ function CurrentOps({ database }: DatabaseProps): ReactNode {
         <FormDialog
           title={`Kill this ${chosen.transaction?.idle ? 'transaction' : 'operation'} on ${chosen.member}?`}
           submit="Kill operation"
-          action={() => request('POST', `${path}/${encodeURIComponent(chosen.id)}/kill`)}
+          action={() =>
+            call('POST namespaces/{ns}/mongodb/{name}/current-ops/{id}/kill', {
+              params: { ...params, id: chosen.id },
+            })
+          }
           onClose={() => setChosen(undefined)}
         >
           <Shape of={chosen} />

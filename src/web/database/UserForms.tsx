@@ -2,9 +2,8 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { equalValues } from '../../base/equal.ts';
-import type { MongoDBUser } from '../../model/index.ts';
-import { ApiError, collectionPath, documentOf, get, hasStatus, objectPath, request } from '../api/client.ts';
-import type { ObjectName } from '../api/types.ts';
+import { ApiError, at, call, createObject, documentOf, hasStatus } from '../api/client.ts';
+import type { MongoDBUser, ObjectName } from '../api/types.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { SmallButton } from '../ui/parts.tsx';
 import { type DatabaseProps, useRights } from './rights.ts';
@@ -83,7 +82,10 @@ const PasswordInput = ({ database }: DatabaseProps): ReactNode => (
 );
 
 const setPassword = (user: ObjectName, password: string | undefined): Promise<{ applied: boolean }> =>
-  request('POST', `${objectPath('mongodbusers', user)}/password`, { password: password || undefined });
+  call('POST namespaces/{ns}/mongodbusers/{name}/password', {
+    ...at(user),
+    body: { password: password || undefined },
+  });
 
 export function AddUser({ database, onClose }: Props): ReactNode {
   const { name, namespace } = database.metadata;
@@ -102,11 +104,7 @@ export function AddUser({ database, onClose }: Props): ReactNode {
       connectionStringSecretName: `${metadata.name}-connection`,
     };
     if (created === undefined)
-      await request(
-        'POST',
-        collectionPath('mongodbusers', namespace),
-        documentOf('MongoDBUser', metadata, spec),
-      );
+      await createObject('mongodbusers', namespace, documentOf('MongoDBUser', metadata, spec));
     setCreated(metadata);
     if (password) await setPassword(metadata, password);
   };
@@ -130,7 +128,7 @@ export function AddUser({ database, onClose }: Props): ReactNode {
 
 /** The user as it is now, unless somebody has replaced or edited it since the dialog opened. */
 async function unchanged(seen: MongoDBUser): Promise<MongoDBUser> {
-  const current = await get<MongoDBUser>(objectPath('mongodbusers', seen.metadata));
+  const current = await call('GET namespaces/{ns}/mongodbusers/{name}', at(seen.metadata));
   if (current.metadata.uid === seen.metadata.uid && equalValues(current.spec, seen.spec)) return current;
   throw new ApiError(409, {
     detail: `${seen.metadata.name} has changed since this dialog opened, so nothing was saved`,
@@ -142,14 +140,13 @@ export function EditUser({ database, user, onClose }: Props & { user: MongoDBUse
   const [roles, setRoles] = useState(user.spec.roles);
   const save = async (attempts: number): Promise<unknown> => {
     const { metadata } = await unchanged(user);
-    const headers = { 'content-type': 'application/merge-patch+json', 'if-match': metadata.resourceVersion! };
-    return request('PATCH', objectPath('mongodbusers', metadata), { spec: { roles } }, headers).catch(
-      (error) => {
-        // A status update also changes the version.
-        if (attempts === 1 || !hasStatus(error, 412)) throw error;
-        return save(attempts - 1);
-      },
-    );
+    const headers = { 'if-match': metadata.resourceVersion };
+    const patch = { ...at(metadata), body: { spec: { roles } }, headers };
+    return call('PATCH namespaces/{ns}/mongodbusers/{name}', patch).catch((error) => {
+      // A status update also changes the version.
+      if (attempts === 1 || !hasStatus(error, 412)) throw error;
+      return save(attempts - 1);
+    });
   };
   return (
     <FormDialog

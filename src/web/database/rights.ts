@@ -1,5 +1,5 @@
-import type { MongoDB } from '../../model/index.ts';
 import { useCan } from '../api/session.ts';
+import type { MongoDB } from '../api/types.ts';
 
 export interface DatabaseProps {
   readonly database: MongoDB;

@@ -1,12 +1,13 @@
 import { Button, Progress, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
+import type { JoinInvitation } from '../../api/access.ts';
 import { loopbackWarning } from '../../base/address.ts';
 import { commandLine } from '../../base/commandLine.ts';
 import { formatBytes, formatCount } from '../../base/units.ts';
-import type { Host } from '../../model/index.ts';
-import { request, useAction, useList } from '../api/client.ts';
+import { call, useAction, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
+import type { Host } from '../api/types.ts';
 import { Dialog } from '../ui/FormDialog.tsx';
 import { capitalize, utc } from '../ui/format.ts';
 import {
@@ -25,16 +26,9 @@ import {
 } from '../ui/parts.tsx';
 import { TakeDown, Tasks } from './Maintenance.tsx';
 
-interface Invitation {
-  readonly token: string;
-  readonly urls: readonly string[];
-  readonly caFingerprint: string;
-  readonly expiresAt: string;
-}
-
 export function Hosts(): ReactNode {
   const [mayRead, mayAdd] = [useCan('viewer'), useCan('admin')];
-  const invite = useAction(() => request<Invitation>('POST', '/join-tokens', {}));
+  const invite = useAction(() => call('POST join-tokens', { body: {} }));
   return (
     <>
       <PageHeader
@@ -69,7 +63,7 @@ function AddHost({
   caFingerprint,
   expiresAt,
   onClose,
-}: Invitation & { onClose: () => void }): ReactNode {
+}: JoinInvitation & { onClose: () => void }): ReactNode {
   const options = commandLine('--server', ...urls, '--ca-fingerprint', caFingerprint);
   const warning = loopbackWarning(urls);
   return (
@@ -100,7 +94,7 @@ const tagsOf = ({ metadata, spec }: Host): string =>
     .join(', ');
 
 function HostList(): ReactNode {
-  const hosts = useList<Host>('/hosts');
+  const hosts = useList('hosts');
   const [search, setSearch] = useState('');
   const [asked, setAsked] = useState<string>();
   const matches = (host: Host): boolean =>
@@ -151,7 +145,7 @@ function HostList(): ReactNode {
                 </>
               ),
               Members: ({ metadata, status }) =>
-                status?.members.length ? (
+                status?.members?.length ? (
                   <Link href={`/?search=${metadata.name}`}>
                     {formatCount(status.members.length, 'member')}
                   </Link>

@@ -3,16 +3,13 @@ import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import type { ActionRow, TaskRow } from '../../api/maintenance.ts';
 import { belay } from '../../base/commandLine.ts';
-import { get, hasStatus, request, uniqueName, useGet } from '../api/client.ts';
+import { call, hasStatus, uniqueName, useGet } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
-import type { List } from '../api/types.ts';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
 import { utc, words } from '../ui/format.ts';
 import { Card, Copyable, Empty, Loaded, Notice, Pill, SmallButton, Table } from '../ui/parts.tsx';
 
-const TASKS = '/maintenance/tasks';
 const PREFIX = 'console';
-const taskPath = ({ name }: TaskRow): string => `${TASKS}/${encodeURIComponent(name)}`;
 const isGranted = ({ state }: ActionRow): boolean => state === 'performed';
 const isWaiting = ({ state }: ActionRow): boolean => state === 'pending';
 const holdsLocks = ({ groups }: TaskRow): boolean => groups.flat().some(({ id }) => id !== null);
@@ -33,8 +30,7 @@ const Duration = ({ label }: { label: string }): ReactNode => (
 export function TakeDown({ host, onClose }: { host: string; onClose: () => void }): ReactNode {
   const query = useQuery({
     queryKey: ['explain', host],
-    queryFn: () =>
-      request<TaskRow & { switch: { disabled: boolean } }>('POST', '/maintenance/explain', { hosts: [host] }),
+    queryFn: () => call('POST maintenance/explain', { body: { hosts: [host] } }),
     gcTime: 0,
     refetchInterval: ({ state }) => !isImpossible(state.error) && 2000,
   });
@@ -75,7 +71,7 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
     <Loaded query={query}>
       {(task) => (
         <>
-          {task.switch.disabled ? (
+          {task.switch?.disabled ? (
             <Notice tone="bad" title="Not now">
               An admin has switched maintenance off.
             </Notice>
@@ -108,17 +104,14 @@ export function TakeDown({ host, onClose }: { host: string; onClose: () => void 
       </Dialog>
     );
   const lock = ({ stepDown, ...fields }: Readonly<Record<string, string>>): Promise<unknown> =>
-    request('POST', TASKS, {
-      ...fields,
-      name: uniqueName(PREFIX),
-      hosts: [host],
-      stepDown: stepDown !== undefined,
+    call('POST maintenance/tasks', {
+      body: { ...fields, name: uniqueName(PREFIX), hosts: [host], stepDown: stepDown !== undefined },
     });
   return (
     <FormDialog
       title={title}
       submit={obstacle ? 'Queue the request' : 'Lock the host'}
-      disabled={query.data?.switch.disabled !== false}
+      disabled={query.data?.switch?.disabled !== false}
       action={lock}
       onClose={onClose}
     >
@@ -137,7 +130,7 @@ export function Tasks(): ReactNode {
   const [operate, admin] = [useCan('operator'), useCan('admin')];
   const [dropping, setDropping] = useState<TaskRow>();
   const [extending, setExtending] = useState<TaskRow>();
-  const off = useGet<{ disabled: boolean; by: string | null }>('/maintenance/switch', 10_000).data;
+  const off = useGet('GET maintenance/switch', {}, 10_000).data;
   // A waiting task is granted only when its client asks again. Other clients' tasks are left to them.
   const retries = (task: TaskRow): boolean =>
     operate &&
@@ -146,11 +139,13 @@ export function Tasks(): ReactNode {
     task.name.startsWith(`${PREFIX}-`) &&
     task.groups.flat().some(isWaiting);
   const tasks = useQuery({
-    queryKey: [TASKS],
+    queryKey: ['tasks'],
     queryFn: async () => {
-      const { items } = await get<List<TaskRow>>(`${TASKS}?all=true`);
+      const { items } = await call('GET maintenance/tasks', { query: { all: true } });
       return Promise.all(
-        items.map((task) => (retries(task) ? request<TaskRow>('POST', `${taskPath(task)}/refresh`) : task)),
+        items.map((task) =>
+          retries(task) ? call('POST maintenance/tasks/{name}/refresh', { params: task }) : task,
+        ),
       );
     },
   });
@@ -219,7 +214,7 @@ export function Tasks(): ReactNode {
         <FormDialog
           title={`End task ${dropping.name}`}
           submit="End task"
-          action={() => request('DELETE', taskPath(dropping))}
+          action={() => call('DELETE maintenance/tasks/{name}', { params: dropping })}
           onClose={() => setDropping(undefined)}
         >
           This releases its locks and withdraws its requests, so other hosts may then be taken down. Make sure
@@ -230,7 +225,9 @@ export function Tasks(): ReactNode {
         <FormDialog
           title={`Extend task ${extending.name}`}
           submit="Extend"
-          action={(fields) => request('POST', `${taskPath(extending)}/extend`, { ...fields, all: true })}
+          action={({ duration = '' }) =>
+            call('POST maintenance/tasks/{name}/extend', { params: extending, body: { duration, all: true } })
+          }
           onClose={() => setExtending(undefined)}
         >
           <Duration label="Duration from now" />

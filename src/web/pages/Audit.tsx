@@ -1,15 +1,10 @@
 import { Button, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import type { AUDIT_TYPES } from '../../base/access.ts';
-import { useGet, withQuery } from '../api/client.ts';
+import { useGet, withoutEmpty } from '../api/client.ts';
 import { useIdentity } from '../api/session.ts';
 import { type Tone, utc } from '../ui/format.ts';
 import { Empty, Loaded, PageHeader, Pill, SmallButton, Table } from '../ui/parts.tsx';
-
-type AuditRecord = Readonly<
-  Record<'id' | 'time' | 'api' | 'type' | 'action', string> &
-    Record<'actor' | 'address' | 'namespace' | 'target' | 'detail', string | null>
->;
 
 const TYPES: Readonly<Record<string, Tone>> = {
   change: 'info',
@@ -35,10 +30,8 @@ export function Audit(): ReactNode {
 function Records(): ReactNode {
   const [filter, setFilter] = useState<Record<string, string>>({});
   const [cursors, setCursors] = useState<readonly string[]>([]);
-  const page = useGet<{ items: readonly AuditRecord[]; continue: string | null }>(
-    withQuery('/audit', { ...filter, limit: `${PAGE_SIZE}`, continue: cursors.at(-1) }),
-    5000,
-  );
+  const query = { ...withoutEmpty(filter), limit: PAGE_SIZE, continue: cursors.at(-1) };
+  const page = useGet('GET audit', { query }, 5000);
   return (
     <div className="card stack">
       <form

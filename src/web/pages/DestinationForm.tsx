@@ -8,12 +8,9 @@ import {
   defaultReminder,
   type Thresholds,
 } from '../../protocol/notifications.ts';
-import { request } from '../api/client.ts';
+import { call } from '../api/client.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { NamespacesInput, namespacesOf } from '../ui/NamespacesInput.tsx';
-
-export const PATH = '/notification-destinations';
-export const pathOf = (name: string): string => `${PATH}/${encodeURIComponent(name)}`;
 
 const SECRET = 'It is stored encrypted and never shown again.';
 
@@ -39,7 +36,7 @@ export function DestinationForm({ old, taken, onClose }: Props): ReactNode {
       throw new Error(`${name} exists already. Choose another name, or replace it.`);
     const given = (field: string): string | undefined => values[field]?.trim() || undefined;
     const thresholds = THRESHOLDS.flatMap(([field]) => (given(field) ? [[field, given(field)]] : []));
-    await request('PUT', pathOf(name), {
+    const body = {
       ...Object.fromEntries(
         ['format', 'url', 'routingKey', 'from', 'interval', 'remindEvery'].map((field) => [
           field,
@@ -49,7 +46,8 @@ export function DestinationForm({ old, taken, onClose }: Props): ReactNode {
       to: given('to')?.split(/\s*,\s*/),
       namespaces: namespacesOf(values['namespaces']),
       thresholds: thresholds.length === 0 ? undefined : Object.fromEntries(thresholds),
-    });
+    };
+    await call('PUT notification-destinations/{name}', { params: { name }, body });
   };
   return (
     <FormDialog

@@ -3,10 +3,10 @@ import { useHotkeys } from '@mantine/hooks';
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useRef } from 'react';
 import { Link, useSearchParams } from 'wouter';
-import type { FleetPage, FleetRow } from '../../api/fleet.ts';
+import type { FleetRow } from '../../api/fleet.ts';
 import { formatCount } from '../../base/units.ts';
 import { HEALTH_LEVELS } from '../../model/display/fleet.ts';
-import { get, withQuery } from '../api/client.ts';
+import { call, withoutEmpty } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import { StatusBadge } from '../database/Status.tsx';
 import { capitalize, databaseUrl, HEALTH_TONES, TYPE_NAMES, TYPE_OPTIONS } from '../ui/format.ts';
@@ -44,14 +44,10 @@ export function Fleet(): ReactNode {
       Object.entries({ ...filters, [name]: value }).filter(([, text]) => text !== ''),
       { replace: true },
     );
-  const path = withQuery('/fleet', {
-    ...filters,
-    limit: `${PAGE_SIZE}`,
-    offset: `${(page - 1) * PAGE_SIZE}`,
-  });
+  const query = { ...withoutEmpty(filters), limit: PAGE_SIZE, offset: (page - 1) * PAGE_SIZE };
   const fleet = useQuery({
-    queryKey: [path],
-    queryFn: () => get<FleetPage>(path),
+    queryKey: ['fleet', query],
+    queryFn: () => call('GET fleet', { query }),
     placeholderData: keepPreviousData,
   });
   const searchBox = useRef<HTMLInputElement>(null);

@@ -1,10 +1,9 @@
 import { Button } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
-import type { Destination, TestResult } from '../../api/notifications.ts';
+import type { Destination } from '../../api/notifications.ts';
 import { formatCount } from '../../base/units.ts';
-import { request, useAction, useGet } from '../api/client.ts';
+import { call, useAction, useGet } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
-import type { List } from '../api/types.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import {
   Ago,
@@ -18,7 +17,7 @@ import {
   SmallButton,
   Table,
 } from '../ui/parts.tsx';
-import { DestinationForm, PATH, pathOf } from './DestinationForm.tsx';
+import { DestinationForm } from './DestinationForm.tsx';
 
 export function Notifications(): ReactNode {
   return (
@@ -68,11 +67,13 @@ function Delivery({ problem, status: { failure, queued, delivered } }: Destinati
 }
 
 function Destinations(): ReactNode {
-  const destinations = useGet<List<Destination>>(PATH);
+  const destinations = useGet('GET notification-destinations', {});
   const items = destinations.data?.items ?? [];
   const [editing, setEditing] = useState<Destination | 'new'>();
   const [removing, setRemoving] = useState<string>();
-  const test = useAction((name: string) => request<TestResult>('POST', `${pathOf(name)}/test`));
+  const test = useAction((name: string) =>
+    call('POST notification-destinations/{name}/test', { params: { name } }),
+  );
   const deliveries = items
     .flatMap(({ name, status }) => status.delivered.map((delivery) => ({ ...delivery, name })))
     .sort((a, b) => b.at.localeCompare(a.at));
@@ -161,7 +162,7 @@ function Destinations(): ReactNode {
         <FormDialog
           title={`Remove destination ${removing}`}
           submit="Remove destination"
-          action={() => request('DELETE', pathOf(removing))}
+          action={() => call('DELETE notification-destinations/{name}', { params: { name: removing } })}
           onClose={() => setRemoving(undefined)}
         >
           Its secrets and its undelivered notifications are deleted. Open problems get no resolution.

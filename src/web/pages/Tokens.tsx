@@ -1,21 +1,15 @@
 import { Button, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import type { Reply } from '../../api/client.ts';
 import type { Role } from '../../base/access.ts';
 import { DAY, SECOND } from '../../base/units.ts';
-import { request, useGet } from '../api/client.ts';
+import { call, useGet } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
-import type { List } from '../api/types.ts';
 import { Dialog, FormDialog } from '../ui/FormDialog.tsx';
 import { NamespacesInput, namespacesOf } from '../ui/NamespacesInput.tsx';
 import { Ago, Card, Copyable, Empty, Loaded, PageHeader, Pill, SmallButton, Table } from '../ui/parts.tsx';
 
-interface Token {
-  readonly id: string;
-  readonly name: string;
-  readonly grants: Readonly<Record<string, Role>>;
-  readonly createdAt: string;
-  readonly expiresAt: string | null;
-}
+type Token = Reply<'GET tokens'>['items'][number];
 
 const ROLES = [
   { value: 'viewer', label: 'viewer: reads status' },
@@ -42,11 +36,11 @@ export function Tokens(): ReactNode {
   }: Readonly<Record<string, string>>): Promise<void> => {
     const body = {
       name,
-      role,
+      role: role as Role,
       namespaces: namespacesOf(namespaces),
       ttlSeconds: ttl ? Number(ttl) : undefined,
     };
-    setCreated({ name, token: (await request<{ token: string }>('POST', '/tokens', body)).token });
+    setCreated({ name, token: (await call('POST tokens', { body })).token });
   };
   return (
     <>
@@ -58,11 +52,11 @@ export function Tokens(): ReactNode {
       </PageHeader>
       {isAdmin ? (
         <>
-          <TokenList title="API tokens" path="/tokens" noun="token">
+          <TokenList title="API tokens" noun="token">
             Programs that use it lose access, and the browser sessions that it started end. That may include
             this one.
           </TokenList>
-          <TokenList title="Browser sessions" path="/tokens?sessions=true" noun="session">
+          <TokenList title="Browser sessions" noun="session">
             That browser is signed out. It may be this one.
           </TokenList>
         </>
@@ -99,11 +93,14 @@ export function Tokens(): ReactNode {
 /** `children` explains what revoking does. */
 function TokenList({
   title,
-  path,
   noun,
   children,
-}: Record<'title' | 'path' | 'noun', string> & { children: ReactNode }): ReactNode {
-  const tokens = useGet<List<Token>>(path, 5000);
+}: {
+  title: string;
+  noun: 'token' | 'session';
+  children: ReactNode;
+}): ReactNode {
+  const tokens = useGet('GET tokens', { query: { sessions: noun === 'session' || undefined } }, 5000);
   const [revoking, setRevoking] = useState<Token>();
   return (
     <Card title={title}>
@@ -143,7 +140,7 @@ function TokenList({
         <FormDialog
           title={`Revoke the ${noun} ${revoking.name}`}
           submit={`Revoke ${noun}`}
-          action={() => request('DELETE', `/tokens/${revoking.id}`)}
+          action={() => call('DELETE tokens/{id}', { params: revoking })}
           onClose={() => setRevoking(undefined)}
         >
           {children}

@@ -4,7 +4,7 @@ import { useLocation } from 'wouter';
 import { changeText, withQuotedFields } from '../../model/display/rehearsalText.ts';
 import type { IndexChange } from '../../model/kinds/rehearsal.ts';
 import { SERIES, seriesOf, upgradeStep } from '../../model/mongodb/series.ts';
-import { collectionPath, jobOf, request } from '../api/client.ts';
+import { createObject, jobOf } from '../api/client.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { FormDialog } from '../ui/FormDialog.tsx';
 import { databaseUrl } from '../ui/format.ts';
@@ -45,11 +45,7 @@ export function RehearsalForm({
       sampling: { duration: values['duration'], secondaries: values['secondaries'] !== undefined },
       host: values['host'] || undefined,
     };
-    await request(
-      'POST',
-      collectionPath('rehearsals', metadata.namespace),
-      jobOf('Rehearsal', metadata, spec),
-    );
+    await createObject('rehearsals', metadata.namespace, jobOf('Rehearsal', metadata, spec));
     navigate(databaseUrl(metadata, 'rehearsals'));
   };
   return (

@@ -7,9 +7,10 @@ import {
   outcomeOf,
   rehearsalFacts,
 } from '../../model/display/rehearsalText.ts';
-import { isRehearsalOpen, type Rehearsal } from '../../model/kinds/rehearsal.ts';
+import { isRehearsalOpen } from '../../model/kinds/rehearsal.ts';
 import { type RehearsalReport, UNCOMPARED_TEXT } from '../../model/kinds/rehearsalReport.ts';
-import { deleteObject, objectPath, request, useAction, useRelated } from '../api/client.ts';
+import { at, call, deleteObject, useAction, useRelated } from '../api/client.ts';
+import type { Rehearsal } from '../api/types.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { Shape } from '../database/Shape.tsx';
 import { capitalize, type Tone } from '../ui/format.ts';
@@ -29,11 +30,12 @@ export function Rehearsals({ database }: DatabaseProps): ReactNode {
   const [creating, setCreating] = useState(false);
   // The choice ends when a newer rehearsal appears.
   const [chosen, setChosen] = useState<{ uid: string; newest: string }>();
-  const query = useRelated<Rehearsal>(database.metadata, 'Rehearsal');
-  const end = useAction(({ metadata, status }: Rehearsal) =>
-    isRehearsalOpen(status)
-      ? request('POST', `${objectPath('rehearsals', metadata)}/cancel`)
-      : deleteObject('rehearsals', metadata),
+  const query = useRelated(database.metadata, 'Rehearsal');
+  const end = useAction(
+    ({ metadata, status }: Rehearsal): Promise<unknown> =>
+      isRehearsalOpen(status)
+        ? call('POST namespaces/{ns}/rehearsals/{name}/cancel', at(metadata))
+        : deleteObject('rehearsals', metadata),
   );
   if (database.spec.type === 'ShardedCluster')
     return (

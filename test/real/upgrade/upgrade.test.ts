@@ -6,7 +6,7 @@ import { setTimeout } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Secret } from '../../../src/base/secret.ts';
-import { ApiClient } from '../../../src/cli/core/connection/client.ts';
+import { TestClient } from '../../support/apiClient.ts';
 import { certificateSerials } from '../../support/clients.ts';
 import { Database } from '../../support/database.ts';
 import { user } from '../../support/documents.ts';
@@ -224,7 +224,7 @@ test('a data directory of belay up --simulate opens with its data', async () => 
       url,
       agentUrl: `https://${agents}`,
       token,
-      api: new ApiClient(url, new Secret(token)),
+      api: new TestClient(url, new Secret(token)),
     };
   };
   await up();

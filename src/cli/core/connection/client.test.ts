@@ -5,12 +5,13 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
+import { TestClient } from '../../../../test/support/apiClient.ts';
 import { belay } from '../../../../test/support/cli/rig.ts';
 import { secret } from '../../../base/secret.ts';
 import { openCertificateAuthority } from '../../../security/ca.ts';
 import { systemClock } from '../../../server/core/clock.ts';
 import { makeContext } from '../context.ts';
-import { ApiClient, serverUrl, type WatchEvent } from './client.ts';
+import { serverUrl, type WatchEvent } from './client.ts';
 import { readProfile, removeProfile, writeProfile } from './profile.ts';
 
 const undo: (() => void)[] = [];
@@ -46,24 +47,24 @@ test('server URLs are normalised', () => {
 
 test('a response from another kind of server is reported', async () => {
   const html = await serve((_, response) => response.writeHead(200).end('<html>hello</html>'));
-  await expect(new ApiClient(html, null).get('/x')).rejects.toMatchObject({
+  await expect(new TestClient(html, null).get('/x')).rejects.toMatchObject({
     code: 'NotBelay',
     fix: expect.stringContaining('--server'),
   });
   const bad = await serve((_, response) => response.writeHead(502).end('Bad Gateway'));
-  await expect(new ApiClient(bad, null).get('/x')).rejects.toMatchObject({
+  await expect(new TestClient(bad, null).get('/x')).rejects.toMatchObject({
     code: 'NotBelay',
     message: expect.stringContaining('502'),
   });
   const redirecting = await serve((_, response) =>
     response.writeHead(302, { location: 'http://127.0.0.1:1/' }).end(),
   );
-  await expect(new ApiClient(redirecting, secret('t')).get('/x')).rejects.toMatchObject({
+  await expect(new TestClient(redirecting, secret('t')).get('/x')).rejects.toMatchObject({
     code: 'ServerUnreachable',
   });
   const problem = { code: 'Refused', detail: 'no', fix: 'do', errors: [{ path: 'a', message: 'b' }] };
   const refusing = await serve((_, response) => response.writeHead(409).end(JSON.stringify(problem)));
-  await expect(new ApiClient(refusing, null).get('/x')).rejects.toMatchObject({
+  await expect(new TestClient(refusing, null).get('/x')).rejects.toMatchObject({
     code: 'Refused',
     message: 'no',
     fix: 'do',
@@ -158,7 +159,7 @@ async function scripted(scripts: readonly (readonly string[] | { status: number;
 
 async function collect(url: string, until: string): Promise<readonly string[]> {
   const seen: string[] = [];
-  for await (const event of new ApiClient(url, null).watch('/x', {}, new AbortController().signal)) {
+  for await (const event of new TestClient(url, null).watch('/x', {}, new AbortController().signal)) {
     seen.push(text(event));
     if (seen.at(-1) === until) break;
   }

@@ -1,65 +1,31 @@
 import { EventSourceParserStream } from 'eventsource-parser/stream';
+import { type Client, client, type Rest, urlOf } from '../../../api/client.ts';
+import type { ApiList, ApiObject } from '../../../api/objects.ts';
+import type { ProblemDocument } from '../../../api/problem.ts';
+import type { Plurals } from '../../../api/resources.ts';
 import { backoff } from '../../../base/backoff.ts';
-import { BelayError, type Problem } from '../../../base/error.ts';
-import type { SpecOf, StatusOf } from '../../../base/objectTypes.ts';
+import { BelayError } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
 import { usage } from '../exit.ts';
 import { sleep } from '../io.ts';
 
-interface Envelope<Kind, Spec, Status> {
-  readonly apiVersion: string;
-  readonly kind: Kind;
-  readonly metadata: {
-    readonly name: string;
-    readonly namespace: string;
-    readonly uid: string;
-    readonly generation: number;
-    readonly resourceVersion: string;
-    readonly creationTimestamp: string;
-    readonly deletionTimestamp?: string;
-    readonly labels?: Readonly<Record<string, string>>;
-    readonly annotations?: Readonly<Record<string, string>>;
-    readonly finalizers?: readonly string[];
-  };
-  readonly spec: Spec;
-  readonly status?: Status;
-}
-type Fields = Readonly<Record<string, unknown>>;
-
-/** An object as the API returns it, typed if its kind is known. An older server may omit any field of the status. */
-export type ApiObject<Kind extends string = string> = Kind extends BelayObject['kind']
-  ? Envelope<Kind, SpecOf<Kind>, StatusOf<Kind>>
-  : Envelope<string, Fields, Fields>;
-
 export const hasKind = <Kind extends BelayObject['kind']>(
   object: ApiObject,
   kind: Kind,
 ): object is ApiObject<Kind> => object.kind === kind;
 
-/** The kinds that commands read by their plural. */
-interface Plurals {
-  mongodb: 'MongoDB';
-  backups: 'Backup';
-  restores: 'Restore';
-  operations: 'Operation';
-  hosts: 'Host';
-  events: 'Event';
-}
 export type ObjectOf<Plural extends string> = ApiObject<
-  Plural extends keyof Plurals ? Plurals[Plural] : string
+  Plural extends keyof Plurals ? Plurals[Plural] : Plural extends 'events' ? 'Event' : string
 >;
 
-export interface ApiList<Item = ApiObject> {
-  readonly items: readonly Item[];
-  readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
-}
 /** `LISTED` follows the `ADDED` events of the initial list. */
 export type WatchEvent =
   | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: ApiObject }
   | { readonly type: 'LISTED' };
 
+type RequestOptions = { readonly body?: unknown; readonly signal?: AbortSignal };
 type Query = Readonly<Record<string, string | undefined>>;
 
 /** The timeout of requests other than watches. */
@@ -95,20 +61,21 @@ export class ApiClient {
     this.#caFile = options.caFile;
   }
 
+  /** Calls a route of `src/api`, such as `GET tokens`. A signal replaces the default timeout. */
+  readonly call: Client<Rest, { readonly signal?: AbortSignal }> = client((method, url, input) =>
+    this.json(method, url, input),
+  );
+
   /** Returns the JSON response, or undefined if it has no body. */
-  async request<T>(
-    method: string,
-    path: string,
-    options: { body?: unknown; query?: Query; signal?: AbortSignal } = {},
-  ): Promise<T> {
+  protected async json(method: string, path: string, options: RequestOptions): Promise<unknown> {
     const signal = options.signal ?? AbortSignal.timeout(REQUEST_TIMEOUT);
     const response = await this.#send(method, path, { ...options, signal });
     const text = await response.text().catch((cause: unknown) => {
       throw unreachable(this.url, cause);
     });
-    if (text === '') return undefined as T;
+    if (text === '') return undefined;
     try {
-      return JSON.parse(text) as T;
+      return JSON.parse(text);
     } catch (cause) {
       throw new BelayError('NotBelay', `${this.url} is not a Belay control plane`, {
         retry: 'never',
@@ -116,10 +83,6 @@ export class ApiClient {
         cause,
       });
     }
-  }
-
-  get<T = ApiObject>(path: string, query: Query = {}): Promise<T> {
-    return this.request<T>('GET', path, { query });
   }
 
   /**
@@ -134,10 +97,8 @@ export class ApiClient {
     while (!signal.aborted) {
       const listed = new Set<string>();
       try {
-        const response = await this.#send('GET', path, {
-          query: { ...query, watch: 'true', resourceVersion: since },
-          signal,
-        });
+        const url = urlOf(`GET ${path}`, { query: { ...query, watch: true, resourceVersion: since } });
+        const response = await this.#send('GET', url, { signal });
         established = true;
         failures = 0;
         const events = response.body
@@ -171,16 +132,10 @@ export class ApiClient {
     }
   }
 
-  async #send(
-    method: string,
-    path: string,
-    options: { body?: unknown; query?: Query; signal?: AbortSignal },
-  ): Promise<Response> {
+  async #send(method: string, path: string, options: RequestOptions): Promise<Response> {
     if (!this.#trusted && this.#caFile !== undefined) await trust(this.#caFile);
     this.#trusted = true;
     const url = new URL(this.url + path);
-    for (const [name, value] of Object.entries(options.query ?? {}))
-      if (value !== undefined) url.searchParams.set(name, value);
     const token = this.#token();
     const headers: Record<string, string> = { accept: 'application/json' };
     if (token !== null) headers['authorization'] = `Bearer ${token.reveal()}`;
@@ -294,7 +249,7 @@ async function problemOf(response: Response, url: string): Promise<BelayError> {
 
 /** Converts a problem document. Throws for any other value. */
 function errorOf(data: unknown, status: number): BelayError {
-  const body = data as { code?: string; detail?: string; fix?: string; status?: number; errors?: Problem[] };
+  const body = data as Partial<ProblemDocument>;
   if (typeof body.code !== 'string') throw new TypeError('not a problem document');
   return new BelayError(body.code, body.detail ?? body.code, {
     retry: (body.status ?? status) >= 500 ? 'later' : 'never',
@@ -312,31 +267,39 @@ export const objectPath = (plural: string, namespace: string | null, name?: stri
   return name === undefined ? base : `${base}/${encodeURIComponent(name)}`;
 };
 
+/** The paths and parameters of the routes of a kind that is known only at run time. */
+export const locate = (plural: string, namespace: string | null, name = '') => {
+  const list = namespace === null ? '{plural}' : 'namespaces/{ns}/{plural}';
+  return { list, object: `${list}/{name}`, params: { plural, ns: namespace ?? '', name } } as const;
+};
+
 /** Reads all pages of a list. */
 export async function listAll<Plural extends string>(
-  client: ApiClient,
+  { call }: ApiClient,
   plural: Plural,
   namespace: string | null,
   labelSelector?: string,
 ): Promise<readonly ObjectOf<Plural>[]> {
-  const path = objectPath(plural, namespace);
-  const items: ObjectOf<Plural>[] = [];
+  const { list, params } = locate(plural, namespace);
+  const items: ApiObject[] = [];
   let next: string | undefined;
   do {
-    const page: ApiList<ObjectOf<Plural>> = await client.get(path, {
-      limit: '500',
-      continue: next,
-      labelSelector,
+    const page: ApiList = await call(`GET ${list}`, {
+      params,
+      query: { limit: 500, continue: next, labelSelector },
     });
     items.push(...page.items);
     next = page.metadata.continue;
   } while (next !== undefined);
-  return items;
+  return items as ObjectOf<Plural>[];
 }
 
-export const getObject = <Plural extends string>(
-  client: ApiClient,
+export async function getObject<Plural extends string>(
+  { call }: ApiClient,
   plural: Plural,
-  namespace: string,
+  namespace: string | null,
   name: string,
-): Promise<ObjectOf<Plural>> => client.get(objectPath(plural, namespace, name));
+): Promise<ObjectOf<Plural>> {
+  const { object, params } = locate(plural, namespace, name);
+  return (await call(`GET ${object}`, { params })) as ObjectOf<Plural>;
+}

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { ApiObject } from '../../../api/objects.ts';
 import { rowsOf } from '../../features/resources/rows.ts';
-import type { ApiObject } from '../connection/client.ts';
 import type { Terminal } from '../output.ts';
 import { makePainter, memberLine, progressLines } from './progress.ts';
 

@@ -1,5 +1,6 @@
 /** Watches an object until it reaches a goal, and prints its progress to stderr. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatLimit, type Millis } from '../../../base/units.ts';
@@ -15,7 +16,7 @@ import {
 } from '../../../model/display/summary.ts';
 import type { MemberStatus, ReplicaSetStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { textAt } from '../../../model/schema/paths.ts';
-import { type ApiObject, objectPath } from '../connection/client.ts';
+import { getObject, objectPath } from '../connection/client.ts';
 import type { ApiKind, Context } from '../context.ts';
 import { EXIT, Exit } from '../exit.ts';
 import { inLine, type Terminal } from '../output.ts';
@@ -215,7 +216,7 @@ async function obstructingDatabase({ client }: Context, object: ApiObject | null
   if (!['Waiting', 'Running', 'Pending', 'Reconciling'].includes(state ?? phase ?? 'Pending')) return null;
   const namespace = textAt(object.spec, 'mongodbResourceRef', 'namespace') || object.metadata.namespace;
   // The wait does not depend on it, and the caller may have no role in its namespace.
-  const database = await client.get<ApiObject>(objectPath('mongodb', namespace, name)).catch(() => null);
+  const database = await getObject(client, 'mongodb', namespace, name).catch(() => null);
   return database !== null && (labelOf(database) === 'Down' || blocksOf(database.status).length > 0)
     ? database
     : null;

@@ -1,6 +1,6 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import type { StatusOf } from '../../../base/objectTypes.ts';
 import { formatDuration } from '../../../base/units.ts';
-import type { ApiObject } from '../connection/client.ts';
 
 /** The fields that are read without knowing an object's kind. Each kind of job has its own states. */
 export type AnyStatus = StatusOf<'MongoDB'> &

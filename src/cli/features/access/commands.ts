@@ -1,5 +1,4 @@
 /** `belay console` and `belay audit`. */
-import type { AuditRecord } from '../../../engine/audit.ts';
 import { parseDuration } from '../../../model/index.ts';
 import { type Context, printData, structured, targetOf } from '../../core/context.ts';
 import { type Options, text } from '../../core/options.ts';
@@ -7,19 +6,11 @@ import { asText, table } from '../../core/output.ts';
 
 export async function consoleLink(context: Context): Promise<void> {
   const { client, terminal } = context;
-  const link = await client.request<{ path: string; url: string | null; expiresAt: string }>(
-    'POST',
-    '/api/v1/sign-in-links',
-  );
+  const link = await client.call('POST sign-in-links');
   const url = link.url ?? client.url + link.path;
   if (structured(context)) return printData(context, { url, expiresAt: link.expiresAt });
   if (!context.quiet) terminal.err(`single-use link, valid until ${link.expiresAt}`);
   terminal.out(url);
-}
-
-interface AuditPage {
-  readonly items: readonly (Omit<AuditRecord, 'at'> & { readonly id: string; readonly time: string })[];
-  readonly continue: string | null;
 }
 
 const COLUMNS = ['time', 'type', 'actor', 'action', 'namespace', 'target'] as const;
@@ -29,15 +20,17 @@ const WIDE_COLUMNS = ['id', 'api', 'credential', 'address'] as const;
 export async function audit(context: Context, options: Options, words: readonly string[]): Promise<void> {
   const { client, terminal } = context;
   const object = words.length === 0 ? undefined : await targetOf(words);
-  const page = await client.get<AuditPage>('/api/v1/audit', {
-    namespace: (object?.kind.namespaced ?? 'namespace' in options) ? context.namespace : undefined,
-    target: object && `${object.kind.kind}/${object.name}`,
-    actor: text(options, 'actor'),
-    type: text(options, 'type'),
-    since: timeOf(text(options, 'since'), context.now()),
-    until: timeOf(text(options, 'until'), context.now()),
-    limit: String(options['limit']),
-    continue: text(options, 'continue'),
+  const page = await client.call('GET audit', {
+    query: {
+      namespace: (object?.kind.namespaced ?? 'namespace' in options) ? context.namespace : undefined,
+      target: object && `${object.kind.kind}/${object.name}`,
+      actor: text(options, 'actor'),
+      type: text(options, 'type'),
+      since: timeOf(text(options, 'since'), context.now()),
+      until: timeOf(text(options, 'until'), context.now()),
+      limit: String(options['limit']),
+      continue: text(options, 'continue'),
+    },
   });
   const format = structured(context);
   const columns = [...COLUMNS, ...(context.output === 'wide' ? WIDE_COLUMNS : []), 'detail'] as const;

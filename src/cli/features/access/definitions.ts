@@ -1,6 +1,6 @@
 /** Declares `belay token`, `belay console` and `belay audit`. */
 import { Option } from 'commander';
-import { AUDIT_TYPES } from '../../../base/access.ts';
+import { AUDIT_TYPES, type Role } from '../../../base/access.ts';
 import type { CliCommand } from '../../core/command.ts';
 import { flag, parseCount, parseTimeout, text } from '../../core/options.ts';
 
@@ -32,7 +32,7 @@ export function tokenCommands(program: CliCommand): void {
     .option('--namespaces <a,b>', 'limit the role to these namespaces (default: the whole installation)')
     .option('--ttl <duration>', 'token lifetime (default: no expiry)', parseTimeout)
     .run(async (c, o, [name = '']) =>
-      (await import('./tokens.ts')).createToken(c, name, String(o['role']), o['ttl'] as number | undefined, {
+      (await import('./tokens.ts')).createToken(c, name, o['role'] as Role, o['ttl'] as number | undefined, {
         namespaces: text(o, 'namespaces'),
         namespace: text(o, 'namespace'),
       }),

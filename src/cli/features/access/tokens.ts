@@ -1,35 +1,21 @@
-import { formatGrants, type Grants } from '../../../security/grants.ts';
+import type { Role } from '../../../base/access.ts';
+import { formatGrants } from '../../../security/grants.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import { age, table } from '../../core/output.ts';
-
-interface TokenRow {
-  readonly id: string;
-  readonly name: string;
-  readonly role: string;
-  /** Absent from older control planes. */
-  readonly grants?: Grants;
-  readonly createdAt: string;
-  readonly expiresAt: string | null;
-}
 
 /** `belay token create`. Only the token goes to stdout, so that it can be redirected to a file. */
 export async function createToken(
   context: Context,
   name: string,
-  role: string,
+  role: Role,
   ttlMillis: number | undefined,
   flags: { readonly namespaces: string | undefined; readonly namespace: string | undefined },
 ): Promise<void> {
   const namespaces = flags.namespaces?.split(',');
   if (flags.namespace !== undefined && namespaces === undefined)
     context.terminal.err(`warning: -n does not limit a token; for that, use --namespaces ${flags.namespace}`);
-  const created = await context.client.request<{ id: string; token: string }>('POST', '/api/v1/tokens', {
-    body: {
-      name,
-      role,
-      namespaces,
-      ...(ttlMillis === undefined ? {} : { ttlSeconds: Math.round(ttlMillis / 1000) }),
-    },
+  const created = await context.client.call('POST tokens', {
+    body: { name, role, namespaces, ttlSeconds: ttlMillis && Math.round(ttlMillis / 1000) },
   });
   if (structured(context)) return printData(context, created);
   context.terminal.err(`token ${created.id} (${role}); save it now, it will not be shown again`);
@@ -38,10 +24,7 @@ export async function createToken(
 
 /** `belay token list`. */
 export async function listTokens(context: Context, sessions: boolean): Promise<void> {
-  const { items } = await context.client.get<{ items: readonly TokenRow[] }>(
-    '/api/v1/tokens',
-    sessions ? { sessions: 'true' } : {},
-  );
+  const { items } = await context.client.call('GET tokens', { query: { sessions: sessions || undefined } });
   if (structured(context)) await printData(context, items);
   else if (context.output === 'name') for (const { id } of items) context.terminal.out(id);
   else
@@ -51,7 +34,8 @@ export async function listTokens(context: Context, sessions: boolean): Promise<v
         items.map((t) => [
           t.id,
           t.name,
-          t.grants ? formatGrants(t.grants) : t.role,
+          // Older control planes report no grants.
+          t.grants ? formatGrants(t.grants) : (t.role ?? ''),
           t.expiresAt ?? 'never',
           age(t.createdAt, context.now()),
         ]),
@@ -61,6 +45,6 @@ export async function listTokens(context: Context, sessions: boolean): Promise<v
 
 /** `belay token revoke`. */
 export async function revokeToken(context: Context, id: string): Promise<void> {
-  await context.client.request('DELETE', `/api/v1/tokens/${encodeURIComponent(id)}`);
+  await context.client.call('DELETE tokens/{id}', { params: { id } });
   context.terminal.out(context.output === 'name' ? id : `token ${id} revoked`);
 }

@@ -1,5 +1,6 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import type { Candidate } from '../../../mongodb/plan/protection/backup/selection.ts';
-import { type ApiObject, listAll } from '../../core/connection/client.ts';
+import { listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 
 /** A directory that Belay named ends with a part of its database's uid. */

@@ -1,5 +1,6 @@
 /** `belay backup` and `belay restore`. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
@@ -10,14 +11,7 @@ import { type Candidate, latestTimeOf } from '../../../mongodb/plan/protection/b
 import { selectorFor } from '../../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
-import {
-  type ApiList,
-  type ApiObject,
-  getObject,
-  listAll,
-  type ObjectOf,
-  objectPath,
-} from '../../core/connection/client.ts';
+import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
 import { type Context, kindOf } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { usage } from '../../core/exit.ts';
@@ -124,10 +118,9 @@ async function cancelBackup(
   options: Options,
   [name = '']: readonly string[],
 ): Promise<void> {
-  const backup = await context.client.request<ApiObject>(
-    'POST',
-    `${objectPath('backups', context.namespace, name)}/cancel`,
-  );
+  const backup = await context.client.call('POST namespaces/{ns}/backups/{name}/cancel', {
+    params: { ns: context.namespace, name },
+  });
   return flag(options, 'wait')
     ? finishJob(context, backup, timeoutOf(options), 'Cancelled')
     : show(context, backup, 'is being cancelled');
@@ -257,21 +250,11 @@ async function clone(
   await show(context, await read(context, 'mongodb', name), `Ready: cloned from backup ${backup.name}`);
 }
 
-async function scan(
-  { client, namespace }: Context,
-  method: string,
-  storage: string,
-  action: string,
-  query: Readonly<Record<string, string>> = {},
-): Promise<readonly ApiObject<'Backup'>[]> {
-  const path = `${objectPath('backupstorages', namespace, storage)}/${action}`;
-  return (
-    await client.request<ApiList<ApiObject<'Backup'>>>(method, path, {
-      query,
-      signal: AbortSignal.timeout(SCAN_TIMEOUT),
-    })
-  ).items;
-}
+const STORAGE = 'namespaces/{ns}/backupstorages/{name}';
+const scanOf = ({ namespace }: Context, storage: string) => ({
+  params: { ns: namespace, name: storage },
+  signal: AbortSignal.timeout(SCAN_TIMEOUT),
+});
 
 const sourceOf = ({ kind, status }: Job): string | undefined =>
   kind === 'Backup' ? status?.prefix : undefined;
@@ -320,9 +303,10 @@ async function list(
 ): Promise<void> {
   const storage = text(options, 'storage');
   const allNamespaces = flag(options, 'allNamespaces');
-  const all: readonly Job[] = await (storage === undefined
-    ? listAll(context.client, plural, allNamespaces ? null : context.namespace)
-    : scan(context, 'GET', storage, 'contents'));
+  const all: readonly Job[] =
+    storage === undefined
+      ? await listAll(context.client, plural, allNamespaces ? null : context.namespace)
+      : (await context.client.call(`GET ${STORAGE}/contents`, scanOf(context, storage))).items;
   const source = text(options, 'source');
   const jobs = all
     .filter((job) => source === undefined || sourceOf(job) === source)
@@ -346,17 +330,15 @@ async function importBackups(
   options: Options,
   [storage = '']: readonly string[],
 ): Promise<void> {
-  const source = text(options, 'source');
-  await printJobs(
-    context,
-    'backups',
-    await scan(context, 'POST', storage, 'import', {
-      ...(source !== undefined && { source }),
-      ...(flag(options, 'originalNames') && { originalNames: 'true' }),
-    }),
-    false,
-    `no new backups found on ${storage}`,
-  );
+  const query = {
+    source: text(options, 'source'),
+    originalNames: flag(options, 'originalNames') || undefined,
+  };
+  const { items } = await context.client.call(`POST ${STORAGE}/import`, {
+    ...scanOf(context, storage),
+    query,
+  });
+  await printJobs(context, 'backups', items, false, `no new backups found on ${storage}`);
 }
 
 export const ACTIONS = {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ApiObject } from '../../core/connection/client.ts';
+import type { ApiObject } from '../../../api/objects.ts';
 import { unsavedOplogFix } from './unsavedOplog.ts';
 
 const database = (pitr: string) =>

@@ -1,5 +1,5 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import type { Millis } from '../../../base/units.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 
 /** Advice for a refused time after the newest backup. Choosing an earlier time instead would lose writes needlessly. */
 export function unsavedOplogFix(

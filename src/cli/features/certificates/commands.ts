@@ -1,16 +1,9 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { makeSigningRequest } from '../../../channel/csr.ts';
-import { objectPath } from '../../core/connection/client.ts';
 import { type Context, databaseName, printResult } from '../../core/context.ts';
 import { usage } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
-
-interface Issued {
-  readonly certificatePem: string;
-  readonly username: string;
-  readonly notAfter: string;
-}
 
 /** `belay certificate issue`. The private key never leaves this machine. */
 export async function issueCertificate(
@@ -19,8 +12,10 @@ export async function issueCertificate(
   { user, out, days }: { readonly user: string; readonly out: string; readonly days: number | undefined },
 ): Promise<void> {
   const { keyPem, csrPem } = await makeSigningRequest('client');
-  const route = `${objectPath('mongodb', context.namespace, databaseName(name))}/client-certificates`;
-  const issued = await context.client.request<Issued>('POST', route, { body: { user, csrPem, days } });
+  const issued = await context.client.call('POST namespaces/{ns}/mongodb/{name}/client-certificates', {
+    params: { ns: context.namespace, name: databaseName(name) },
+    body: { user, csrPem, days },
+  });
   try {
     writeFileSync(out, keyPem + issued.certificatePem, { mode: 0o600, flag: 'wx' });
   } catch (cause) {

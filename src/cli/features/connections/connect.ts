@@ -3,23 +3,13 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { Connection } from '../../../api/connections.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
-import { objectPath } from '../../core/connection/client.ts';
 import { type Context, databaseName, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
 import { loginProblem } from './clientCertificate.ts';
-
-interface Connection {
-  readonly connectionString: string;
-  readonly publicConnectionString?: string;
-  readonly tls: boolean;
-  readonly caPem: string;
-  readonly username?: string;
-  readonly password?: string;
-  readonly warning?: string;
-}
 
 export interface ConnectOptions {
   readonly print: boolean;
@@ -34,11 +24,12 @@ export interface ConnectOptions {
 /** `belay connect`: prints the string (`--print`) or starts mongosh, whose password never appears in its arguments. */
 export async function connect(context: Context, word: string, options: ConnectOptions): Promise<void> {
   const name = databaseName(word);
-  const base = `${objectPath('mongodb', context.namespace, name)}/connection`;
+  const resource = 'namespaces/{ns}/mongodb/{name}/connection';
+  const params = { ns: context.namespace, name };
   const connection =
     options.user === undefined
-      ? await context.client.get<Connection>(base)
-      : await context.client.request<Connection>('POST', base, { body: { user: options.user } });
+      ? await context.client.call(`GET ${resource}`, { params })
+      : await context.client.call(`POST ${resource}`, { params, body: { user: options.user } });
   const uri =
     withCa(
       options.public ? publicConnection(context, name, connection) : connection,

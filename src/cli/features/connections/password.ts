@@ -1,6 +1,5 @@
 /** `belay reset-password`. */
 import { belay } from '../../../base/commandLine.ts';
-import { objectPath } from '../../core/connection/client.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
 
@@ -8,8 +7,8 @@ export async function resetPassword(context: Context, word: string, file: string
   const { client, namespace, terminal } = context;
   const name = word.replace(/^mongodbusers?\//i, '');
   const body = file === undefined ? {} : { password: await readSecretLine(file, context.io, 'password') };
-  const path = `${objectPath('mongodbusers', namespace, name)}/password`;
-  const result = await client.request<{ applied: boolean }>('POST', path, { body });
+  const params = { ns: namespace, name };
+  const result = await client.call('POST namespaces/{ns}/mongodbusers/{name}/password', { params, body });
   if (structured(context)) return printData(context, result);
   terminal.out(`mongodbusers/${name}${context.output === 'name' ? '' : ' password replaced'}`);
   if (!result.applied)

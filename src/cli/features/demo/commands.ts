@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatDuration } from '../../../base/units.ts';
@@ -12,8 +13,8 @@ import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
 import { resticInstaller } from '../../../install/restic.ts';
-import { distributionOf, type Host } from '../../../model/index.ts';
-import { ApiClient, type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import { distributionOf } from '../../../model/index.ts';
+import { ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import { readProfile, removeProfile, writeProfile } from '../../core/connection/profile.ts';
 import { type Context, kindOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
@@ -176,7 +177,7 @@ async function createDatabases(
 }
 
 async function isInstalled({ client }: Context, version: unknown): Promise<boolean> {
-  const { status } = await client.get<Host>(objectPath('hosts', 'default', 'local'));
+  const { status } = await getObject(client, 'hosts', 'default', 'local');
   return status?.executables?.['mongod']?.includes(String(version)) === true;
 }
 
@@ -232,7 +233,7 @@ const appUser = (cluster: ApiObject) => ({
 async function writeAndRead(context: Context, cluster: ApiObject, scratch: string): Promise<void> {
   const { terminal } = context;
   const { namespace, name } = cluster.metadata;
-  await context.client.request('POST', '/api/v1/apply', { body: appUser(cluster) });
+  await context.client.call('POST apply', { body: appUser(cluster) });
   await follow(
     { ...context, quiet: true },
     {
@@ -244,11 +245,10 @@ async function writeAndRead(context: Context, cluster: ApiObject, scratch: strin
       goal: 'user app to be Ready',
     },
   );
-  const connection = await context.client.request<{ connectionString: string; tls: boolean; caPem: string }>(
-    'POST',
-    `${objectPath('mongodb', namespace, name)}/connection`,
-    { body: { user: `${name}-app` } },
-  );
+  const connection = await context.client.call('POST namespaces/{ns}/mongodb/{name}/connection', {
+    params: { ns: namespace, name },
+    body: { user: `${name}-app` },
+  });
   const uri = withCa(
     connection,
     connection.tls ? cacheCaFile(connection.caPem, { XDG_CACHE_HOME: scratch }) : null,
@@ -310,7 +310,7 @@ async function deleteAll(context: Context): Promise<void> {
   const kind = await kindOf('mongodb');
   for (const { metadata } of await listAll(context.client, kind.plural, null)) {
     const { namespace, name } = metadata;
-    await context.client.request('DELETE', objectPath(kind.plural, namespace, name));
+    await context.client.call('DELETE namespaces/{ns}/mongodb/{name}', { params: { ns: namespace, name } });
     const reached = (o: ApiObject | null): boolean => o === null;
     await follow(context, {
       kind,

@@ -1,6 +1,7 @@
 /** The creation of a database as a short log, for output that is not a terminal. */
+
+import type { ApiObject } from '../../../api/objects.ts';
 import { blocksOf, nextSteps, nextStepText } from '../../../model/display/summary.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { statusOf } from '../../core/display/status.ts';
 
 /** The milestones that the database has reached, in order, and its blocks with their remedies. */

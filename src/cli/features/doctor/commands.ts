@@ -6,11 +6,11 @@ import { BelayError } from '../../../base/error.ts';
 import { formatBytes, formatCount, GIB } from '../../../base/units.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { resolveVersion } from '../../../model/index.ts';
-import { type ApiList, type ApiObject, listAll } from '../../core/connection/client.ts';
+import { listAll } from '../../core/connection/client.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
 import { switchedOff, tasksOf } from '../maintenance/commands.ts';
-import { type HostRow, inMaintenance } from '../maintenance/display.ts';
+import { inMaintenance } from '../maintenance/display.ts';
 import { databaseFindings, updateFindings } from './databaseFindings.ts';
 import { hostFindings } from './hostFindings.ts';
 import { type Finding, taskFindings } from './taskFindings.ts';
@@ -116,7 +116,7 @@ async function disconnectedHostFindings(
   names: readonly string[],
 ): Promise<readonly Finding[]> {
   if (names.length === 0) return [];
-  const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
+  const { items } = await context.client.call('GET maintenance/hosts');
   return names.map((name): Finding => {
     const held = items.find(({ host }) => host === name)?.held ?? null;
     if (held !== null)
@@ -132,7 +132,7 @@ async function disconnectedHostFindings(
 
 async function server(context: Context): Promise<readonly Finding[]> {
   try {
-    const hosts = await context.client.get<ApiList<ApiObject<'Host'>>>('/api/v1/hosts');
+    const hosts = await context.client.call('GET hosts');
     const disconnected = hosts.items.filter((h) => h.spec.lost !== true && h.status?.connected !== true);
     const findings: Finding[] = [
       {

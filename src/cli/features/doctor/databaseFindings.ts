@@ -1,7 +1,7 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatList } from '../../../base/units.ts';
 import { needsAttention, nextSteps, nextStepText, summarize } from '../../../model/display/summary.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { inLine } from '../../core/output.ts';
 import type { Finding } from './taskFindings.ts';

@@ -1,4 +1,4 @@
-import type { ApiList, ApiObject } from '../../core/connection/client.ts';
+import type { ApiList, ApiObject } from '../../../api/objects.ts';
 import type { Finding } from './taskFindings.ts';
 
 const NAMED_HOSTS = 5;

@@ -38,8 +38,7 @@ export async function discover(context: Context, name: string, options: AdoptOpt
     clientPem: readFile('tlsCertificateKeyFile', optionOf(connectionString, 'tlsCertificateKeyFile')),
     saveSecrets: !options.dryRun,
   };
-  const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/discoveries`;
-  const report = await client.request<DiscoveryReport>('POST', path, { body });
+  const report = await client.call('POST namespaces/{ns}/discoveries', { params: { ns: namespace }, body });
   const blockers = report.findings.filter(({ level }) => level === 'blocker').length;
   if (output === 'json') terminal.out(await asText(report, 'json'));
   else {

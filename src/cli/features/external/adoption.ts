@@ -1,9 +1,8 @@
 /** Ends or resumes an adoption. */
 
-import type { PlanAnswer } from '../../../api/preview.ts';
 import { belay } from '../../../base/commandLine.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import { getObject, objectPath } from '../../core/connection/client.ts';
+import { getObject } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine, table } from '../../core/output.ts';
@@ -19,10 +18,8 @@ export async function finish(context: Context, name: string, options: Options): 
   if (adoption?.stage === 'AwaitingFinish') {
     // A refusal comes before the question.
     const body = { spec: { type: 'FinishAdoption', mongodbResourceRef: { name } } };
-    const path = objectPath('operations', context.namespace);
-    const plan = options.plan
-      ? null
-      : await context.client.request<PlanAnswer>('POST', path, { body, query: { dryRun: 'plan' } });
+    const request = { params: { ns: context.namespace }, body, query: { dryRun: 'plan' } } as const;
+    const plan = options.plan ? null : await context.client.call('POST namespaces/{ns}/operations', request);
     const warnings = plan?.warnings.map(({ message }) => inLine(`warning: ${message}`)) ?? [];
     if (!context.quiet) context.terminal.err([clientsText(adoption), ...warnings].join('\n'));
     const consequence = `cannot be undone, and applications then need ${connectionString} to restart`;

@@ -1,10 +1,11 @@
 /** `belay host drain`. Its only state is the Host's `unschedulable` and the Move operations, so it can be repeated. */
 
-import type { PlanAnswer } from '../../../api/preview.ts';
+import type { Input, Rest } from '../../../api/client.ts';
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import type { OperationSpec } from '../../../model/index.ts';
-import { type ApiObject, getObject, listAll, objectPath } from '../../core/connection/client.ts';
+import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, printResult } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
@@ -15,6 +16,8 @@ import { planText } from '../preview/display.ts';
 
 /** Label on the moves of a drain: the uid of the Host. */
 const DRAIN_LABEL = 'belay.dev/drained-host';
+
+const CREATE = 'POST namespaces/{ns}/operations';
 
 interface Resident {
   readonly namespace: string;
@@ -27,10 +30,11 @@ interface Report extends Resident {
   readonly message: string;
 }
 
-const hostPath = (name: string): string => objectPath('hosts', 'default', name);
-
 const setUnschedulable = ({ client }: Context, name: string, unschedulable: boolean): Promise<ApiObject> =>
-  client.request('PATCH', hostPath(name), { body: { spec: { unschedulable } } });
+  client.call('PATCH namespaces/{ns}/hosts/{name}', {
+    params: { ns: 'default', name },
+    body: { spec: { unschedulable } },
+  });
 
 export async function drain(
   context: Context,
@@ -116,12 +120,11 @@ const unfinishedMove = async (
     ({ metadata, spec }) => metadata.namespace === namespace && memberOf(spec) === member,
   );
 
-async function requestMove<T>(
+async function moveRequest(
   { client }: Context,
   host: ApiObject,
   { namespace, database, member }: Resident,
-  dryRun?: 'plan',
-): Promise<T> {
+): Promise<Input<Rest[typeof CREATE]>> {
   const { spec } = await getObject(client, 'mongodb', namespace, database);
   // The move would wait indefinitely and hold up the other members.
   const stopped = (['suspend', 'paused'] as const).find((field) => spec[field]);
@@ -131,17 +134,15 @@ async function requestMove<T>(
     metadata: { labels: { [DRAIN_LABEL]: host.metadata.uid } },
     spec: { type: 'Move', member, mongodbResourceRef: { name: database } },
   };
-  return client.request<T>('POST', objectPath('operations', namespace), { body, query: { dryRun } });
+  return { params: { ns: namespace }, body };
 }
 
 async function preview(context: Context, host: ApiObject, resident: Resident): Promise<Report> {
   const running = await unfinishedMove(context, host, resident);
   if (running !== undefined) return { ...resident, state: 'Moving', message: outcome(running) };
-  return {
-    ...resident,
-    state: 'Planned',
-    message: planText(await requestMove<PlanAnswer>(context, host, resident, 'plan')),
-  };
+  const request = await moveRequest(context, host, resident);
+  const plan = await context.client.call(CREATE, { ...request, query: { dryRun: 'plan' } });
+  return { ...resident, state: 'Planned', message: planText(plan) };
 }
 
 async function move(
@@ -152,7 +153,7 @@ async function move(
 ): Promise<Report> {
   const { metadata } =
     (await unfinishedMove(context, host, resident)) ??
-    (await requestMove<ApiObject>(context, host, resident));
+    (await context.client.call(CREATE, await moveRequest(context, host, resident)));
   const ended = await followed({ ...context, namespace: resident.namespace }, metadata.name, timeoutMillis);
   return {
     ...resident,
@@ -187,7 +188,9 @@ export async function undoDrain(context: Context, name: string): Promise<void> {
   const moves = await unfinishedMoves(context, await setUnschedulable(context, name, false));
   for (const { metadata } of moves)
     await context.client
-      .request('POST', `${objectPath('operations', metadata.namespace, metadata.name)}/cancel`)
+      .call('POST namespaces/{ns}/operations/{name}/cancel', {
+        params: { ns: metadata.namespace, name: metadata.name },
+      })
       .catch((failure: unknown) => {
         // The move has just ended.
         if (!(failure instanceof BelayError && failure.code === 'Refused')) throw failure;

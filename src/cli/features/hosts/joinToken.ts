@@ -1,13 +1,6 @@
 import { loopbackWarning } from '../../../base/address.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 
-interface JoinToken {
-  readonly token: string;
-  readonly expiresAt: string;
-  readonly urls: readonly string[];
-  readonly caFingerprint: string;
-}
-
 /** `belay host token`: prints the command that joins a host, with a single-use token. */
 export async function hostToken(
   context: Context,
@@ -15,8 +8,8 @@ export async function hostToken(
   ttlMillis: number,
   setup: boolean,
 ): Promise<void> {
-  const joinToken = await context.client.request<JoinToken>('POST', '/api/v1/join-tokens', {
-    body: { ...(host === undefined ? {} : { host }), ttlSeconds: Math.round(ttlMillis / 1000) },
+  const joinToken = await context.client.call('POST join-tokens', {
+    body: { host, ttlSeconds: Math.round(ttlMillis / 1000) },
   });
   if (structured(context)) return printData(context, joinToken);
   const command = setup

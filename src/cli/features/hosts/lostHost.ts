@@ -1,6 +1,6 @@
 /** `belay host lost` sets the Host's `spec.lost`. */
 
-import { type ApiObject, getObject, objectPath } from '../../core/connection/client.ts';
+import { getObject } from '../../core/connection/client.ts';
 import { type Context, printResult } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { inLine } from '../../core/output.ts';
@@ -11,7 +11,6 @@ export async function declareLost(
   { undo, yes }: { readonly undo: boolean; readonly yes: boolean },
 ): Promise<void> {
   const { client } = context;
-  const path = objectPath('hosts', 'default', name);
   const members = (await getObject(client, 'hosts', 'default', name)).status?.members?.join(', ') ?? '';
   if (!undo && !yes && members !== '')
     await confirm(
@@ -19,7 +18,8 @@ export async function declareLost(
       `gives up the data of ${members} on host ${name}`,
       'make sure that the host is down, then add --yes',
     );
-  const host = await client.request<ApiObject>('PATCH', path, {
+  const host = await client.call('PATCH namespaces/{ns}/hosts/{name}', {
+    params: { ns: 'default', name },
     body: { spec: { lost: undo ? null : true } },
   });
   const next = members === '' ? '' : `; to be replaced: ${members}`;

@@ -1,6 +1,7 @@
 /** Shell completion. The scripts call `belay complete`, so that object names are completed too. */
 import type { Command, Option } from 'commander';
-import { type ApiList, type ApiObject, objectPath } from '../../core/connection/client.ts';
+import type { ApiObject } from '../../../api/objects.ts';
+import { locate } from '../../core/connection/client.ts';
 import { kindOf, makeContext, namespaceFor } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { usage } from '../../core/exit.ts';
@@ -176,14 +177,9 @@ async function listObjects(
     };
     const context = makeContext(options, io);
     const kind = await kindOf(kindName);
-    const list = await context.client.request<ApiList>(
-      'GET',
-      objectPath(kind.plural, namespaceFor(context, kind)),
-      {
-        query: { limit: '200' },
-        signal: AbortSignal.timeout(LIST_TIMEOUT_MILLIS),
-      },
-    );
+    const { list: path, params } = locate(kind.plural, namespaceFor(context, kind));
+    const signal = AbortSignal.timeout(LIST_TIMEOUT_MILLIS);
+    const list = await context.client.call(`GET ${path}`, { params, query: { limit: 200 }, signal });
     return list.items;
   } catch {
     return [];

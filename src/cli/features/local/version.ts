@@ -25,7 +25,7 @@ async function serverVersion({
   client,
 }: Context): Promise<{ readonly version: string | null; readonly why: string }> {
   try {
-    const document = await client.get<{ info: { version: string } }>('/openapi.json');
+    const document = await client.call('GET /openapi.json');
     return { version: document.info.version, why: '' };
   } catch (error) {
     const why = error instanceof BelayError ? error.message : `cannot reach a control plane at ${client.url}`;

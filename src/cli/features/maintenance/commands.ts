@@ -1,6 +1,7 @@
 /** The `belay maintenance` subcommands, except `run`. */
 
-import type { ActionRow, SwitchRow, TaskRow } from '../../../api/maintenance.ts';
+import type { BodyOf } from '../../../api/client.ts';
+import type { ActionRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { type Context, printData, printResult, structured } from '../../core/context.ts';
@@ -9,9 +10,7 @@ import { inLine } from '../../core/output.ts';
 import {
   actionLines,
   detailsOf,
-  type HostRow,
   hostsTable,
-  type NodeRow,
   nameOf,
   namesText,
   nodesTable,
@@ -30,7 +29,7 @@ export interface TaskRequest {
   readonly hosts: readonly string[];
   readonly nodes: readonly string[];
   readonly topology: string | undefined;
-  readonly mode: string;
+  readonly mode: BodyOf<'POST maintenance/tasks'>['mode'];
   readonly duration: string;
   readonly priority: number;
   readonly reason: string;
@@ -40,11 +39,8 @@ export interface TaskRequest {
   readonly stepDown: boolean;
 }
 
-const TASKS = '/api/v1/maintenance/tasks';
-export const taskPath = (name: string): string => `${TASKS}/${encodeURIComponent(name)}`;
-
 /** Builds the request body. Unqualified member names get the current namespace. */
-function bodyOf(context: Context, request: TaskRequest): object {
+function bodyOf(context: Context, request: TaskRequest): BodyOf<'POST maintenance/tasks'> {
   const { hosts, nodes, topology, name, ...rest } = request;
   if (hosts.length + nodes.length === 0)
     throw usage(
@@ -58,16 +54,20 @@ function bodyOf(context: Context, request: TaskRequest): object {
     ...rest,
     ...(hosts.length === 0 ? {} : { hosts: once(context, hosts) }),
     ...(nodes.length === 0 ? {} : { nodes: once(context, keys) }),
-    ...(topology === undefined ? {} : { topology }),
-    ...(name === undefined ? {} : { name }),
+    topology,
+    name,
   };
 }
 
 /** Sends the request. Validation errors name the command-line options. */
-export async function send(context: Context, path: string, request: TaskRequest): Promise<TaskRow> {
+export async function send(
+  context: Context,
+  to: 'tasks' | 'explain',
+  request: TaskRequest,
+): Promise<TaskRow> {
   const body = bodyOf(context, request);
   try {
-    return await context.client.request<TaskRow>('POST', path, { body });
+    return await context.client.call(`POST maintenance/${to}`, { body });
   } catch (failure) {
     if (!(failure instanceof BelayError) || failure.problems.length === 0) throw failure;
     const reported = new Map(
@@ -105,7 +105,7 @@ export async function create(
   request: TaskRequest,
   waitMillis: number | null,
 ): Promise<void> {
-  const initial = await send(context, TASKS, request);
+  const initial = await send(context, 'tasks', request);
   if (waitMillis === null) return print(context, initial);
   const task = await refreshUntilGranted(context, initial, waitMillis);
   await print(context, task);
@@ -114,7 +114,7 @@ export async function create(
 
 /** Waits for all locks of an applied MaintenanceTask. Throws `Invalid` if it was rejected, or `WaitTimedOut`. */
 export async function untilGranted(context: Context, name: string, waitMillis: number): Promise<void> {
-  const initial = await context.client.get<TaskRow>(taskPath(name));
+  const initial = await context.client.call('GET maintenance/tasks/{name}', { params: { name } });
   failIfPending(await refreshUntilGranted(context, initial, waitMillis));
 }
 
@@ -126,7 +126,7 @@ async function refreshUntilGranted(context: Context, initial: TaskRow, waitMilli
   const reconnector = new Reconnector(context);
   while (waiting(task).length > 0 && context.now() < until) {
     await pause(context, Math.min(refreshDelay(task, context.now()), until - context.now()), stop());
-    const refresh = () => context.client.request<TaskRow>('POST', `${taskPath(task.name)}/refresh`);
+    const refresh = () => context.client.call('POST maintenance/tasks/{name}/refresh', { params: task });
     if (!stop().aborted) task = await reconnector.send(refresh, stop()).catch(unlessAborted(stop(), task));
     if (stop().aborted) return leave(context, task);
   }
@@ -161,7 +161,7 @@ function leave(context: Context, task: TaskRow): never {
 
 /** A dry run. Exits with 4 if a lock would be pending or maintenance is switched off. */
 export async function explain(context: Context, request: TaskRequest): Promise<void> {
-  const reported = await send(context, '/api/v1/maintenance/explain', request);
+  const reported = await send(context, 'explain', request);
   // The reply to a dry run omits the task's options.
   const task = { ...reported, stepDown: request.stepDown };
   const off = task.switch?.disabled === true ? offText(task.switch) : null;
@@ -179,7 +179,7 @@ export async function tasksOf(
   { owner, all = false }: { readonly owner?: string | undefined; readonly all?: boolean } = {},
 ): Promise<readonly TaskRow[]> {
   const query = { owner, all: all ? 'true' : undefined };
-  return (await context.client.get<{ items: readonly TaskRow[] }>(TASKS, query)).items;
+  return (await context.client.call('GET maintenance/tasks', { query })).items;
 }
 
 export async function list(context: Context, owner: string | undefined, all: boolean): Promise<void> {
@@ -198,12 +198,15 @@ export async function list(context: Context, owner: string | undefined, all: boo
 }
 
 export async function get(context: Context, name: string): Promise<void> {
-  const task = await context.client.get<TaskRow>(taskPath(name));
+  const task = await context.client.call('GET maintenance/tasks/{name}', { params: { name } });
   await print(context, task, [`  ${detailsOf(task).join('   ')}`]);
 }
 
 export async function refresh(context: Context, name: string): Promise<void> {
-  await print(context, await context.client.request<TaskRow>('POST', `${taskPath(name)}/refresh`));
+  await print(
+    context,
+    await context.client.call('POST maintenance/tasks/{name}/refresh', { params: { name } }),
+  );
 }
 
 /** Selects locks of a task. Empty lists select all of them. */
@@ -212,7 +215,10 @@ export interface LockSelection {
   readonly actions: readonly string[];
 }
 
-const selectionBody = ({ hosts, actions }: LockSelection): object => ({
+const selectionBody = ({
+  hosts,
+  actions,
+}: LockSelection): BodyOf<'POST maintenance/tasks/{name}/complete'> => ({
   ...(hosts.length > 0 ? { hosts } : {}),
   ...(actions.length > 0 ? { ids: actions } : {}),
   all: hosts.length + actions.length === 0,
@@ -226,8 +232,8 @@ export async function extend(
   selection: LockSelection,
 ): Promise<void> {
   const body = { ...selectionBody(selection), duration };
-  const before = await context.client.get<TaskRow>(taskPath(name));
-  const after = await context.client.request<TaskRow>('POST', `${taskPath(name)}/extend`, { body });
+  const before = await context.client.call('GET maintenance/tasks/{name}', { params: { name } });
+  const after = await context.client.call('POST maintenance/tasks/{name}/extend', { params: { name }, body });
   await print(context, after);
   for (const line of unchanged(before, after, selection)) context.terminal.err(line);
 }
@@ -248,11 +254,10 @@ function unchanged(before: TaskRow, after: TaskRow, { hosts, actions }: LockSele
 
 export async function complete(context: Context, name: string, selection: LockSelection): Promise<void> {
   const owner = await otherOwner(context, name);
-  const reply = await context.client.request<{ completed: readonly string[]; task: TaskRow | null }>(
-    'POST',
-    `${taskPath(name)}/complete`,
-    { body: selectionBody(selection) },
-  );
+  const reply = await context.client.call('POST maintenance/tasks/{name}/complete', {
+    params: { name },
+    body: selectionBody(selection),
+  });
   if (structured(context)) return printData(context, reply);
   for (const id of reply.completed) context.terminal.out(`completed ${id}`);
   if (reply.task === null) context.terminal.out(`task ${inLine(name)} is done`);
@@ -262,7 +267,7 @@ export async function complete(context: Context, name: string, selection: LockSe
 
 export async function drop(context: Context, name: string): Promise<void> {
   const owner = await otherOwner(context, name);
-  await context.client.request('DELETE', taskPath(name));
+  await context.client.call('DELETE maintenance/tasks/{name}', { params: { name } });
   context.terminal.out(context.output === 'name' ? name : `task ${inLine(name)} dropped`);
   if (owner !== null)
     context.terminal.err(`task ${inLine(name)} belonged to ${owner}, whose work may still be in progress`);
@@ -271,8 +276,8 @@ export async function drop(context: Context, name: string): Promise<void> {
 /** The task's owner; null if it is the caller. */
 async function otherOwner(context: Context, name: string): Promise<string | null> {
   try {
-    const { owner } = await context.client.get<TaskRow>(taskPath(name));
-    const me = await context.client.get<{ name: string }>('/api/v1/whoami');
+    const { owner } = await context.client.call('GET maintenance/tasks/{name}', { params: { name } });
+    const me = await context.client.call('GET whoami');
     return owner === me.name ? null : owner;
   } catch {
     // The request that follows reports the error.
@@ -293,8 +298,7 @@ async function nodesOf(context: Context, cluster: string | undefined): Promise<r
   const names =
     cluster === undefined || cluster.includes('/') ? [cluster] : [cluster, `${context.namespace}/${cluster}`];
   for (const name of names) {
-    const path = '/api/v1/maintenance/nodes';
-    const { items } = await context.client.get<{ items: readonly NodeRow[] }>(path, { cluster: name });
+    const { items } = await context.client.call('GET maintenance/nodes', { query: { cluster: name } });
     if (items.length > 0 || cluster === undefined) return items;
   }
   throw new BelayError('NotFound', `topology or database ${cluster} not found`, {
@@ -305,8 +309,7 @@ async function nodesOf(context: Context, cluster: string | undefined): Promise<r
 
 /** Describes when and by whom maintenance was switched off; null if it is on. */
 export async function switchedOff(context: Context): Promise<string | null> {
-  const path = '/api/v1/maintenance/switch';
-  const state = await context.client.get<SwitchRow>(path);
+  const state = await context.client.call('GET maintenance/switch');
   return state.disabled ? offText(state) : null;
 }
 
@@ -322,14 +325,14 @@ export async function switchGrants(context: Context, to: string): Promise<void> 
       `invalid value ${to}: must be on or off`,
       'run belay maintenance switch on   or   belay maintenance switch off',
     );
-  await context.client.request('PUT', '/api/v1/maintenance/switch', { body: { disabled: to === 'off' } });
+  await context.client.call('PUT maintenance/switch', { body: { disabled: to === 'off' } });
   context.terminal.out(
     to === 'on' ? 'new locks can be granted again' : 'no new locks are granted; existing locks are kept',
   );
 }
 
 async function hosts(context: Context): Promise<void> {
-  const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
+  const { items } = await context.client.call('GET maintenance/hosts');
   if (structured(context)) return printData(context, items);
   if (context.output === 'name') return items.forEach((h) => void context.terminal.out(h.host));
   await warnIfOff(context);

@@ -45,7 +45,7 @@ const taskRequestOf = (o: Options): TaskRequest => ({
   hosts: o['hosts'] as readonly string[],
   nodes: o['nodes'] as readonly string[],
   topology: text(o, 'topology'),
-  mode: String(o['mode']),
+  mode: o['mode'] as TaskRequest['mode'],
   duration: String(o['duration']),
   priority: o['priority'] as number,
   reason: String(o['reason']),

@@ -1,48 +1,11 @@
 /** Text output of the maintenance API's responses. */
 
-import type { ActionRow, SwitchRow, TaskRow } from '../../../api/maintenance.ts';
+import type { ActionRow, HostRow, NodeRow, SwitchRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount } from '../../../base/units.ts';
 import { table } from '../../core/output.ts';
 
-export interface HolderRow {
-  readonly task: string;
-  readonly owner: string;
-  readonly until: string | null;
-}
-
-/** A member of a database or a node of a topology. */
-export interface NodeRow {
-  /** The node id on the gRPC endpoint. */
-  readonly id?: number;
-  /** NAMESPACE/NAME of a member, TOPOLOGY/NUMBER of a node. */
-  readonly key: string;
-  readonly name: string;
-  readonly cluster: string;
-  readonly host: string;
-  readonly kind: string;
-  readonly state: string;
-  readonly role: string | null;
-  readonly version: string | null;
-  readonly holders: readonly HolderRow[];
-}
-
-/** A host with its nodes, lock holders and pending tasks. */
-export interface HostRow {
-  readonly host: string;
-  readonly state: string;
-  readonly nodes: readonly NodeRow[];
-  readonly holders: readonly HolderRow[];
-  /** The task that has locked the whole host. */
-  readonly held: HolderRow | null;
-  readonly waiting: readonly {
-    readonly task: string;
-    readonly owner: string;
-    readonly priority: number;
-    readonly stale: boolean;
-  }[];
-  readonly warnings: readonly string[];
-}
+type HolderRow = NonNullable<HostRow['held']>;
 
 // ── one task ────────────────────────────────────────────────────────────────────────────────────────────────────────
 

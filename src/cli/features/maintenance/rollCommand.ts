@@ -1,10 +1,9 @@
 /** Runs the user's command for one host or node of a rolling task. */
 
 import { spawn } from 'node:child_process';
-import type { ActionRow } from '../../../api/maintenance.ts';
+import type { ActionRow, NodeRow } from '../../../api/maintenance.ts';
 import type { Context } from '../../core/context.ts';
 import { usage } from '../../core/exit.ts';
-import type { NodeRow } from './display.ts';
 
 /** The host or node that a command works on. */
 export interface CommandTarget {

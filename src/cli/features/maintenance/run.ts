@@ -4,15 +4,15 @@
  * members of a replica set.
  */
 
-import type { ActionRow, TaskRow } from '../../../api/maintenance.ts';
+import type { ActionRow, HostRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatDuration, formatLimit, type Millis, SECOND } from '../../../base/units.ts';
 import type { Context } from '../../core/context.ts';
 import { makePainter } from '../../core/display/progress.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { send, type TaskRequest, taskPath } from './commands.ts';
-import { type HostRow, type NodeRow, nameOf, refreshDelay, waiting } from './display.ts';
+import { send, type TaskRequest } from './commands.ts';
+import { nameOf, refreshDelay, waiting } from './display.ts';
 import { pause } from './pause.ts';
 import { Reconnector } from './reconnector.ts';
 import { type CommandTarget, checkCommand, type Started, start, targetOf } from './rollCommand.ts';
@@ -33,7 +33,7 @@ const RENEWAL_CHECK: Millis = 30 * SECOND;
 export async function run(context: Context, initial: TaskRequest, options: RunOptions): Promise<void> {
   checkCommand(options.command, options.allHosts || initial.hosts.length > 0);
   const hosts = options.allHosts ? (await hostsOf(context)).map((h) => h.host) : initial.hosts;
-  const task = await send(context, '/api/v1/maintenance/tasks', { ...initial, hosts });
+  const task = await send(context, 'tasks', { ...initial, hosts });
   const rolling = new RollingRun(context, task, options, initial.topology);
   try {
     await rolling.go();
@@ -53,7 +53,7 @@ export async function run(context: Context, initial: TaskRequest, options: RunOp
 }
 
 const hostsOf = async (context: Context): Promise<readonly HostRow[]> =>
-  (await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts')).items;
+  (await context.client.call('GET maintenance/hosts')).items;
 
 interface Job {
   readonly id: string;
@@ -218,7 +218,6 @@ class RollingRun {
 
   /** Renews the lock halfway through each period until the job ends. */
   async #renewLock(job: Job, over: AbortSignal): Promise<void> {
-    const path = `${taskPath(this.#name)}/extend`;
     while (!over.aborted) {
       const wait = job.until - job.duration / 2 - this.#context.now();
       if (wait > 0) {
@@ -229,7 +228,10 @@ class RollingRun {
       try {
         const requestedAt = await this.#reconnector.send(async () => {
           const at = this.#context.now();
-          await this.#context.client.request('POST', path, { body });
+          await this.#context.client.call('POST maintenance/tasks/{name}/extend', {
+            params: { name: this.#name },
+            body,
+          });
           return at;
         }, over);
         job.until = requestedAt + job.duration;
@@ -253,12 +255,9 @@ class RollingRun {
 
   /** A lock that no longer exists counts as released: an earlier reply may have been lost. */
   async #release({ id }: Job): Promise<void> {
-    const complete = { body: { ids: [id] } };
+    const complete = { params: { name: this.#name }, body: { ids: [id] } };
     await this.#reconnector
-      .send(
-        () => this.#context.client.request('POST', `${taskPath(this.#name)}/complete`, complete),
-        this.#quit,
-      )
+      .send(() => this.#context.client.call('POST maintenance/tasks/{name}/complete', complete), this.#quit)
       .catch(ignoreNotFound);
   }
 
@@ -266,7 +265,10 @@ class RollingRun {
   async #refresh(): Promise<void> {
     this.#task = await this.#reconnector
       .send(
-        () => this.#context.client.request<TaskRow>('POST', `${taskPath(this.#name)}/refresh`),
+        () =>
+          this.#context.client.call('POST maintenance/tasks/{name}/refresh', {
+            params: { name: this.#name },
+          }),
         this.#stop,
       )
       .catch((failure) => {
@@ -285,8 +287,7 @@ class RollingRun {
   }
 
   async #nodes(): Promise<readonly NodeRow[]> {
-    const path = '/api/v1/maintenance/nodes';
-    const send = () => this.#context.client.get<{ items: readonly NodeRow[] }>(path);
+    const send = () => this.#context.client.call('GET maintenance/nodes');
     return (await this.#reconnector.send(send, this.#quit)).items;
   }
 
@@ -329,7 +330,8 @@ class RollingRun {
     if (this.#quit.aborted) return this.#giveUp();
     if (this.#task === null) return;
     try {
-      const drop = () => this.#context.client.request('DELETE', taskPath(this.#name));
+      const drop = () =>
+        this.#context.client.call('DELETE maintenance/tasks/{name}', { params: { name: this.#name } });
       await this.#reconnector.send(drop, this.#quit);
     } catch (failure) {
       if (failure instanceof BelayError && failure.code === 'NotFound') return;
@@ -340,7 +342,9 @@ class RollingRun {
 
   /** Withdraws the pending actions early, so that they do not block other tasks. */
   async #withdrawPending(): Promise<void> {
-    await this.#context.client.request('POST', `${taskPath(this.#name)}/withdraw`).catch(() => undefined);
+    await this.#context.client
+      .call('POST maintenance/tasks/{name}/withdraw', { params: { name: this.#name } })
+      .catch(() => undefined);
   }
 
   #giveUp(): void {

@@ -10,10 +10,8 @@ import { usage } from '../../core/exit.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
 import { age, table } from '../../core/output.ts';
 
-const PATH = '/api/v1/notification-destinations';
-
-function pathOf(name: string): string {
-  if (!name.includes('/')) return `${PATH}/${encodeURIComponent(name)}`;
+function paramsOf(name: string): { readonly name: string } {
+  if (!name.includes('/')) return { name };
   throw usage(
     'expected the name of a destination, such as oncall',
     'the URL is a secret; pass it with --url-file',
@@ -26,7 +24,7 @@ export async function setDestination(
   files: { readonly url: string | undefined; readonly routingKey: string | undefined },
   settings: Readonly<Record<string, unknown>>,
 ): Promise<void> {
-  const path = pathOf(name);
+  const params = paramsOf(name);
   if (files.url === undefined && files.routingKey === undefined)
     throw usage('a destination needs --url-file, or for PagerDuty --routing-key-file');
   if (files.url === '-' && files.routingKey === '-')
@@ -38,7 +36,7 @@ export async function setDestination(
     url: await read(files.url, 'URL'),
     routingKey: await read(files.routingKey, 'routing key'),
   };
-  const destination = await context.client.request<Destination>('PUT', path, { body });
+  const destination = await context.client.call('PUT notification-destinations/{name}', { params, body });
   const { format, namespaces, interval = DEFAULT_INTERVAL } = destination;
   const scope = format === 'heartbeat' ? `every ${interval}` : (namespaces?.join(', ') ?? 'all namespaces');
   await printResult(context, destination, `destination ${name} set: ${format}, ${scope}`, name);
@@ -47,7 +45,7 @@ export async function setDestination(
 
 export async function listDestinations(context: Context): Promise<void> {
   const { terminal } = context;
-  const { items } = await context.client.get<{ items: readonly Destination[] }>(PATH);
+  const { items } = await context.client.call('GET notification-destinations');
   if (structured(context)) return printData(context, items);
   if (items.length === 0) return terminal.err('no destinations; create one with belay notifications set');
   if (context.output === 'name') return terminal.out(items.map(({ name }) => name).join('\n'));
@@ -76,7 +74,9 @@ export async function listDestinations(context: Context): Promise<void> {
 }
 
 export async function testDestination(context: Context, name: string): Promise<void> {
-  const result = await context.client.request<TestResult>('POST', `${pathOf(name)}/test`);
+  const result = await context.client.call('POST notification-destinations/{name}/test', {
+    params: paramsOf(name),
+  });
   if (result.delivered) return printResult(context, result, result.message, name);
   throw new BelayError('NotDelivered', `the test was not delivered: ${result.message}`, {
     retry: 'never',
@@ -85,6 +85,6 @@ export async function testDestination(context: Context, name: string): Promise<v
 }
 
 export async function removeDestination(context: Context, name: string): Promise<void> {
-  await context.client.request('DELETE', pathOf(name));
+  await context.client.call('DELETE notification-destinations/{name}', { params: paramsOf(name) });
   await printResult(context, { name }, `destination ${name} removed`, name);
 }

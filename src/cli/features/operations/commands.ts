@@ -1,11 +1,11 @@
 /** Requests, follows, lists and cancels operations. */
 
-import type { PlanAnswer } from '../../../api/preview.ts';
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver } from '../../../model/index.ts';
-import { type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import { getObject, listAll } from '../../core/connection/client.ts';
 import { type Context, kindOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
@@ -39,15 +39,11 @@ export async function requestOperation(
   options: OperationOptions,
 ): Promise<void> {
   const body = { spec: { ...spec, mongodbResourceRef: { name: withoutKind(name, /^(mongodbs?|mdb)\//i) } } };
-  const path = objectPath('operations', context.namespace);
-  if (options.plan) {
-    const answer = await context.client.request<PlanAnswer>('POST', path, {
-      body,
-      query: { dryRun: 'plan' },
-    });
-    return showPlans(context, [answer]);
-  }
-  const requested = await context.client.request<ApiObject>('POST', path, { body });
+  const route = 'POST namespaces/{ns}/operations';
+  const request = { params: { ns: context.namespace }, body };
+  if (options.plan)
+    return showPlans(context, [await context.client.call(route, { ...request, query: { dryRun: 'plan' } })]);
+  const requested = await context.client.call(route, request);
   if (!options.wait) {
     await show(context, requested, 'requested');
     if (!context.quiet) context.terminal.err(hint(requested));
@@ -110,7 +106,7 @@ export async function operations(
   if (target !== undefined && !options.watch && !options.allNamespaces) {
     const found = await listAll(context.client, 'operations', context.namespace, selector);
     // Throws `NotFound` if the database does not exist.
-    if (found.length === 0) await context.client.get(objectPath('mongodb', context.namespace, target));
+    if (found.length === 0) await getObject(context.client, 'mongodb', context.namespace, target);
   }
   const none = target === undefined ? undefined : `${target} has no operations`;
   return get(context, ['operations'], { ...options, selector, none });
@@ -133,8 +129,8 @@ export async function cancel(
   options: { readonly wait: boolean; readonly timeoutMillis: Millis },
 ): Promise<void> {
   const name = withoutKind(word, /^(operations?|ops?)\//i);
-  const path = `${objectPath('operations', context.namespace, name)}/cancel`;
-  const requested = await context.client.request<ApiObject>('POST', path);
+  const params = { ns: context.namespace, name };
+  const requested = await context.client.call('POST namespaces/{ns}/operations/{name}/cancel', { params });
   if (!options.wait) return show(context, requested, 'is being cancelled');
   const object = await followed(
     context,

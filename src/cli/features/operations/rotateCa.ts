@@ -4,7 +4,6 @@ import type { CaStatus } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { objectPath } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { usage } from '../../core/exit.ts';
 import { asText } from '../../core/output.ts';
@@ -30,8 +29,16 @@ interface Rotation {
 const POLL_INTERVAL: Millis = SECOND;
 const LISTED = 20;
 
-const pathOf = (database: Rotation['database']): string =>
-  `${database === null ? '/api/v1' : objectPath('mongodb', database.namespace, database.name)}/ca/rotation`;
+/** Takes the step, if there is one, and returns the state of the rotation. */
+function request(
+  { call }: Context['client'],
+  database: Rotation['database'],
+  step?: 'introduce' | 'switch',
+): Promise<CaStatus> {
+  const path = database === null ? 'ca/rotation' : 'namespaces/{ns}/mongodb/{name}/ca/rotation';
+  const params = { ns: database?.namespace ?? '', name: database?.name ?? '' };
+  return step ? call(`POST ${path}`, { params, body: { step } }) : call(`GET ${path}`, { params });
+}
 
 const nameOf = (database: Rotation['database']): string =>
   database === null ? 'control plane' : `${database.namespace}/${database.name}`;
@@ -70,7 +77,7 @@ async function select(
   if (all && name !== undefined) throw usage('--all cannot be combined with a database name');
   const read = async (database: Rotation['database']): Promise<Rotation> => ({
     database,
-    status: await client.get<CaStatus>(pathOf(database)),
+    status: await request(client, database),
   });
   const first = await read(name === undefined ? null : { namespace, name });
   if (!all) return [first];
@@ -124,12 +131,11 @@ async function advance(
   rotation: Rotation,
   first: boolean,
 ): Promise<void> {
-  const path = pathOf(rotation.database);
-  if (!first) rotation.status = await client.get<CaStatus>(path);
+  if (!first) rotation.status = await request(client, rotation.database);
   const { phase, ready } = rotation.status;
   const due = clientsUpdated ? phase === 'introduced' && ready : phase === 'stable' && first;
   const step = clientsUpdated ? 'switch' : 'introduce';
-  if (due) rotation.status = await client.request<CaStatus>('POST', path, { body: { step } });
+  if (due) rotation.status = await request(client, rotation.database, step);
 }
 
 const listed = (names: readonly string[], total: number = names.length): string =>

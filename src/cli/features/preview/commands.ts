@@ -104,7 +104,7 @@ async function print(context: Context, plans: readonly PlanAnswer[]): Promise<vo
 }
 
 export const planOf = ({ client, namespace }: Context, body: unknown): Promise<PlanAnswer> =>
-  client.request('POST', '/api/v1/apply', { body, query: { namespace, dryRun: 'plan' } });
+  client.call('POST apply', { body, query: { namespace, dryRun: 'plan' } });
 
 /** Does not ask about a Restore that exists, because it never runs again. */
 export async function confirmRestore(context: Context, document: unknown): Promise<void> {

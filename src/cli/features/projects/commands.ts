@@ -1,20 +1,19 @@
 /** `belay api-key`: keys for the Ops Manager API. */
-import type { ApiKey } from '../../../api/projects.ts';
+
+import type { BodyOf } from '../../../api/client.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
 import { age, table } from '../../core/output.ts';
 
-const PATH = '/api/v1/api-keys';
-
 /** The output suits a shell and `kubectl create secret --from-env-file`. */
-export async function createApiKey(context: Context, body: Readonly<Record<string, unknown>>): Promise<void> {
-  const key = await context.client.request<ApiKey & { privateKey: string }>('POST', PATH, { body });
+export async function createApiKey(context: Context, body: BodyOf<'POST api-keys'>): Promise<void> {
+  const key = await context.client.call('POST api-keys', { body });
   if (structured(context)) return printData(context, key);
   context.terminal.err('save the private key now; it will not be shown again');
   context.terminal.out(`orgId=${key.orgId ?? ''}\npublicKey=${key.publicKey}\nprivateKey=${key.privateKey}`);
 }
 
 export async function listApiKeys(context: Context): Promise<void> {
-  const { items } = await context.client.get<{ items: readonly (ApiKey & { createdAt: string })[] }>(PATH);
+  const { items } = await context.client.call('GET api-keys');
   if (structured(context)) return printData(context, items);
   const rows = items.map((key) => [
     key.publicKey,
@@ -30,6 +29,6 @@ export async function listApiKeys(context: Context): Promise<void> {
 }
 
 export async function revokeApiKey(context: Context, publicKey: string): Promise<void> {
-  await context.client.request('DELETE', `${PATH}/${encodeURIComponent(publicKey)}`);
+  await context.client.call('DELETE api-keys/{id}', { params: { id: publicKey } });
   context.terminal.out(`API key ${publicKey} revoked`);
 }

@@ -2,9 +2,7 @@
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatDuration, formatLimit, SECOND } from '../../../base/units.ts';
 import {
-  type CurrentOpReport,
   estimateText,
-  type MemberOp,
   type MissingMember,
   operationText,
   planText,
@@ -15,7 +13,7 @@ import {
   transactionText,
   type UnusedIndexReport,
 } from '../../../protocol/queries.ts';
-import { getObject, objectPath } from '../../core/connection/client.ts';
+import { getObject } from '../../core/connection/client.ts';
 import { type Context, databaseName, printData, structured } from '../../core/context.ts';
 import { age, inLine, table } from '../../core/output.ts';
 
@@ -31,8 +29,6 @@ interface QueryOptions {
   readonly unusedSeconds: number | undefined;
 }
 
-const pathOf = ({ namespace }: Context, word: string): string =>
-  objectPath('mongodb', namespace, databaseName(word));
 const shortened = (shape: string, wide: boolean): string =>
   wide || shape.length <= SHORT_SHAPE ? shape : `${shape.slice(0, SHORT_SHAPE)}…`;
 
@@ -48,18 +44,15 @@ export async function queries(
   { hours, limit, all, collection, unusedSeconds }: QueryOptions,
 ): Promise<void> {
   const { client, terminal } = context;
-  const path = pathOf(context, name);
-  const scope = collection === undefined ? {} : { collection };
+  const params = { ns: context.namespace, name: databaseName(name) };
   const [slow, unused] = await Promise.all([
-    client.get<SlowQueryReport>(`${path}/slow-queries`, {
-      ...scope,
-      ...(hours && { hours: String(hours) }),
-      ...(limit && { limit: String(limit) }),
-      all: String(all === true),
+    client.call('GET namespaces/{ns}/mongodb/{name}/slow-queries', {
+      params,
+      query: { collection, hours, limit, all },
     }),
-    client.get<UnusedIndexReport>(`${path}/unused-indexes`, {
-      ...scope,
-      ...(unusedSeconds && { periodSeconds: String(unusedSeconds) }),
+    client.call('GET namespaces/{ns}/mongodb/{name}/unused-indexes', {
+      params,
+      query: { collection, periodSeconds: unusedSeconds },
     }),
   ]);
   warn(context, slow.missing, 'slow queries');
@@ -212,8 +205,10 @@ function unusedText({ output }: Context, { indexes, missing, periodSeconds }: Un
 
 export async function currentOps(context: Context, name: string, all: boolean): Promise<void> {
   const { client, terminal } = context;
-  const report = await client.get<CurrentOpReport>(`${pathOf(context, name)}/current-ops`, {
-    all: String(all),
+  const params = { ns: context.namespace, name: databaseName(name) };
+  const report = await client.call('GET namespaces/{ns}/mongodb/{name}/current-ops', {
+    params,
+    query: { all },
   });
   warn(context, report.missing, 'operations');
   if (structured(context)) return printData(context, report);
@@ -239,8 +234,10 @@ export async function currentOps(context: Context, name: string, all: boolean): 
 }
 
 export async function killOp(context: Context, name: string, id: string): Promise<void> {
-  const path = `${pathOf(context, name)}/current-ops/${encodeURIComponent(id)}/kill`;
-  const op = await context.client.request<MemberOp>('POST', path);
+  const params = { ns: context.namespace, name: databaseName(name), id };
+  const op = await context.client.call('POST namespaces/{ns}/mongodb/{name}/current-ops/{id}/kill', {
+    params,
+  });
   if (structured(context)) return printData(context, op);
   const check = belay(context.namespace, 'current-ops', databaseName(name));
   context.terminal.out(

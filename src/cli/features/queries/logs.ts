@@ -3,11 +3,12 @@ import { asBelayError, BelayError } from '../../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { readableEntry } from '../../../protocol/logEntry.ts';
 import type { LogPage } from '../../../protocol/monitor.ts';
-import { objectPath } from '../../core/connection/client.ts';
+import { getObject } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { usage } from '../../core/exit.ts';
 
+const LOG = 'GET namespaces/{ns}/mongodb/{name}/members/{member}/log';
 const POLL: Millis = SECOND;
 const REQUEST_TIMEOUT: Millis = 30 * SECOND;
 /** Long enough for a host to reboot. */
@@ -55,23 +56,26 @@ export async function logs(
   const end = until === undefined ? {} : { until: timeOf('until', until, context.now()) };
   if (context.output !== 'table' && context.output !== 'json')
     throw usage(`logs are JSON lines and cannot be shown with -o ${context.output}`);
-  const database = objectPath('mongodb', context.namespace, name.replace(/^mongodb\//, ''));
+  const database = name.replace(/^mongodb\//, '');
   const member = named ?? (await defaultMember(context, database));
-  const path = `${database}/members/${encodeURIComponent(member)}/log`;
-  let page = await context.client.get<LogPage>(
-    path,
-    isRange ? { ...start, ...end } : { tail: String(tail ?? DEFAULT_TAIL) },
-  );
+  const params = { ns: context.namespace, name: database, member };
+  let page = await context.client.call(LOG, {
+    params,
+    query: isRange ? { ...start, ...end } : { tail: String(tail ?? DEFAULT_TAIL) },
+  });
   print(context, page, pretty);
   while (page.more) {
-    page = await context.client.get<LogPage>(path, { ...start, ...end, cursor: page.cursor });
+    page = await context.client.call(LOG, { params, query: { ...start, ...end, cursor: page.cursor } });
     print(context, page, pretty);
   }
-  if (options.follow) await follow(context, path, page.cursor, pretty);
+  if (options.follow) await follow(context, params, page.cursor, pretty);
 }
 
-async function defaultMember({ client, terminal, quiet }: Context, path: string): Promise<string> {
-  const object = await client.get(path);
+async function defaultMember(
+  { client, terminal, quiet, namespace }: Context,
+  database: string,
+): Promise<string> {
+  const object = await getObject(client, 'mongodb', namespace, database);
   const { members = [] } = statusOf(object);
   const member =
     members.find(({ role }) => role === 'router') ??
@@ -97,7 +101,12 @@ function readable(line: string): string {
   return `${entry.time}Z ${entry.severity} ${entry.component.padEnd(8)} ${entry.message} ${entry.details}`;
 }
 
-async function follow(context: Context, path: string, start: string, pretty: boolean): Promise<void> {
+async function follow(
+  context: Context,
+  params: Record<'ns' | 'name' | 'member', string>,
+  start: string,
+  pretty: boolean,
+): Promise<void> {
   const { client, io, terminal } = context;
   const interrupted = io.interrupted();
   let cursor = start;
@@ -105,7 +114,8 @@ async function follow(context: Context, path: string, start: string, pretty: boo
   while (!interrupted.aborted) {
     const timeout = AbortSignal.timeout(REQUEST_TIMEOUT);
     try {
-      const page: LogPage = await client.request('GET', path, {
+      const page: LogPage = await client.call(LOG, {
+        params,
         query: { cursor },
         signal: AbortSignal.any([interrupted, timeout]),
       });

@@ -1,10 +1,10 @@
 /** `belay rehearse`, and cancelling a rehearsal. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import type { Millis } from '../../../base/units.ts';
 import { withQuotedFields } from '../../../model/display/rehearsalText.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../../model/schema/paths.ts';
-import { type ApiObject, objectPath } from '../../core/connection/client.ts';
 import { type Context, databaseName, structured } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { EXIT, Exit, usage } from '../../core/exit.ts';
@@ -102,8 +102,8 @@ export async function cancelRehearsal(
   name: string,
   options: { readonly wait: boolean; readonly timeoutMillis: Millis },
 ): Promise<void> {
-  const path = `${objectPath('rehearsals', context.namespace, name)}/cancel`;
-  const rehearsal = await context.client.request<ApiObject>('POST', path);
+  const params = { ns: context.namespace, name };
+  const rehearsal = await context.client.call('POST namespaces/{ns}/rehearsals/{name}/cancel', { params });
   return options.wait
     ? finishJob(context, rehearsal, options.timeoutMillis, 'Cancelled')
     : show(context, rehearsal, 'is being cancelled');

@@ -1,9 +1,9 @@
 /** The report of a rehearsal as text. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import { formatCount } from '../../../base/units.ts';
 import { findingText, measurementText, rehearsalFacts } from '../../../model/display/rehearsalText.ts';
 import { type Finding, type RehearsalReport, UNCOMPARED_TEXT } from '../../../model/kinds/rehearsalReport.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { inLine } from '../../core/output.ts';
 
 const shapeLine = ({

@@ -1,10 +1,11 @@
+import type { Reply } from '../../../api/client.ts';
+import type { ApiObject } from '../../../api/objects.ts';
 import { tokenCommand } from '../../../base/commandLine.ts';
-import { BelayError, type Problem } from '../../../base/error.ts';
+import { BelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
-import { type Identity, namespacesWith } from '../../../security/grants.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
+import { namespacesWith } from '../../../security/grants.ts';
 import { type Context, kindOf, printData, structured } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import {
@@ -29,15 +30,7 @@ import { confirmRestore } from '../preview/commands.ts';
 import { goalTest } from './wait.ts';
 
 /** The server's response for one document. */
-export interface ApplyResponse {
-  readonly outcome: 'created' | 'configured' | 'unchanged';
-  /** Null for an ignored document. */
-  readonly name: { readonly kind: string; readonly namespace: string; readonly name: string } | null;
-  readonly objects: readonly ApiObject[];
-  readonly warnings: readonly Problem[];
-  /** As in `Plan`. */
-  readonly deletes?: string;
-}
+type ApplyResponse = Reply<'POST apply'>;
 
 export interface ApplyOptions {
   readonly files: readonly string[];
@@ -94,7 +87,7 @@ export async function apply(context: Context, options: ApplyOptions): Promise<re
 
 /** Viewers may run the validation. Throws `Forbidden` for them, which matters more than the validation errors. */
 async function refuseViewer({ client, namespace }: Context): Promise<void> {
-  const identity = await client.get<Identity>('/api/v1/whoami');
+  const identity = await client.call('GET whoami');
   const { name, role } = identity;
   if (role !== 'viewer') return;
   throw new BelayError('Forbidden', `token ${name} has role viewer, but apply requires role operator`, {
@@ -115,7 +108,7 @@ async function attempt(
   body: unknown = document.value,
 ): Promise<Attempt> {
   try {
-    const answer = await context.client.request<ApplyResponse>('POST', '/api/v1/apply', {
+    const answer = await context.client.call('POST apply', {
       body,
       query: { namespace: context.namespace, dryRun: dryRun ? 'validate' : undefined },
     });

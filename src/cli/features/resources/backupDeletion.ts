@@ -1,7 +1,8 @@
 /** The questions that are asked before backups are deleted. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import { formatCount } from '../../../base/units.ts';
-import { type ApiObject, hasKind, listAll } from '../../core/connection/client.ts';
+import { hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { table } from '../../core/output.ts';

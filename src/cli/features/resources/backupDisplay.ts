@@ -1,5 +1,6 @@
 /** The columns of `belay get` and the fields of `belay describe` for backups, restores, drills and rehearsals. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import {
   formatBytes,
   formatCount,
@@ -11,7 +12,6 @@ import {
 import { changeText } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/selection.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
 import type { Column, ColumnsByKind } from './columns.ts';

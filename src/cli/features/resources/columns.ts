@@ -1,6 +1,6 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 
 /** A column of `belay get`. */
 export interface Column<Item = ApiObject> {

@@ -1,7 +1,8 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
-import { type ApiObject, hasKind, objectPath } from '../../core/connection/client.ts';
+import { getObject, hasKind, locate } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
@@ -36,7 +37,8 @@ export async function remove(
   if (options.files.length > 0 && words.length > 0) throw usage('specify names or files, not both');
   // Nothing is deleted unless all the objects exist.
   const objects: ApiObject[] = [];
-  for (const target of targets) objects.push(await context.client.get(pathOf(target)));
+  for (const { kind, namespace, name } of targets)
+    objects.push(await getObject(context.client, kind.plural, kind.namespaced ? namespace : null, name));
   const agreed = await confirmAll(context, objects, options);
   const kept = keptObjects(objects, agreed);
   for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
@@ -80,9 +82,6 @@ function batchesOf(targets: readonly Target[]): readonly (readonly Target[])[] {
   }
   return batches;
 }
-
-const pathOf = ({ kind, namespace, name }: Target): string =>
-  objectPath(kind.plural, kind.namespaced ? namespace : null, name);
 
 async function fromWords(context: Context, words: readonly string[]): Promise<readonly Target[]> {
   const { kind, names } = await targetsOf(words);
@@ -158,17 +157,16 @@ async function confirmDataLoss(context: Context, databases: readonly ApiObject[]
 }
 
 /** Returns the object while its deletion is pending, and undefined if it is already gone. */
-const requestDeletion = (
-  context: Context,
-  target: Target,
+function requestDeletion(
+  { client }: Context,
+  { kind, namespace, name }: Target,
   options: DeleteOptions,
-): Promise<ApiObject | undefined> =>
-  context.client.request<ApiObject | undefined>('DELETE', pathOf(target), {
-    query: {
-      keepVolumes: options.keepVolumes ? 'true' : undefined,
-      keepBackups: options.keepBackups && hasBackups(target.kind.kind) ? 'true' : undefined,
-    },
-  });
+): Promise<ApiObject | undefined> {
+  const { object, params } = locate(kind.plural, kind.namespaced ? namespace : null, name);
+  const keepVolumes = options.keepVolumes || undefined;
+  const keepBackups = (options.keepBackups && hasBackups(kind.kind)) || undefined;
+  return client.call(`DELETE ${object}`, { params, query: { keepVolumes, keepBackups } });
+}
 
 async function awaitDeletion(
   context: Context,

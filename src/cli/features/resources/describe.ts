@@ -1,3 +1,4 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatBytes, formatLimit, SECOND } from '../../../base/units.ts';
 import {
@@ -15,12 +16,12 @@ import {
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
-import { type ApiList, type ApiObject, hasKind, objectPath } from '../../core/connection/client.ts';
+import { hasKind, locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { type AnyStatus, lag, statusOf } from '../../core/display/status.ts';
 import { usage } from '../../core/exit.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../../core/output.ts';
-import { type HostRow, inMaintenance, type NodeRow } from '../maintenance/display.ts';
+import { inMaintenance } from '../maintenance/display.ts';
 import { rehearsalLines } from '../rehearsals/display.ts';
 import { backupFields } from './backupDisplay.ts';
 import { rowsOf } from './rows.ts';
@@ -33,8 +34,8 @@ export async function describe(context: Context, words: readonly string[]): Prom
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Event')
     throw usage('events cannot be described', 'use belay events, or belay describe KIND NAME');
-  const path = objectPath(kind.plural, namespaceFor(context, kind), name);
-  const object = await context.client.get<ApiObject>(path);
+  const { object: path, params } = locate(kind.plural, namespaceFor(context, kind), name);
+  const object = await context.client.call(`GET ${path}`, { params });
   if (context.output === 'name') {
     context.terminal.out(`${kind.plural}/${name}`);
     return;
@@ -43,7 +44,7 @@ export async function describe(context: Context, words: readonly string[]): Prom
   const events =
     kind.kind === 'Secret'
       ? []
-      : (await context.client.get<ApiList>(`${path}/events`, { limit: EVENTS })).items;
+      : (await context.client.call(`GET ${path}/events`, { params, query: { limit: EVENTS } })).items;
   if (structured(context)) return printData(context, { object, events });
   context.terminal.outRaw(
     await describeText(kind.kind, object, events, context.now(), {
@@ -62,8 +63,7 @@ async function memberLocksOf(
 ): Promise<ReadonlyMap<string, string>> {
   if (kind !== 'MongoDB' && kind !== 'Host') return new Map();
   const cluster = kind === 'MongoDB' ? `${metadata.namespace ?? 'default'}/${metadata.name}` : undefined;
-  const path = '/api/v1/maintenance/nodes';
-  const { items } = await context.client.get<{ items: readonly NodeRow[] }>(path, { cluster });
+  const { items } = await context.client.call('GET maintenance/nodes', { query: { cluster } });
   const held = items.filter((n) => n.holders.length > 0 && (kind === 'MongoDB' || n.host === metadata.name));
   return new Map(
     held.map((n) => {
@@ -76,7 +76,7 @@ async function memberLocksOf(
 /** The maintenance lock on a whole host. */
 async function hostLockOf(context: Context, kind: string, { metadata }: ApiObject): Promise<string | null> {
   if (kind !== 'Host') return null;
-  const { items } = await context.client.get<{ items: readonly HostRow[] }>('/api/v1/maintenance/hosts');
+  const { items } = await context.client.call('GET maintenance/hosts');
   const held = items.find(({ host }) => host === metadata.name)?.held ?? null;
   return held === null ? null : inMaintenance(held);
 }

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import type { ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { BelayError } from '../../../base/error.ts';
@@ -11,7 +12,7 @@ import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
-import { type ApiObject, objectPath } from '../../core/connection/client.ts';
+import { locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printResult, targetOf } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../../core/display/reports.ts';
 import { EXIT, Exit, usage } from '../../core/exit.ts';
@@ -24,7 +25,7 @@ const HEADER =
 const WRITE_ATTEMPTS = 5;
 
 interface Edit {
-  readonly url: string;
+  readonly at: ReturnType<typeof locate>;
   readonly base: ApiObject;
   readonly file: string;
   readonly yes: boolean;
@@ -42,8 +43,8 @@ export async function edit(
       'the values of a Secret cannot be read, so it cannot be edited',
       'apply a Secret with the new values',
     );
-  const url = objectPath(kind.plural, namespaceFor(context, kind), name);
-  const base = await client.get(url);
+  const at = locate(kind.plural, namespaceFor(context, kind), name);
+  const base = await client.call(`GET ${at.object}`, { params: at.params });
   const directory = mkdtempSync(path.join(os.tmpdir(), 'belay-edit-'));
   const file = path.join(directory, `${name}.yaml`);
   const original = `${HEADER}${await asText(editable(base), 'yaml')}\n`;
@@ -52,7 +53,7 @@ export async function edit(
   try {
     do {
       await runEditor(file, io.env);
-      result = await save(context, { url, base, file, yes });
+      result = await save(context, { at, base, file, yes });
     } while (result === 'refused' && (await io.ask?.('Edit it again?')));
     if (result === 'refused') throw new Exit(EXIT.refused);
   } catch (failure) {
@@ -98,7 +99,8 @@ async function save(context: Context, edit: Edit): Promise<Result> {
         'Invalid',
         'the file must keep its one document, with the same kind, name and namespace',
       );
-    const plan = await context.client.request<PlanAnswer>('PUT', edit.url, {
+    const plan = await context.client.call(`PUT ${edit.at.object}`, {
+      params: edit.at.params,
       body: value,
       query: { dryRun: 'plan' },
     });
@@ -130,9 +132,9 @@ async function accepts({ io, terminal }: Context, plan: PlanAnswer, yes: boolean
   return io.ask('Apply this change?');
 }
 
-async function replace({ client }: Context, { url, base }: Edit, document: Loose): Promise<ApiObject> {
+async function replace({ client }: Context, { at, base }: Edit, document: Loose): Promise<ApiObject> {
   for (let attempt = 1; ; attempt++) {
-    const current = await client.get(url);
+    const current = await client.call(`GET ${at.object}`, { params: at.params });
     if (!sameDocument(base, current))
       throw new BelayError('Conflict', `${base.kind} ${base.metadata.name} was changed while you edited it`, {
         retry: 'never',
@@ -141,7 +143,7 @@ async function replace({ client }: Context, { url, base }: Edit, document: Loose
     const { resourceVersion } = current.metadata;
     const body = { ...document, metadata: { ...mapAt(document, 'metadata'), resourceVersion } };
     try {
-      return await client.request('PUT', url, { body });
+      return await client.call(`PUT ${at.object}`, { params: at.params, body });
     } catch (error) {
       if (attempt === WRITE_ATTEMPTS || !(error instanceof BelayError) || error.code !== 'Conflict')
         throw error;

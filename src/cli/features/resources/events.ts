@@ -1,5 +1,7 @@
+import { urlOf } from '../../../api/client.ts';
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
-import { type ApiList, type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import { listAll, locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { usage } from '../../core/exit.ts';
 import { table, type Widths } from '../../core/output.ts';
@@ -18,10 +20,10 @@ export async function events(
   options: EventOptions,
 ): Promise<void> {
   const { terminal, client, output } = context;
-  const path = await pathOf(context, words, options);
+  const source = await sourceOf(context, words, options);
   const wide = output === 'wide';
   if (!options.watch) {
-    const items = await itemsOf(context, path, words, options.limit);
+    const items = await itemsOf(context, source, words, options.limit);
     if (structured(context)) await printData(context, items);
     else if (output === 'name') for (const item of items) terminal.out(nameOf(item));
     else if (items.length === 0)
@@ -36,7 +38,7 @@ export async function events(
   let buffered: ApiObject[] | null = [];
   const rows = (items: readonly ApiObject[]) =>
     rowsOf('Event', items, wide, options.allNamespaces, context.now());
-  for await (const event of client.watch(path, {}, context.io.interrupted())) {
+  for await (const event of client.watch(urlOf(source.route, source), {}, context.io.interrupted())) {
     if (output === 'name') {
       if (event.type !== 'LISTED') terminal.out(nameOf(event.object));
     } else if (event.type === 'LISTED') {
@@ -53,12 +55,12 @@ export async function events(
 /** Events outlast their object, such as a finished task. */
 async function itemsOf(
   { client, namespace }: Context,
-  path: string,
+  { route, params }: Awaited<ReturnType<typeof sourceOf>>,
   words: readonly string[],
   limit: number,
 ): Promise<readonly ApiObject[]> {
   try {
-    return (await client.get<ApiList>(path, { limit: String(limit) })).items;
+    return (await client.call(route, { params, query: { limit } })).items;
   } catch (failure) {
     if (!(failure instanceof BelayError) || failure.code !== 'NotFound' || words.length === 0) throw failure;
     const { kind, name } = await targetOf(words);
@@ -73,10 +75,14 @@ async function itemsOf(
 
 const nameOf = ({ metadata }: ApiObject): string => `events/${metadata.name}`;
 
-async function pathOf(context: Context, words: readonly string[], options: EventOptions): Promise<string> {
-  if (words.length === 0) return objectPath('events', options.allNamespaces ? null : context.namespace);
+async function sourceOf(context: Context, words: readonly string[], options: EventOptions) {
+  if (words.length === 0) {
+    const { list, params } = locate('events', options.allNamespaces ? null : context.namespace);
+    return { route: `GET ${list}`, params } as const;
+  }
   const { kind, name } = await targetOf(words);
   if (kind.kind === 'Secret' || kind.kind === 'Event')
     throw usage(`events are not recorded for ${kind.plural}`);
-  return `${objectPath(kind.plural, namespaceFor(context, kind), name)}/events`;
+  const { object, params } = locate(kind.plural, namespaceFor(context, kind), name);
+  return { route: `GET ${object}/events`, params } as const;
 }

@@ -1,4 +1,5 @@
-import { type ApiList, type ApiObject, listAll, objectPath } from '../../core/connection/client.ts';
+import type { ApiObject } from '../../../api/objects.ts';
+import { getObject, listAll, locate, objectPath } from '../../core/connection/client.ts';
 import {
   type ApiKind,
   type Context,
@@ -45,7 +46,7 @@ export async function get(context: Context, words: readonly string[], options: G
   const objects: ApiObject[] = [];
   for (const name of target.names)
     objects.push(
-      await context.client.get(objectPath(target.kind.plural, namespaceFor(context, target.kind), name)),
+      await getObject(context.client, target.kind.plural, namespaceFor(context, target.kind), name),
     );
   return print(context, [{ kind: target.kind, objects }], options, objects.length === 1);
 }
@@ -53,8 +54,10 @@ export async function get(context: Context, words: readonly string[], options: G
 async function listObjects(context: Context, kind: ApiKind, options: GetOptions): Promise<Found> {
   const namespace = options.allNamespaces ? null : namespaceFor(context, kind);
   // The list of secrets has no pages or labels.
-  if (kind.kind === 'Secret')
-    return { kind, objects: (await context.client.get<ApiList>(objectPath(kind.plural, namespace))).items };
+  if (kind.kind === 'Secret') {
+    const { list, params } = locate(kind.plural, namespace);
+    return { kind, objects: (await context.client.call(`GET ${list}`, { params })).items };
+  }
   const objects = await listAll(context.client, kind.plural, namespace, options.selector);
   return { kind, objects: kind.kind === 'Operation' ? objects.toSorted(byAge) : objects };
 }

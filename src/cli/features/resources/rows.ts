@@ -1,8 +1,8 @@
 /** The table columns of each kind. `–` marks an empty cell. */
 
+import type { ApiObject } from '../../../api/objects.ts';
 import { labelText, summarize } from '../../../model/display/summary.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { lag, statusOf } from '../../core/display/status.ts';
 import { age } from '../../core/output.ts';
 import { BACKUP_COLUMNS } from './backupDisplay.ts';

@@ -1,7 +1,7 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operation.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, structured, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { MINUTE } from '../../../base/units.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 import { type Check, Checklist } from './checklist.ts';
 import { isMarked } from './platform.ts';
 import { isBackupOf } from './removal.ts';

@@ -57,7 +57,7 @@ async function runChecks(
   encrypted: boolean,
 ): Promise<void> {
   let version: string | undefined;
-  let creation: Promise<void> | undefined;
+  let creation: Promise<unknown> | undefined;
   await checks.run('create', [], async (attempt) => {
     creation = platform.create(request);
     await creation;
@@ -121,7 +121,7 @@ export async function selftest(context: Context, options: Options): Promise<void
       'for example: belay selftest --storage s3 --version 8.0',
     );
   const storageSpec = await platform.storage(storage);
-  const controlPlane = (await client.get<{ info: { version: string } }>('/openapi.json')).info.version;
+  const controlPlane = (await client.call('GET /openapi.json')).info.version;
   if (file !== undefined) writeReport(file, '');
   for (const { metadata } of context.quiet ? [] : others)
     terminal.err(

@@ -1,12 +1,7 @@
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
-import {
-  type ApiClient,
-  type ApiObject,
-  getObject,
-  listAll,
-  objectPath,
-} from '../../core/connection/client.ts';
+import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { commonSpec, ignoreNotFound, isMarked, type Platform } from './platform.ts';
 
@@ -14,7 +9,10 @@ import { commonSpec, ignoreNotFound, isMarked, type Platform } from './platform.
 export async function requestDeletion(client: ApiClient, plural: string, object: ApiObject): Promise<string> {
   const { namespace, name, deletionTimestamp } = object.metadata;
   try {
-    if (deletionTimestamp === undefined) await client.request('DELETE', objectPath(plural, namespace, name));
+    if (deletionTimestamp === undefined)
+      await client.call('DELETE namespaces/{ns}/{plural}/{name}', {
+        params: { ns: namespace, plural, name },
+      });
   } catch (error) {
     if (error instanceof BelayError && error.code === 'Refused')
       return `${plural}/${name} (${error.message})`;
@@ -30,13 +28,14 @@ export const onHosts = ({ client, namespace }: Context): Platform => ({
   databaseName,
   async storage(name) {
     const { spec, status } = await getObject(client, 'backupstorages', namespace, name);
-    if (status?.['phase'] !== 'Failed') return spec;
-    throw new BelayError('Refused', `BackupStorage ${name} is Failed: ${status['message']}`, {
+    if (status?.phase !== 'Failed') return spec;
+    throw new BelayError('Refused', `BackupStorage ${name} is Failed: ${status.message}`, {
       retry: 'never',
     });
   },
   create: (request) =>
-    client.request('POST', objectPath('mongodb', namespace), {
+    client.call('POST namespaces/{ns}/mongodb', {
+      params: { ns: namespace },
       body: {
         apiVersion: 'belay.dev/v1',
         kind: 'MongoDB',

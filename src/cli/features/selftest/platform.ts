@@ -1,8 +1,9 @@
 /** What differs between a scratch database on hosts and one in pods. */
+
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { SELFTEST_LABEL, SELFTEST_TAG } from '../../../model/kinds/selftest.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
-import type { ApiObject } from '../../core/connection/client.ts';
 
 export interface Request {
   readonly run: string;
@@ -19,7 +20,7 @@ export interface Platform {
   databaseName(run: string): string;
   /** The spec of a BackupStorage. Throws if the test cannot use it. */
   storage(name: string): Promise<Loose>;
-  create(request: Request): Promise<void>;
+  create(request: Request): Promise<unknown>;
   /** What the platform still lacks to run the database, or null. */
   pending(): Promise<string | null>;
   owns(database: ApiObject<'MongoDB'>, run: string | undefined): boolean;

@@ -1,14 +1,10 @@
 /** Deletes the marked objects, and reads back that they and their files are gone. */
+
+import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { SELFTEST_LABEL, selftestOf } from '../../../model/kinds/selftest.ts';
-import {
-  type ApiClient,
-  type ApiList,
-  type ApiObject,
-  listAll,
-  objectPath,
-} from '../../core/connection/client.ts';
+import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import type { Attempt, Check } from './checklist.ts';
 import { requestDeletion } from './hosts.ts';
 import { ignoreNotFound, isMarked, type Platform } from './platform.ts';
@@ -32,9 +28,9 @@ export async function storedBackups(
   { api, namespace }: Scope,
   { storage = '', prefix = '' }: Folder,
 ): Promise<readonly string[] | null> {
-  const path = objectPath('backupstorages', namespace, storage);
   try {
-    const { items } = await api.request<ApiList<ApiObject<'Backup'>>>('GET', `${path}/contents`, {
+    const { items } = await api.call('GET namespaces/{ns}/backupstorages/{name}/contents', {
+      params: { ns: namespace, name: storage },
       query: { source: prefix },
       signal: AbortSignal.timeout(LISTING),
     });
@@ -42,7 +38,7 @@ export async function storedBackups(
   } catch (error) {
     ignoreNotFound(error);
     // The answer is the same for a missing storage.
-    await api.get(path);
+    await getObject(api, 'backupstorages', namespace, storage);
     return null;
   }
 }
@@ -57,10 +53,12 @@ export const isBackupOf = (
 /** In pods, base backups outlive their database. With the label, --clean-up finds them if this run is killed. */
 async function label({ api, namespace }: Scope, name: string, run: string | undefined): Promise<void> {
   const body = { metadata: { labels: { [SELFTEST_LABEL]: run } } };
-  await api.request('PATCH', objectPath('backups', namespace, name), { body }).catch((error: unknown) => {
-    // A Backup that has a Kubernetes resource cannot be changed.
-    if (!(error instanceof BelayError && error.code === 'Refused')) ignoreNotFound(error);
-  });
+  await api
+    .call('PATCH namespaces/{ns}/backups/{name}', { params: { ns: namespace, name }, body })
+    .catch((error: unknown) => {
+      // A Backup that has a Kubernetes resource cannot be changed.
+      if (!(error instanceof BelayError && error.code === 'Refused')) ignoreNotFound(error);
+    });
 }
 
 /** `run` is undefined for all runs. */

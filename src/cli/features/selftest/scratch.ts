@@ -6,14 +6,9 @@ import { nextStepText } from '../../../model/display/summary.ts';
 import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
-import {
-  type ApiClient,
-  type ApiObject,
-  getObject,
-  type ObjectOf,
-  objectPath,
-} from '../../core/connection/client.ts';
+import { type ApiClient, getObject, type ObjectOf } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
+import { statusOf } from '../../core/display/status.ts';
 import type { Attempt } from './checklist.ts';
 import { ignoreNotFound, type Platform } from './platform.ts';
 
@@ -46,8 +41,8 @@ export class Scratch {
     this.#platform = platform;
   }
 
-  get #path(): string {
-    return objectPath('mongodb', this.namespace, this.name);
+  get #params(): { ns: string; name: string } {
+    return { ns: this.namespace, name: this.name };
   }
 
   /** Waits until `obstacle` returns null for the current status, and returns that status. */
@@ -58,7 +53,9 @@ export class Scratch {
   ): Promise<MongoDBStatus> {
     let last: MongoDBStatus | undefined;
     await attempt.until(goal, async () => {
-      const found = await this.api.get<ApiObject<'MongoDB'>>(this.#path).catch(ignoreNotFound);
+      const found = await this.api
+        .call('GET namespaces/{ns}/mongodb/{name}', { params: this.#params })
+        .catch(ignoreNotFound);
       if (found === undefined || !this.#platform.owns(found, this.run))
         throw new Error(`the control plane does not have the scratch database ${this.name}`);
       if (found.status?.observedGeneration !== found.metadata.generation) return 'it has no current status';
@@ -78,7 +75,9 @@ export class Scratch {
 
   /** The members' current builds. They are also kept for the report. */
   async readBuilds(): Promise<readonly MemberBuilds[]> {
-    const { members } = await this.api.get<{ members: readonly MemberBuilds[] }>(`${this.#path}/builds`);
+    const { members } = await this.api.call('GET namespaces/{ns}/mongodb/{name}/builds', {
+      params: this.#params,
+    });
     for (const member of members) {
       const known = Object.fromEntries(Object.entries(member).filter(([, value]) => value !== null));
       this.builds.set(member.name, { ...(this.builds.get(member.name) ?? member), ...known });
@@ -134,7 +133,8 @@ export class Scratch {
   ): Promise<ObjectOf<Plural>> {
     const name = this.jobName(suffix);
     attempt.signal.throwIfAborted();
-    await this.api.request('POST', objectPath(plural, this.namespace), {
+    await this.api.call('POST namespaces/{ns}/{plural}', {
+      params: { ns: this.namespace, plural },
       body: {
         apiVersion: 'belay.dev/v1',
         kind: JOBS[plural],
@@ -143,10 +143,10 @@ export class Scratch {
       },
     });
     await attempt.until(`${plural}/${name}`, async () => {
-      const { status = {} } = await this.api.get(objectPath(plural, this.namespace, name));
-      const text = [status['state'] ?? 'Waiting', status['message']].filter(Boolean).join(': ');
-      if (status['state'] === 'Succeeded') return null;
-      if (status['finishedAt'] === undefined) return text;
+      const status = statusOf(await getObject<string>(this.api, plural, this.namespace, name));
+      const text = [status.state ?? 'Waiting', status.message].filter(Boolean).join(': ');
+      if (status.state === 'Succeeded') return null;
+      if (status.finishedAt === undefined) return text;
       throw new Error(`the ${JOBS[plural]} is ${text}`);
     });
     return getObject(this.api, plural, this.namespace, name);
@@ -154,11 +154,10 @@ export class Scratch {
 
   /** A client with all privileges, of the replica set or of one member. */
   async connect(attempt: Attempt, member?: MemberStatus): Promise<MongoClient> {
-    const { connectionString, tls, caPem } = await this.api.request<{
-      connectionString: string;
-      tls: boolean;
-      caPem: string;
-    }>('POST', `${this.#path}/connection`, { body: { user: 'backup' } });
+    const { connectionString, tls, caPem } = await this.api.call(
+      'POST namespaces/{ns}/mongodb/{name}/connection',
+      { params: this.#params, body: { user: 'backup' } },
+    );
     attempt.signal.throwIfAborted();
     const credentials = connectionString.slice(0, connectionString.indexOf('@'));
     const options: MongoClientOptions = {
