@@ -35,7 +35,7 @@ export const timeOption = (flags: string, description: string, byDefault: string
   new Option(flags, description).argParser(parseTimeout).default(parseTimeout(byDefault), byDefault);
 
 /** The parser of a repeatable option. */
-export const collect = (value: string, previous: string[]): string[] => [...previous, value];
+export const collect = (value: string, previous: readonly string[] = []): string[] => [...previous, value];
 
 export const text = (options: Options, name: string): string | undefined =>
   options[name] as string | undefined;

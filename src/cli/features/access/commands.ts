@@ -2,7 +2,7 @@
 import { parseDuration } from '../../../model/index.ts';
 import { type Context, printData, structured, targetOf } from '../../core/context.ts';
 import { type Options, text } from '../../core/options.ts';
-import { asText, table } from '../../core/output.ts';
+import { table } from '../../core/output.ts';
 
 export async function consoleLink(context: Context): Promise<void> {
   const { client, terminal } = context;
@@ -32,18 +32,12 @@ export async function audit(context: Context, options: Options, words: readonly 
       continue: text(options, 'continue'),
     },
   });
-  const format = structured(context);
   const columns = [...COLUMNS, ...(context.output === 'wide' ? WIDE_COLUMNS : []), 'detail'] as const;
+  const headings = columns.map((column) => column.toUpperCase());
   const rows = page.items.map((record) => columns.map((column) => record[column] || '–'));
-  if (format !== null) terminal.out(await asText(page.items, format));
+  if (structured(context)) await printData(context, page.items);
   else if (rows.length === 0) terminal.err('no audit records match');
-  else
-    terminal.out(
-      table(
-        columns.map((column) => column.toUpperCase()),
-        rows,
-      ),
-    );
+  else terminal.out(table(headings, rows));
   if (page.continue !== null && !context.quiet)
     terminal.err(`for older records, add --continue ${page.continue}`);
 }

@@ -1,13 +1,12 @@
 /** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
 import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
-import { type Action, flag, parseCount, text, timeOption } from '../../core/options.ts';
+import { type Action, collect, flag, parseCount, text, timeOption } from '../../core/options.ts';
 import type { ACTIONS } from './commands.ts';
 
 /** Accepts names as commands print them, such as `backups/nightly`. */
 const bare = (word: string): string =>
   word.replace(/^(mongodb|mdb|backups?|restores?|backupstorages?)\//i, '');
-const repeated = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
 
 const action =
   (name: keyof typeof ACTIONS): Action =>
@@ -84,7 +83,7 @@ export function backupCommands(program: CliCommand): void {
     .option(
       '--host <name>',
       "host for the scratch database (repeatable; default: the source's hosts)",
-      repeated,
+      collect,
     )
     .option('--memory <size>', 'memory of the scratch database, per shard (default: 2Gi)')
     .option(
@@ -128,7 +127,7 @@ export function restoreCommands(program: CliCommand): void {
     .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
     .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
     .addOption(time())
-    .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', repeated)
+    .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
     .option(
       '--as <db.collection>',
       'get the collection back from a snapshot under this new name, without downtime',

@@ -9,9 +9,6 @@ import type { OperationSpec } from './commands.ts';
 const DEFAULT_TIMEOUT = '6h';
 
 const list = (options: Options, name: string): readonly string[] => options[name] as readonly string[];
-/** Omits an unset option, so that the server applies its default. */
-const given = (name: string, value: string | undefined): Readonly<Record<string, string>> =>
-  value === undefined ? {} : { [name]: value };
 
 export function operationCommands(program: CliCommand): void {
   const operation: MakeOperation = (parent, spec, description, specOf) =>
@@ -79,7 +76,7 @@ function memberCommands(program: CliCommand, operation: MakeOperation): void {
     member,
     avoidHosts: list(o, 'avoid'),
     ...(list(o, 'avoidDomain').length > 0 && { avoidDomains: list(o, 'avoidDomain') }),
-    ...given('host', text(o, 'to')),
+    host: text(o, 'to'),
   }))
     .option('--to <host>', 'target host (default: chosen automatically)')
     .option('--avoid <host>', 'host to exclude (repeatable)', collect, [])
@@ -95,7 +92,7 @@ function memberCommands(program: CliCommand, operation: MakeOperation): void {
 function databaseCommands(program: CliCommand, operation: MakeOperation): void {
   operation(program, 'raise-fcv <name>', 'raise the feature compatibility version', (o) => ({
     type: 'RaiseFCV',
-    ...given('version', text(o, 'to')),
+    version: text(o, 'to'),
   })).option('--to <version>', 'target version as X.Y (default: the running release series)');
   operation(
     program,
@@ -124,9 +121,9 @@ function databaseCommands(program: CliCommand, operation: MakeOperation): void {
     'temporarily allow changes outside maintenance windows',
     (o) => ({
       type: 'OverrideWindows',
-      ...given('reason', overrideReason(o)),
+      reason: overrideReason(o),
       ...(flag(o, 'end') ? { end: true } : {}),
-      ...given('duration', text(o, 'for')),
+      duration: text(o, 'for'),
     }),
   )
     .option('--reason <text>', 'reason for the override, recorded with the requester')

@@ -4,9 +4,8 @@ import type { CaStatus } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, BelayError } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
-import { type Context, structured } from '../../core/context.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
 import { usage } from '../../core/exit.ts';
-import { asText } from '../../core/output.ts';
 
 export interface RotateCaOptions {
   /** Undefined selects the control-plane CA. */
@@ -150,15 +149,14 @@ async function show(
   rotations: readonly [Rotation, ...Rotation[]],
 ): Promise<void> {
   const { terminal } = context;
-  const format = structured(context);
   const [{ status: first }] = rotations;
-  if (format !== null) {
+  if (structured(context)) {
     const items = rotations.map(({ database, status, failure }) => ({
       database,
       ...status,
       error: failure?.message,
     }));
-    terminal.out(await asText(options.all ? items : first, format));
+    await printData(context, options.all ? items : first);
   } else
     for (const { database, status, failure } of rotations)
       terminal.out(

@@ -3,9 +3,7 @@ import type { CliCommand } from '../../core/command.ts';
 import { collect, timeOption } from '../../core/options.ts';
 
 const indexOption = (flags: string, description: string): Option =>
-  new Option(flags, `${description} (repeatable)`)
-    .argParser((value, previous: string[] = []) => collect(value, previous))
-    .conflicts(['to', 'filename']);
+  new Option(flags, `${description} (repeatable)`).argParser(collect).conflicts(['to', 'filename']);
 
 /** The server checks the range. */
 const numberOrText = (value: string): number | string => (/^\d+$/.test(value) ? Number(value) : value);

@@ -6,6 +6,7 @@ import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { namespacesWith } from '../../../security/grants.ts';
+import { hasKind } from '../../core/connection/client.ts';
 import { type Context, kindOf, printData, structured } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import {
@@ -183,11 +184,12 @@ export async function untilReady(
     context.terminal.err(`${job.kind} ${job.metadata.name} ${resultOf(ended)}`);
     throw new Exit(EXIT.failed);
   }
-  for (const { kind, metadata, spec } of objects) {
+  for (const object of objects) {
+    const { kind, metadata } = object;
     const { namespace, name } = metadata;
-    if (kind === 'MaintenanceTask') {
+    if (hasKind(object, 'MaintenanceTask')) {
       const { untilGranted } = await import('../maintenance/commands.ts');
-      await untilGranted(context, typeof spec['uid'] === 'string' ? spec['uid'] : name, timeoutMillis);
+      await untilGranted(context, object.spec.uid ?? name, timeoutMillis);
     }
     if (!['MongoDB', 'MongoDBUser', 'BackupStorage'].includes(kind)) continue;
     const goal = `${name} to be Ready`;
@@ -196,10 +198,10 @@ export async function untilReady(
       namespace,
       name,
       timeoutMillis,
-      reached: (object) => {
-        refuseHeld(context, object);
-        refuseFailedUser(context, object);
-        return goalTest('Ready')(object);
+      reached: (current) => {
+        refuseHeld(context, current);
+        refuseFailedUser(context, current);
+        return goalTest('Ready')(current);
       },
       goal,
     });

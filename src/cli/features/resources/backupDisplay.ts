@@ -14,7 +14,7 @@ import type { MongoDBStatus } from '../../../model/index.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
-import type { Column, ColumnsByKind } from './columns.ts';
+import { AGE, type Column, type ColumnsByKind, column, NAME, wide } from './columns.ts';
 
 type Job = 'Backup' | 'Restore' | 'RestoreDrill' | 'Rehearsal';
 
@@ -45,19 +45,6 @@ function state({ kind, metadata, status }: ApiObject<Job>): string {
 const location = ({ spec }: ApiObject<'BackupStorage'>): string =>
   spec.type === 'Filesystem' ? spec.path : ['s3:/', spec.bucket, spec.prefix].filter(Boolean).join('/');
 
-const column = <Item>(
-  title: string,
-  read: (object: Item, now: Millis) => string | undefined,
-  wide = false,
-): Column<Item> => ({
-  title,
-  wide,
-  value: (object, now) => read(object, now) || '–',
-});
-const wide = <Item>(title: string, read: (object: Item, now: Millis) => string | undefined): Column<Item> =>
-  column(title, read, true);
-
-const NAME = column('NAME', ({ metadata }: ApiObject) => metadata.name);
 const MESSAGE = wide('MESSAGE', ({ status }: ApiObject<Job | 'BackupStorage'>) => status?.message);
 const JOB_START: readonly Column<ApiObject<Job>>[] = [
   NAME,
@@ -76,8 +63,8 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
     column('LOCATION', location),
     wide('ENDPOINT', ({ spec }) => (spec.type === 'S3' ? spec.endpointUrl : undefined)),
     column('PHASE', ({ status }) => status?.phase ?? 'Pending'),
-    column('BACKUPS', ({ status }) => shown(status?.backups)),
-    column('AGE', ({ metadata }, now) => age(metadata.creationTimestamp, now)),
+    column('BACKUPS', ({ status }) => status?.backups),
+    AGE,
     MESSAGE,
   ],
   Backup: [
@@ -105,8 +92,8 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
     ...JOB_START,
     column('BACKUP', ({ spec, status }) => status?.backup ?? spec.backup),
     column('RECOVERY', ({ status }) => shown(status?.recoveryMillis, formatDuration)),
-    wide('COLLECTIONS', ({ status }) => shown(status?.collections)),
-    wide('DOCUMENTS', ({ status }) => shown(status?.documents)),
+    wide('COLLECTIONS', ({ status }) => status?.collections),
+    wide('DOCUMENTS', ({ status }) => status?.documents),
     ...JOB_END,
   ],
   Rehearsal: [

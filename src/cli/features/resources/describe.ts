@@ -369,9 +369,9 @@ function adviceLines(
       `  connect:   ${belay(namespace, 'connect', name, '--user', 'databaseAdmin')}`,
       ...fcvAdvice(object, status),
     );
-  if (kind === 'MongoDB' && status.phase === 'Suspended')
+  if (hasKind(object, 'MongoDB') && status.phase === 'Suspended')
     advice.push(
-      object.spec['kubernetes'] === undefined
+      object.spec.kubernetes === undefined
         ? `  resume:   ${belay(namespace, 'resume', name)}`
         : `  resume: apply its Kubernetes resource without spec.suspend, or after belay suspend: ${belay(namespace, 'resume', name)}`,
     );

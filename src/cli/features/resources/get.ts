@@ -5,6 +5,7 @@ import {
   type Context,
   kindOf,
   namespaceFor,
+  printData,
   structured,
   targetsOf,
 } from '../../core/context.ts';
@@ -74,12 +75,10 @@ export async function print(
 ): Promise<void> {
   const { terminal, output } = context;
   const objects = found.flatMap((f) => f.objects);
-  const format = structured(context);
-  if (format !== null) {
+  if (structured(context)) {
     const kind = found.length === 1 ? `${found[0]?.kind.kind}List` : 'List';
     const value = single ? objects[0] : { apiVersion: 'belay.dev/v1', kind, items: objects };
-    terminal.out(await asText(value, format));
-    return;
+    return printData(context, value);
   }
   if (output === 'name') {
     for (const { kind, objects } of found)

@@ -1,23 +1,20 @@
-/** The table columns of each kind. `–` marks an empty cell. */
+/** The table columns of each kind. */
 
 import type { ApiObject } from '../../../api/objects.ts';
+import type { SecretKeys } from '../../../api/secrets.ts';
 import { labelText, summarize } from '../../../model/display/summary.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { lag, statusOf } from '../../core/display/status.ts';
 import { age } from '../../core/output.ts';
 import { BACKUP_COLUMNS } from './backupDisplay.ts';
-import type { Column, ColumnsByKind } from './columns.ts';
+import { AGE, type Column, type ColumnsByKind, column, NAME, wide } from './columns.ts';
 
-const dash = (value: unknown): string =>
-  value === undefined || value === null || value === '' ? '–' : String(value);
-const condition = (object: ApiObject, type: string): string =>
-  dash(statusOf(object).conditions?.find((c) => c.type === type)?.status);
-const name: Column = { title: 'NAME', value: (o) => o.metadata.name };
-const ageColumn: Column = { title: 'AGE', value: (o, now) => age(o.metadata.creationTimestamp, now) };
-const phase: Column = { title: 'PHASE', value: (o) => dash(statusOf(o).phase ?? 'Pending') };
+const condition = (object: ApiObject, type: string): string | undefined =>
+  statusOf(object).conditions?.find((c) => c.type === type)?.status;
+const PHASE: Column = column('PHASE', (o) => statusOf(o).phase ?? 'Pending');
 
 /** The largest lag of a secondary, `–` when none is known. */
-export function worstLag(object: ApiObject): string {
+function worstLag(object: ApiObject): string {
   const lags = (statusOf(object).members ?? [])
     .filter((m) => m.state === 'SECONDARY' && m.lagMillis !== undefined)
     .map((m) => m.lagMillis as number);
@@ -36,7 +33,7 @@ type Database = ApiObject<'MongoDB'>;
 
 /** The desired version, preceded by the running versions that differ from it. */
 function versions(o: Database): string {
-  const wanted = dash(o.spec.version);
+  const wanted = o.spec.version || '–';
   const running = (statusOf(o).members ?? []).flatMap((m) => (m.version === undefined ? [] : [m.version]));
   const others = [...new Set(running)].filter((version) => version !== wanted).sort();
   if (others.length === 0) return wanted;
@@ -57,145 +54,110 @@ const routers = (o: ApiObject<'MongoDB'>): string => {
   return o.spec.type === 'ShardedCluster' ? `${healthy.length}/${o.spec.mongosCount}` : '–';
 };
 /** Distinguishes a balancer that Belay stopped from one that a user stopped. */
-const balancer = (o: ApiObject): string => {
+const balancer = (o: ApiObject): string | undefined => {
   const { balancer: is, balancerBefore } = statusOf(o);
-  return is === 'off' && balancerBefore === 'on' ? 'off (Belay)' : dash(is);
+  return is === 'off' && balancerBefore === 'on' ? 'off (Belay)' : is;
 };
 /** Healthy voters of each set, by its name without that of the cluster. */
 const sets = (o: ApiObject<'MongoDB'>): string =>
   o.spec.type !== 'ShardedCluster'
     ? '–'
-    : dash(
-        (statusOf(o).replicaSets ?? [])
-          .map((s) => {
-            const short = s.name.replace(`${o.metadata.name}-`, '');
-            return `${short} ${s.healthyVoters ?? 0}/${s.voters ?? 0}`;
-          })
-          .join(', '),
-      );
+    : (statusOf(o).replicaSets ?? [])
+        .map((s) => {
+          const short = s.name.replace(`${o.metadata.name}-`, '');
+          return `${short} ${s.healthyVoters ?? 0}/${s.voters ?? 0}`;
+        })
+        .join(', ');
 
 const COLUMNS: ColumnsByKind & { readonly Secret: readonly Column[] } = {
   ...BACKUP_COLUMNS,
   MongoDB: [
-    name,
-    { title: 'TYPE', value: (o) => dash(o.spec.type) },
-    { title: 'VERSION', value: versions },
-    {
-      title: 'MEMBERS',
-      value: (o) => `${statusOf(o).readyMembers ?? 0}/${statusOf(o).totalMembers ?? dash(desiredMembers(o))}`,
-    },
-    phase,
-    { title: 'READY', wide: true, value: (o) => condition(o, 'Ready') },
-    { title: 'PRIMARY', wide: true, value: (o) => dash(statusOf(o).primary) },
-    { title: 'LAG', wide: true, value: worstLag },
-    { title: 'SHARDS', wide: true, value: shards },
-    { title: 'ROUTERS', wide: true, value: routers },
-    { title: 'BALANCER', wide: true, value: balancer },
-    { title: 'SETS', wide: true, value: sets },
-    {
-      title: 'NOW',
-      wide: true,
-      value: (o) =>
-        dash(statusOf(o).now ?? (statusOf(o).phase === 'Ready' ? undefined : statusOf(o).message)),
-    },
-    ageColumn,
+    NAME,
+    column('TYPE', (o) => o.spec.type),
+    column('VERSION', versions),
+    column(
+      'MEMBERS',
+      (o) => `${statusOf(o).readyMembers ?? 0}/${statusOf(o).totalMembers ?? desiredMembers(o) ?? '–'}`,
+    ),
+    PHASE,
+    wide('READY', (o) => condition(o, 'Ready')),
+    wide('PRIMARY', (o) => statusOf(o).primary),
+    wide('LAG', worstLag),
+    wide('SHARDS', shards),
+    wide('ROUTERS', routers),
+    wide('BALANCER', balancer),
+    wide('SETS', sets),
+    wide('NOW', (o) => statusOf(o).now ?? (statusOf(o).phase === 'Ready' ? undefined : statusOf(o).message)),
+    AGE,
     // Last, so that scripts find the other columns at their positions.
-    { title: 'STATUS', value: (o) => labelText(summarize(o)) },
+    column('STATUS', (o) => labelText(summarize(o))),
   ],
   MongoDBUser: [
-    name,
-    { title: 'USERNAME', value: (o) => dash(o.spec.username) },
-    { title: 'DB', value: (o) => dash(o.spec.db) },
-    {
-      title: 'MONGODB',
-      value: (o) => dash(o.spec.mongodbResourceRef.name),
-    },
-    phase,
-    { title: 'MESSAGE', wide: true, value: (o) => dash(statusOf(o).message) },
-    ageColumn,
+    NAME,
+    column('USERNAME', (o) => o.spec.username),
+    column('DB', (o) => o.spec.db),
+    column('MONGODB', (o) => o.spec.mongodbResourceRef.name),
+    PHASE,
+    wide('MESSAGE', (o) => statusOf(o).message),
+    AGE,
   ],
   Operation: [
-    name,
-    { title: 'TYPE', value: (o) => dash(o.spec.type) },
-    {
-      title: 'MONGODB',
-      value: (o) => dash(o.spec.mongodbResourceRef.name),
-    },
-    { title: 'STATE', value: (o) => dash(statusOf(o).state ?? 'Waiting') },
-    { title: 'PROGRESS', value: progress },
-    { title: 'CURRENT', value: (o) => dash(statusOf(o).currentMember) },
-    { title: 'BY', wide: true, value: (o) => dash(statusOf(o).requestedBy) },
-    { title: 'SINCE', value: (o, now) => age(statusOf(o).startedAt ?? o.metadata.creationTimestamp, now) },
-    { title: 'MESSAGE', value: (o) => dash(statusOf(o).message) },
+    NAME,
+    column('TYPE', (o) => o.spec.type),
+    column('MONGODB', (o) => o.spec.mongodbResourceRef.name),
+    column('STATE', (o) => statusOf(o).state ?? 'Waiting'),
+    column('PROGRESS', progress),
+    column('CURRENT', (o) => statusOf(o).currentMember),
+    wide('BY', (o) => statusOf(o).requestedBy),
+    column('SINCE', (o, now) => age(statusOf(o).startedAt ?? o.metadata.creationTimestamp, now)),
+    column('MESSAGE', (o) => statusOf(o).message),
   ],
   MaintenanceTask: [
-    name,
-    { title: 'OWNER', value: (o) => dash(o.status?.owner ?? o.spec.owner) },
-    { title: 'MODE', value: (o) => dash(o.spec.mode) },
-    { title: 'GRANTED', value: (o) => `${heldOf(o).length}/${actionsOf(o).length}` },
-    {
-      title: 'UNTIL',
-      value: (o) =>
-        dash(
-          heldOf(o)
-            .map((a) => a.deadline)
-            .sort()
-            .at(-1),
-        ),
-    },
-    phase,
-    { title: 'REASON', wide: true, value: (o) => dash(o.spec.reason) },
-    ageColumn,
+    NAME,
+    column('OWNER', (o) => o.status?.owner ?? o.spec.owner),
+    column('MODE', (o) => o.spec.mode),
+    column('GRANTED', (o) => `${heldOf(o).length}/${actionsOf(o).length}`),
+    column('UNTIL', (o) =>
+      heldOf(o)
+        .map((a) => a.deadline)
+        .sort()
+        .at(-1),
+    ),
+    PHASE,
+    wide('REASON', (o) => o.spec.reason),
+    AGE,
   ],
   Topology: [
-    name,
-    {
-      title: 'NODES',
-      value: (o) => String(o.spec.nodes.length),
-    },
-    phase,
-    { title: 'REPORTED', value: (o) => condition(o, 'HealthReported') },
-    { title: 'STALE', value: (o) => condition(o, 'Stale') },
-    { title: 'MESSAGE', value: (o) => dash(statusOf(o).message) },
-    ageColumn,
+    NAME,
+    column('NODES', (o) => o.spec.nodes.length),
+    PHASE,
+    column('REPORTED', (o) => condition(o, 'HealthReported')),
+    column('STALE', (o) => condition(o, 'Stale')),
+    column('MESSAGE', (o) => statusOf(o).message),
+    AGE,
   ],
-  Secret: [
-    name,
-    { title: 'KEYS', value: (o) => dash((o.spec['keys'] as readonly string[] | undefined)?.join(', ')) },
-  ],
+  Secret: [NAME, column('KEYS', (o) => (o.spec as SecretKeys['spec']).keys.join(', '))],
   Host: [
-    name,
-    { title: 'ADDRESS', value: (o) => dash(o.status?.address) },
-    { title: 'CONNECTED', value: (o) => dash(o.status?.connected) },
-    {
-      title: 'MEMBERS',
-      value: (o) => String(o.status?.members?.length ?? 0),
-    },
-    {
-      title: 'AGENT',
-      wide: true,
-      value: (o) => dash(o.status?.agentVersion),
-    },
-    { title: 'UNSCHEDULABLE', wide: true, value: (o) => dash(o.spec.unschedulable ?? false) },
-    { title: 'EXECUTABLES', wide: true, value: (o) => dash(executables(o)) },
-    ageColumn,
-    { title: 'MAINTENANCE', value: (o) => (o.spec.lost === true ? 'lost' : dash(heldBy(o))) },
+    NAME,
+    column('ADDRESS', (o) => o.status?.address),
+    column('CONNECTED', (o) => o.status?.connected),
+    column('MEMBERS', (o) => o.status?.members?.length ?? 0),
+    wide('AGENT', (o) => o.status?.agentVersion),
+    wide('UNSCHEDULABLE', (o) => o.spec.unschedulable ?? false),
+    wide('EXECUTABLES', (o) => executables(o)),
+    AGE,
+    column('MAINTENANCE', (o) => (o.spec.lost === true ? 'lost' : heldBy(o))),
   ],
   Event: [
-    {
-      title: 'LAST SEEN',
-      value: (o, now) => age(o.spec.lastTimestamp ?? o.metadata.creationTimestamp, now),
-    },
-    { title: 'TYPE', value: (o) => dash(o.spec.type) },
-    { title: 'REASON', value: (o) => dash(o.spec.reason) },
-    { title: 'OBJECT', value: (o) => regarding(o) },
-    { title: 'COUNT', wide: true, value: (o) => dash(o.spec.count) },
-    { title: 'MESSAGE', value: (o) => dash(o.spec.message) },
+    column('LAST SEEN', (o, now) => age(o.spec.lastTimestamp ?? o.metadata.creationTimestamp, now)),
+    column('TYPE', (o) => o.spec.type),
+    column('REASON', (o) => o.spec.reason),
+    column('OBJECT', ({ spec: { regarding } }) => `${regarding.kind.toLowerCase()}/${regarding.name}`),
+    wide('COUNT', (o) => o.spec.count),
+    column('MESSAGE', (o) => o.spec.message),
   ],
 };
 
-const regarding = ({ spec }: ApiObject<'Event'>): string =>
-  `${spec.regarding.kind.toLowerCase()}/${spec.regarding.name}`;
 const executables = (o: ApiObject<'Host'>): string =>
   Object.entries(o.status?.executables ?? {})
     .map(([product, versions]) => `${product} ${versions.join(' ')}`)
@@ -208,20 +170,20 @@ function heldBy(o: ApiObject<'Host'>): string | undefined {
   return `${held.task} (${held.owner})${held.until === undefined ? '' : ` until ${held.until}`}`;
 }
 
-const FALLBACK: readonly Column[] = [name, phase, ageColumn];
+const FALLBACK: readonly Column[] = [NAME, PHASE, AGE];
 
 /** Headings and rows of some objects of one kind. */
 export function rowsOf(
   kind: string,
   objects: readonly ApiObject[],
-  wide: boolean,
+  isWide: boolean,
   withNamespace: boolean,
   now: number,
 ): { headings: string[]; rows: string[][] } {
   const byKind: Readonly<Record<string, readonly Column[]>> = COLUMNS;
-  const columns = (byKind[kind] ?? FALLBACK).filter((c) => wide || c.wide !== true);
+  const columns = (byKind[kind] ?? FALLBACK).filter((c) => isWide || !c.wide);
   const all = withNamespace
-    ? [{ title: 'NAMESPACE', value: (o: ApiObject) => o.metadata.namespace }, ...columns]
+    ? [column('NAMESPACE', (o: ApiObject) => o.metadata.namespace), ...columns]
     : columns;
   return { headings: all.map((c) => c.title), rows: objects.map((o) => all.map((c) => c.value(o, now))) };
 }

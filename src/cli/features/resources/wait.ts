@@ -2,12 +2,11 @@ import type { ApiObject } from '../../../api/objects.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operation.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
-import { type ApiKind, type Context, structured, targetsOf } from '../../core/context.ts';
+import { type ApiKind, type Context, printResult, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit, usage } from '../../core/exit.ts';
 import { isJob, resultOf, show, waitForJobs } from '../../core/jobs.ts';
-import { asText } from '../../core/output.ts';
 
 /**
  * `belay wait KIND NAME --for CONDITION`: `Ready`, `condition=Ready`, `condition=Ready=False`, `phase=Suspended`, `delete`;
@@ -39,13 +38,9 @@ export async function waitFor(
       reached,
       goal: `${goal} on ${kind.plural}/${name}`,
     });
-    const format = structured(context);
-    if (format !== null && object !== null) context.terminal.out(await asText(object, format));
-    else {
-      const reference = `${kind.plural}/${name}`;
-      const line = `${reference} ${object === null ? 'deleted' : goal}`;
-      context.terminal.out(context.output === 'name' ? reference : line);
-    }
+    const reference = `${kind.plural}/${name}`;
+    if (object !== null) await printResult(context, object, `${reference} ${goal}`, reference);
+    else context.terminal.out(context.output === 'name' ? reference : `${reference} deleted`);
   }
 }
 

@@ -9,7 +9,7 @@ export function selftestCommand(program: CliCommand): void {
     .option('--version <version>', 'MongoDB release or release series to test')
     .addOption(
       new Option('--host <name>', 'host for the three members (repeatable; default: any)')
-        .argParser((value, previous: string[] = []) => collect(value, previous))
+        .argParser(collect)
         .conflicts('kubernetes'),
     )
     .option('--memory <size>', 'memory of each member', '2Gi')
