@@ -11,6 +11,7 @@ import { cancelSchema, KUBERNETES_OPERATIONS } from '../model/kinds/operation.ts
 import { risksSchema } from '../model/kinds/risk.ts';
 import { storageSourceSchema } from '../model/kinds/storageSource.ts';
 import { type DeepReadonly, labelText, someText } from '../model/schema/fields.ts';
+import { automationStatusSchema } from './automationStatus.ts';
 import type { Contract } from './client.ts';
 import { discoveryReport, discoveryRequest } from './external.ts';
 import { objectOf } from './objects.ts';
@@ -91,6 +92,12 @@ export const PROJECT_OPERATIONS = projectObjectRoutes(
 );
 
 export const PROJECT = routes('Project', {
+  getAutomationStatus: {
+    route: 'GET automationStatus',
+    summary: 'Get the progress toward the automation config',
+    role: 'viewer',
+    responses: { 200: ['The status', fromModel(automationStatusSchema)] },
+  },
   cancel: {
     route: 'POST belay/cancellations',
     summary: 'Cancel an operation or a backup',

@@ -1,7 +1,7 @@
 /** A client of the Ops Manager API, and automation configs as the MongoDB operator writes them. */
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AutomationStatus } from '../../src/server/opsmanager/status.ts';
+import type { AutomationStatus } from '../../src/api/automationStatus.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: tests edit and inspect documents of any shape
 export type Document = any;

@@ -76,8 +76,23 @@ function jsonSchemaOf(root: z.ZodType, io: 'input' | 'output', named: Record<str
   return properties.root;
 }
 
-function parametersOf({ path, query = {}, headers = {} }: Endpoint): readonly (Json & { name: string })[] {
+function parametersOf({
+  method,
+  path,
+  query = {},
+  headers = {},
+}: Endpoint): readonly (Json & { name: string })[] {
   const schema = { type: 'string' };
+  const inHeader = Object.entries(headers).map(([name, description]) => ({
+    name,
+    in: 'header',
+    description,
+    schema,
+  }));
+  const inQuery = Object.entries(query).map(([name, parser]) => {
+    const { description, ...keywords } = parser.meta() ?? {};
+    return { name, in: 'query', description, schema: { ...schema, ...keywords } };
+  });
   return [
     ...[...path.matchAll(/\{(\w+)\}/g)].map(([, name = '']) => ({
       name,
@@ -86,11 +101,8 @@ function parametersOf({ path, query = {}, headers = {} }: Endpoint): readonly (J
       description: PATH_PARAMETERS[name] ?? name,
       schema,
     })),
-    ...Object.entries(query).map(([name, parser]) => {
-      const { description, ...keywords } = parser.meta() ?? {};
-      return { name, in: 'query', description, schema: { ...schema, ...keywords } };
-    }),
-    ...Object.entries(headers).map(([name, description]) => ({ name, in: 'header', description, schema })),
+    // Some generated clients take the parameters by position, so the released order is kept.
+    ...(method === 'DELETE' ? [...inHeader, ...inQuery] : [...inQuery, ...inHeader]),
   ];
 }
 

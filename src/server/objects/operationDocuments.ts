@@ -92,10 +92,7 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
   return { operation, cluster };
 }
 
-export function newOperation(
-  { operation, cluster }: AdmittedOperation,
-  who: string,
-): NewObject & Pick<Operation, 'spec'> {
+export function newOperation({ operation, cluster }: AdmittedOperation, who: string): NewObject<'Operation'> {
   const { metadata, spec, kind } = operation;
   const { annotations } = annotationsOf(operation, [], null);
   const status: NonNullable<Operation['status']> = {

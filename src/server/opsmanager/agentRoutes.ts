@@ -2,33 +2,28 @@
 
 import type { Json } from '../../api/schema.ts';
 import { ApiError } from '../features/projects/errors.ts';
-import { type ProjectCall, type ProjectRoute, type PublicRoute, page, urlOf } from './route.ts';
+import { type ProjectCall, type ProjectRoute, type PublicRoute, page, route, urlOf } from './route.ts';
 
 const TYPES = ['AUTOMATION', 'MONITORING', 'BACKUP'];
 
-export const VERSIONS_ROUTE: PublicRoute = {
-  method: 'GET',
-  path: '/softwareComponents/versions',
-  action: 'getVersions',
-  handle: ({ deps }) => ({ automationVersion: deps.version, automationMinimumVersion: deps.version }),
-};
+export const VERSIONS_ROUTE: PublicRoute = route(
+  'GET',
+  '/softwareComponents/versions',
+  'getVersions',
+  ({ deps }) => ({ automationVersion: deps.version, automationMinimumVersion: deps.version }),
+);
 
 export const AGENT_ROUTES: readonly ProjectRoute[] = [
-  {
-    method: 'GET',
-    path: '/agents',
-    action: 'listAgentTypes',
-    handle: (call) => ({
-      totalCount: 0,
-      results: [],
-      links: [
-        { rel: 'self', href: urlOf(call) },
-        ...TYPES.map((type) => ({ rel: `${type.toLowerCase()}Agents`, href: `${urlOf(call)}/${type}` })),
-      ],
-    }),
-  },
-  { method: 'GET', path: '/agents/versions', action: 'listAgentVersions', handle: versions },
-  { method: 'GET', path: '/agents/:type', action: 'listAgents', handle: (call) => page(call, agents(call)) },
+  route('GET', '/agents', 'listAgentTypes', (call) => ({
+    totalCount: 0,
+    results: [],
+    links: [
+      { rel: 'self', href: urlOf(call) },
+      ...TYPES.map((type) => ({ rel: `${type.toLowerCase()}Agents`, href: `${urlOf(call)}/${type}` })),
+    ],
+  })),
+  route('GET', '/agents/versions', 'listAgentVersions', versions),
+  route('GET', '/agents/:type', 'listAgents', (call) => page(call, agents(call))),
 ];
 
 function agents({ deps, project, param }: ProjectCall): readonly Json[] {

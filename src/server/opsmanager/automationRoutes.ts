@@ -1,13 +1,11 @@
 /** The automation config, its sub-resources and its status. */
+
 import { z } from 'zod';
-import { risksOf } from '../../model/kinds/risk.ts';
 import { isMap, type Loose } from '../../model/schema/paths.ts';
 import { ApiError, invalidRequest, parse } from '../features/projects/errors.ts';
 import { type Published, readLatest } from '../features/projects/published.ts';
-import { otherObjects } from './otherObjects.ts';
 import { type PublishResult, publish } from './publish.ts';
-import type { ProjectCall, ProjectRoute } from './route.ts';
-import { automationStatus, observeProject } from './status.ts';
+import { type ProjectCall, type ProjectRoute, route } from './route.ts';
 
 const amount = z.number().min(0).optional();
 const rotationSchema = z.object({
@@ -77,17 +75,12 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
       return { version, ...config };
     },
   },
-  {
-    method: 'PUT',
-    path: '/automationConfig',
-    action: 'updateAutomationConfig',
-    handle: async (call) => {
-      const body = bodyOf(call);
-      const replace = ({ resources }: Published): Published => ({ config: body, resources });
-      const { config, version } = await editConfig(call, replace, Number(body['version']));
-      return { version, ...config };
-    },
-  },
+  route('PUT', '/automationConfig', 'updateAutomationConfig', async (call) => {
+    const body = bodyOf(call);
+    const replace = ({ resources }: Published): Published => ({ config: body, resources });
+    const { config, version } = await editConfig(call, replace, Number(body['version']));
+    return { version, ...config };
+  }),
   {
     method: 'POST',
     path: '/automationConfig/updateAgentVersions',
@@ -99,21 +92,6 @@ export const AUTOMATION_ROUTES: readonly ProjectRoute[] = [
     },
   },
   ...Object.entries(RESOURCES).flatMap(([name, schema]) => resourceRoutes(name, schema)),
-  {
-    method: 'GET',
-    path: '/automationStatus',
-    action: 'getAutomationStatus',
-    handle: async ({ deps, project }) => {
-      const observation = await observeProject(deps, project);
-      const { database } = observation;
-      const status = automationStatus(observation);
-      const more = database && {
-        risks: risksOf(database.metadata.annotations),
-        otherObjects: otherObjects(deps.informer, database),
-      };
-      return { ...status, belay: { ...status.belay, ...more } };
-    },
-  },
 ];
 
 function resourceRoutes(name: string, schema: z.ZodType): readonly ProjectRoute[] {

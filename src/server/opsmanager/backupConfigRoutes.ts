@@ -1,4 +1,5 @@
 /** Ops Manager's backup settings. They read and edit `belay.spec.backup` of the automation config. */
+
 import { z } from 'zod';
 import type { Json } from '../../api/schema.ts';
 import { isMap, type Loose, mapAt, withoutNulls } from '../../model/schema/paths.ts';
@@ -7,7 +8,7 @@ import { type Published, readLatest } from '../features/projects/published.ts';
 import { editConfig } from './automationRoutes.ts';
 import { cluster, clusterId, clusters } from './inventoryRoutes.ts';
 import { ownObject } from './objects.ts';
-import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+import { type ProjectCall, type ProjectRoute, page, route } from './route.ts';
 import { backupPolicy, snapshotScheduleSchema } from './snapshotSchedule.ts';
 
 /** Ops Manager's API cannot name a storage. */
@@ -69,34 +70,26 @@ const ofCluster = (route: ProjectRoute): ProjectRoute => ({
 });
 
 export const BACKUP_CONFIG_ROUTES: readonly ProjectRoute[] = [
-  {
-    method: 'GET',
-    path: '/backupConfigs',
-    action: 'listBackupConfigs',
-    handle: async (call) =>
-      page(
-        call,
-        (await clusters(call)).length === 0 ? [] : [present(call, await readLatest(call.deps, call.project))],
-      ),
-  },
-  ofCluster({
-    method: 'GET',
-    path: '',
-    action: 'getBackupConfig',
-    handle: async (call) => present(call, await readLatest(call.deps, call.project)),
-  }),
-  ofCluster({ method: 'PATCH', path: '', action: 'updateBackupConfig', handle: changeStatus }),
-  ofCluster({
-    method: 'GET',
-    path: '/snapshotSchedule',
-    action: 'getSnapshotSchedule',
-    handle: async (call) => ({ ...scheduleOf(await readLatest(call.deps, call.project)), ...idsOf(call) }),
-  }),
-  ofCluster({
-    method: 'PATCH',
-    path: '/snapshotSchedule',
-    action: 'updateSnapshotSchedule',
-    handle: async (call) => {
+  route('GET', '/backupConfigs', 'listBackupConfigs', async (call) =>
+    page(
+      call,
+      (await clusters(call)).length === 0 ? [] : [present(call, await readLatest(call.deps, call.project))],
+    ),
+  ),
+  ofCluster(
+    route('GET', '', 'getBackupConfig', async (call) =>
+      present(call, await readLatest(call.deps, call.project)),
+    ),
+  ),
+  ofCluster(route('PATCH', '', 'updateBackupConfig', changeStatus)),
+  ofCluster(
+    route('GET', '/snapshotSchedule', 'getSnapshotSchedule', async (call) => ({
+      ...scheduleOf(await readLatest(call.deps, call.project)),
+      ...idsOf(call),
+    })),
+  ),
+  ofCluster(
+    route('PATCH', '/snapshotSchedule', 'updateSnapshotSchedule', async (call) => {
       const result = await editConfig(call, (current) => {
         const snapshotSchedule = scheduleOf(current, withoutNulls(call.body));
         const next = { ...current, resources: { ...current.resources, snapshotSchedule } };
@@ -106,8 +99,8 @@ export const BACKUP_CONFIG_ROUTES: readonly ProjectRoute[] = [
           : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule) });
       });
       return { ...scheduleOf(result), ...idsOf(call) };
-    },
-  }),
+    }),
+  ),
 ];
 
 async function changeStatus(call: ProjectCall): Promise<Json> {
@@ -150,15 +143,10 @@ const assignment = ({ project }: ProjectCall): Json => ({
 
 /** Below /admin/backup/groups/:groupId. */
 export const BACKUP_ADMIN_ROUTES: readonly ProjectRoute[] = [
-  { method: 'GET', path: '', action: 'getBackupAssignment', handle: assignment },
-  {
-    method: 'PUT',
-    path: '',
-    action: 'updateBackupAssignment',
-    handle: (call) => {
-      parse(z.object({ id: z.string().optional() }).catchall(unset), call.body);
-      call.audit.changed = false;
-      return assignment(call);
-    },
-  },
+  route('GET', '', 'getBackupAssignment', assignment),
+  route('PUT', '', 'updateBackupAssignment', (call) => {
+    parse(z.object({ id: z.string().optional() }).catchall(unset), call.body);
+    call.audit.changed = false;
+    return assignment(call);
+  }),
 ];

@@ -23,7 +23,7 @@ import { applyDocument, deleteObject } from '../objects/objects.ts';
 import { presentObject } from '../objects/present.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
 import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
-import { type ProjectCall, type ProjectRoute, page, serveInProject } from './route.ts';
+import { type ProjectCall, type ProjectRoute, page, route, serveInProject } from './route.ts';
 import { importNamed } from './storageContents.ts';
 
 /** Strict, so that a misspelt option deletes no files. */
@@ -35,15 +35,10 @@ export const BACKUP_ROUTES: readonly ProjectRoute[] = [
   'Restore',
   'RestoreDrill',
 ].flatMap((kind): ProjectRoute[] => [
-  {
-    method: 'GET',
-    path: `/belay/${kind.toLowerCase()}s`,
-    action: `list${kind}s`,
-    handle: async (call) => {
-      const all = await listAll(call.deps.store, kind, { namespace: call.project.namespace });
-      return page(call, (await visible(call, all)).map(presentObject));
-    },
-  },
+  route('GET', `/belay/${kind.toLowerCase()}s`, `list${kind}s`, async (call) => {
+    const all = await listAll(call.deps.store, kind, { namespace: call.project.namespace });
+    return page(call, (await visible(call, all)).map(presentObject));
+  }),
   ...serveInProject(projectObjectRoutes(kind, kind === 'BackupStorage' ? storageSchema : jobSchema), {
     get: async (call) => presentObject(await find(call, kind)),
     put: (call) =>

@@ -3,7 +3,7 @@
 import { IMPORT_RECORD, PROJECT } from '../../api/opsManager.ts';
 import { asBelayError } from '../../base/error.ts';
 import { keyOf } from '../../engine/informer.ts';
-import { RISKS_ANNOTATION } from '../../model/kinds/risk.ts';
+import { RISKS_ANNOTATION, risksOf } from '../../model/kinds/risk.ts';
 import { warning } from '../../mongodb/plan/external/discovery/types.ts';
 import { ApiError, notFound } from '../features/projects/errors.ts';
 import { allowsProject } from '../features/projects/keys.ts';
@@ -11,8 +11,10 @@ import { changeObject } from '../objects/objects.ts';
 import { drillStatus } from './backupRoutes.ts';
 import { databaseOf } from './objects.ts';
 import { cancelJob } from './operationRoutes.ts';
+import { otherObjects } from './otherObjects.ts';
 import { exportRecord, importRecord, openRecord } from './recoveryRecord.ts';
 import { type ProjectRoute, type PublicCall, type PublicRoute, serve, serveInProject } from './route.ts';
+import { automationStatus, observeProject } from './status.ts';
 import { listContents, resolveDataSource } from './storageContents.ts';
 
 export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
@@ -20,6 +22,16 @@ export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
   getDrillStatus: drillStatus,
   listBackupStorageContents: listContents,
   resolveDataSource,
+  getAutomationStatus: async ({ deps, project }) => {
+    const observation = await observeProject(deps, project);
+    const { database } = observation;
+    const status = automationStatus(observation);
+    const more = database && {
+      risks: risksOf(database.metadata.annotations),
+      otherObjects: otherObjects(deps.informer, database),
+    };
+    return { ...status, belay: { ...status.belay, ...more } };
+  },
   discoverReplicaSet: async ({ deps, project, key, body, audit }) => {
     audit.changed = false;
     // The control plane also reaches the servers of other namespaces. The pods make the essential checks themselves.

@@ -1,4 +1,5 @@
 /** Organisations, projects, agent keys and feature policies. */
+
 import { z } from 'zod';
 import { shortText } from '../../api/projects.ts';
 import type { Json } from '../../api/schema.ts';
@@ -30,7 +31,14 @@ import {
 import { clusterSummaries } from './inventoryRoutes.ts';
 import { ownObjects } from './objects.ts';
 import { deleteOrphanedUsers } from './reconciler.ts';
-import { type ProjectCall, type ProjectRoute, type PublicCall, type PublicRoute, page } from './route.ts';
+import {
+  type ProjectCall,
+  type ProjectRoute,
+  type PublicCall,
+  type PublicRoute,
+  page,
+  route,
+} from './route.ts';
 
 const MAX_TAGS = 10;
 const MAX_AGENT_KEYS = 100;
@@ -57,61 +65,34 @@ const present = ({ id, name, orgId, tags, namespace, database }: Project): Json 
 const presentKey = ({ id, desc, createdTime }: AgentKey): Json => ({ _id: id, id, desc, createdTime });
 
 export const ORGANIZATION_ROUTES: readonly PublicRoute[] = [
-  {
-    method: 'GET',
-    path: '/orgs',
-    action: 'listOrganizations',
-    handle: async (call) => {
-      const prefix = call.query['name']?.toLowerCase() ?? '';
-      return page(
-        call,
-        (await organizations(call)).filter(({ name }) => name.toLowerCase().startsWith(prefix)),
-      );
-    },
-  },
-  {
-    method: 'POST',
-    path: '/orgs',
-    action: 'createOrganization',
-    handle: async (call) => {
-      const org = await newOrganization(call, parse(z.object({ name: shortText }), call.body).name);
-      call.audit.target = `Organization/${org.id}`;
-      call.reply.status(201);
-      return org;
-    },
-  },
-  {
-    method: 'GET',
-    path: '/orgs/:orgId',
-    action: 'getOrganization',
-    handle: (call) => organization(call, call.param('orgId')),
-  },
-  {
-    method: 'GET',
-    path: '/orgs/:orgId/groups',
-    action: 'listProjects',
-    handle: async (call) =>
-      page(
-        call,
-        (await projects(call, [await organization(call, call.param('orgId'))], call.query['name'])).map(
-          present,
-        ),
+  route('GET', '/orgs', 'listOrganizations', async (call) => {
+    const prefix = call.query['name']?.toLowerCase() ?? '';
+    return page(
+      call,
+      (await organizations(call)).filter(({ name }) => name.toLowerCase().startsWith(prefix)),
+    );
+  }),
+  route('POST', '/orgs', 'createOrganization', async (call) => {
+    const org = await newOrganization(call, parse(z.object({ name: shortText }), call.body).name);
+    call.audit.target = `Organization/${org.id}`;
+    call.reply.status(201);
+    return org;
+  }),
+  route('GET', '/orgs/:orgId', 'getOrganization', (call) => organization(call, call.param('orgId'))),
+  route('GET', '/orgs/:orgId/groups', 'listProjects', async (call) =>
+    page(
+      call,
+      (await projects(call, [await organization(call, call.param('orgId'))], call.query['name'])).map(
+        present,
       ),
-  },
-  {
-    method: 'GET',
-    path: '/groups',
-    action: 'listProjects',
-    handle: async (call) => page(call, (await projects(call, await organizations(call))).map(present)),
-  },
-  { method: 'GET', path: '/clusters', action: 'listAllClusters', handle: allClusters },
+    ),
+  ),
+  route('GET', '/groups', 'listProjects', async (call) =>
+    page(call, (await projects(call, await organizations(call))).map(present)),
+  ),
+  route('GET', '/clusters', 'listAllClusters', allClusters),
   // Policies are stored, and none is enforced.
-  {
-    method: 'GET',
-    path: '/groups/availablePolicies',
-    action: 'listPolicies',
-    handle: () => ({ policies: [] }),
-  },
+  route('GET', '/groups/availablePolicies', 'listPolicies', () => ({ policies: [] })),
   {
     method: 'GET',
     // The Go client does not escape the slash in `NAMESPACE/NAME`.
@@ -125,47 +106,37 @@ export const ORGANIZATION_ROUTES: readonly PublicRoute[] = [
       throw new ApiError(409, 'MULTIPLE_GROUPS', `several organisations have a project ${name}; use its id`);
     },
   },
-  { method: 'POST', path: '/groups', action: 'createProject', handle: createGroup },
+  route('POST', '/groups', 'createProject', createGroup),
 ];
 
 export const GROUP_ROUTES: readonly ProjectRoute[] = [
-  { method: 'GET', path: '', action: 'getProject', handle: ({ project }) => present(project) },
-  { method: 'PATCH', path: '', action: 'updateProject', handle: patchGroup },
-  { method: 'DELETE', path: '', action: 'deleteProject', handle: deleteGroup },
-  {
-    method: 'GET',
-    path: '/agentapikeys',
-    action: 'listAgentKeys',
-    handle: ({ project }) => project.agentKeys.map(presentKey),
-  },
-  { method: 'POST', path: '/agentapikeys', action: 'createAgentKey', handle: createAgentKey },
-  {
-    method: 'DELETE',
-    path: '/agentapikeys/:keyId',
-    action: 'deleteAgentKey',
-    handle: async ({ deps, project, param, audit }) => {
-      const id = param('keyId');
-      audit.detail = `agent key ${id}`;
-      await updateProject(deps.store, project.id, ({ agentKeys }) => {
-        if (!agentKeys.some((key) => key.id === id)) throw notFound(`agent key ${id}`);
-        return { agentKeys: agentKeys.filter((key) => key.id !== id) };
-      });
-      await deps.pods.forgetProject(project.id);
-    },
-  },
-  {
-    method: 'GET',
-    path: '/controlledFeature',
-    action: 'getControlledFeature',
-    handle: ({ project }) => project.controlledFeature ?? { policies: [] },
-  },
-  {
-    method: 'PUT',
-    path: '/controlledFeature',
-    action: 'updateControlledFeature',
-    handle: async (call) =>
+  route('GET', '', 'getProject', ({ project }) => present(project)),
+  route('PATCH', '', 'updateProject', patchGroup),
+  route('DELETE', '', 'deleteProject', deleteGroup),
+  route('GET', '/agentapikeys', 'listAgentKeys', ({ project }) => project.agentKeys.map(presentKey)),
+  route('POST', '/agentapikeys', 'createAgentKey', createAgentKey),
+  route('DELETE', '/agentapikeys/:keyId', 'deleteAgentKey', async ({ deps, project, param, audit }) => {
+    const id = param('keyId');
+    audit.detail = `agent key ${id}`;
+    await updateProject(deps.store, project.id, ({ agentKeys }) => {
+      if (!agentKeys.some((key) => key.id === id)) throw notFound(`agent key ${id}`);
+      return { agentKeys: agentKeys.filter((key) => key.id !== id) };
+    });
+    await deps.pods.forgetProject(project.id);
+  }),
+  route(
+    'GET',
+    '/controlledFeature',
+    'getControlledFeature',
+    ({ project }) => project.controlledFeature ?? { policies: [] },
+  ),
+  route(
+    'PUT',
+    '/controlledFeature',
+    'updateControlledFeature',
+    async (call) =>
       (await change(call, { controlledFeature: parse(policiesSchema, call.body) })).controlledFeature,
-  },
+  ),
 ];
 
 const organizations = async ({ deps, key }: PublicCall): Promise<readonly Organization[]> =>

@@ -1,4 +1,5 @@
 /** Hosts, their databases, and clusters. They are views of the project's deployment. */
+
 import { z } from 'zod';
 import type { Json } from '../../api/schema.ts';
 import { hostPort } from '../../base/address.ts';
@@ -11,26 +12,21 @@ import { derivedId } from '../core/records.ts';
 import { ApiError, notFound, parse } from '../features/projects/errors.ts';
 import { deploymentName, type Project } from '../features/projects/projects.ts';
 import { databaseOf, memberOf } from './objects.ts';
-import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+import { type ProjectCall, type ProjectRoute, page, route } from './route.ts';
 
 export type Entity = Json & { readonly id: string };
 
 export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
-  {
-    method: 'GET',
-    path: '/hosts',
-    action: 'listHosts',
-    handle: async (call) => {
-      const all = await hosts(call);
-      const { clusterId: id } = call.query;
-      if (!id || id === clusterId(call.project)) return page(call, all);
-      const set = await cluster(call, id);
-      return page(
-        call,
-        all.filter((one) => one['replicaSetName'] === set['replicaSetName']),
-      );
-    },
-  },
+  route('GET', '/hosts', 'listHosts', async (call) => {
+    const all = await hosts(call);
+    const { clusterId: id } = call.query;
+    if (!id || id === clusterId(call.project)) return page(call, all);
+    const set = await cluster(call, id);
+    return page(
+      call,
+      all.filter((one) => one['replicaSetName'] === set['replicaSetName']),
+    );
+  }),
   {
     method: 'GET',
     // A named parameter is too short for the hostname of a pod.
@@ -45,41 +41,27 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
       return found;
     },
   },
-  {
-    method: 'GET',
-    path: '/hosts/:hostId/databases',
-    action: 'listHostDatabases',
-    handle: async (call) =>
-      page(
-        call,
-        (await databaseNames(call)).map((databaseName) => ({ databaseName })),
-      ),
-  },
-  {
-    method: 'GET',
-    path: '/hosts/:hostId/databases/:name',
-    action: 'getHostDatabase',
-    handle: async (call) => {
-      const databaseName = call.param('name');
-      if ((await databaseNames(call)).includes(databaseName)) return { databaseName };
-      throw notFound(`database ${databaseName}`, 'DATABASE_NOT_FOUND');
-    },
-  },
-  { method: 'GET', path: '/hosts/:hostId', action: 'getHost', handle: host },
-  {
-    method: 'POST',
-    path: '/hosts',
-    action: 'addHost',
-    handle: async (call) => {
-      const given = parse(z.object({ hostname: z.string(), port: z.number() }), call.body);
-      const found = (await hosts(call)).find(
-        (h) => h['hostname'] === given.hostname && h['port'] === given.port,
-      );
-      if (found === undefined) throw managedHosts();
-      call.audit.changed = false;
-      return found;
-    },
-  },
+  route('GET', '/hosts/:hostId/databases', 'listHostDatabases', async (call) =>
+    page(
+      call,
+      (await databaseNames(call)).map((databaseName) => ({ databaseName })),
+    ),
+  ),
+  route('GET', '/hosts/:hostId/databases/:name', 'getHostDatabase', async (call) => {
+    const databaseName = call.param('name');
+    if ((await databaseNames(call)).includes(databaseName)) return { databaseName };
+    throw notFound(`database ${databaseName}`, 'DATABASE_NOT_FOUND');
+  }),
+  route('GET', '/hosts/:hostId', 'getHost', host),
+  route('POST', '/hosts', 'addHost', async (call) => {
+    const given = parse(z.object({ hostname: z.string(), port: z.number() }), call.body);
+    const found = (await hosts(call)).find(
+      (h) => h['hostname'] === given.hostname && h['port'] === given.port,
+    );
+    if (found === undefined) throw managedHosts();
+    call.audit.changed = false;
+    return found;
+  }),
   ...(['PATCH', 'DELETE'] as const).map(
     (method): ProjectRoute => ({
       method,
@@ -91,20 +73,10 @@ export const INVENTORY_ROUTES: readonly ProjectRoute[] = [
       },
     }),
   ),
-  {
-    method: 'GET',
-    path: '/clusters',
-    action: 'listClusters',
-    handle: async (call) => page(call, await clusters(call)),
-  },
-  { method: 'GET', path: '/clusters/:clusterId', action: 'getCluster', handle: (call) => cluster(call) },
+  route('GET', '/clusters', 'listClusters', async (call) => page(call, await clusters(call))),
+  route('GET', '/clusters/:clusterId', 'getCluster', (call) => cluster(call)),
   // These silence Ops Manager's alerts, and cannot be created here. They are not Belay's maintenance windows.
-  {
-    method: 'GET',
-    path: '/maintenanceWindows',
-    action: 'listMaintenanceWindows',
-    handle: (call) => page(call, []),
-  },
+  route('GET', '/maintenanceWindows', 'listMaintenanceWindows', (call) => page(call, [])),
 ];
 
 const managedHosts = (): ApiError =>

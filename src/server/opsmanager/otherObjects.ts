@@ -1,4 +1,5 @@
 /** The objects of a project's database that were created through Belay's own API, and so have no Kubernetes resource. */
+import type { OtherObject } from '../../api/automationStatus.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { textAt } from '../../model/schema/paths.ts';
 import { REQUESTED_BY_ANNOTATION } from '../../mongodb/effects/core/names.ts';
@@ -8,13 +9,6 @@ import { managerOf } from '../objects/managed.ts';
 /** How many of the newest objects of each kind are listed. */
 const LISTED = { MongoDBUser: 50, Operation: 5, Restore: 5 } as const;
 type Listed = StoredObject<keyof typeof LISTED>;
-
-interface OtherObject {
-  readonly kind: string;
-  readonly name: string;
-  readonly summary: string;
-  readonly state: string;
-}
 
 function summaryOf(object: StoredObject): string {
   if (isKind(object, 'MongoDBUser')) return `${object.spec.username}@${object.spec.db}`;

@@ -44,6 +44,14 @@ export interface PublicRoute<Call = PublicCall> {
 /** A route below /groups/:groupId. The key's access to the project has been checked. */
 export type ProjectRoute = PublicRoute<ProjectCall>;
 
+/** One of Ops Manager's own routes. Its manual is their contract. */
+export const route = <Call>(
+  method: Method,
+  path: string,
+  action: string,
+  handle: (call: Call) => unknown,
+): PublicRoute<Call> => ({ method, path, action, handle });
+
 export type ProjectCallOf<R extends Route> = ProjectCall & { readonly body: z.output<R['body']> };
 
 /** Serves a route that `api/` declares. The handler gets the validated body. */

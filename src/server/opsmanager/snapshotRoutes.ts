@@ -10,35 +10,25 @@ import { derivedId } from '../core/records.ts';
 import { notFound, parse } from '../features/projects/errors.ts';
 import { cluster, clusters, type Entity } from './inventoryRoutes.ts';
 import { databaseOf } from './objects.ts';
-import { type ProjectCall, type ProjectRoute, page } from './route.ts';
+import { type ProjectCall, type ProjectRoute, page, route } from './route.ts';
 
 const listSchema = z.object({ completed: z.enum(['true', 'false', 'all']).default('true') });
 
 export const SNAPSHOT_ROUTES: readonly ProjectRoute[] = [
-  {
-    method: 'GET',
-    path: '/clusters/:clusterId/snapshots',
-    action: 'listSnapshots',
-    handle: async (call) => {
-      const { completed } = parse(listSchema, call.query);
-      const all = await snapshots(call);
-      return page(
-        call,
-        all.filter(({ complete }) => completed === 'all' || String(complete) === completed),
-      );
-    },
-  },
-  {
-    method: 'GET',
-    path: '/clusters/:clusterId/snapshots/:snapshotId',
-    action: 'getSnapshot',
-    handle: async (call) => {
-      const id = call.param('snapshotId');
-      const found = (await snapshots(call)).find((snapshot) => snapshot.id === id);
-      if (found === undefined) throw notFound(`snapshot ${id}`, 'SNAPSHOT_NOT_FOUND');
-      return found;
-    },
-  },
+  route('GET', '/clusters/:clusterId/snapshots', 'listSnapshots', async (call) => {
+    const { completed } = parse(listSchema, call.query);
+    const all = await snapshots(call);
+    return page(
+      call,
+      all.filter(({ complete }) => completed === 'all' || String(complete) === completed),
+    );
+  }),
+  route('GET', '/clusters/:clusterId/snapshots/:snapshotId', 'getSnapshot', async (call) => {
+    const id = call.param('snapshotId');
+    const found = (await snapshots(call)).find((snapshot) => snapshot.id === id);
+    if (found === undefined) throw notFound(`snapshot ${id}`, 'SNAPSHOT_NOT_FOUND');
+    return found;
+  }),
 ];
 
 const startOf = (backup: StoredObject<'Backup'>): string =>

@@ -1,12 +1,8 @@
 /** The automation status, computed from stored objects so that every control plane gives the same answer. */
+import type { AutomationStatus, Binaries, ProcessStatus, UserStatus } from '../../api/automationStatus.ts';
 import { belay } from '../../base/commandLine.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import {
-  type CopiedField,
-  copiedFields,
-  type MemberSummary,
-  memberSummary,
-} from '../../model/display/resourceStatus.ts';
+import { copiedFields, memberSummary } from '../../model/display/resourceStatus.ts';
 import {
   activityOf,
   blocksOf,
@@ -41,51 +37,6 @@ interface Obstacle {
   readonly reason: string;
   readonly message: string;
   readonly blocked: boolean;
-}
-
-interface ProcessStatus {
-  readonly name: string;
-  readonly hostname: string;
-  readonly lastGoalVersionAchieved: number;
-  readonly plan: readonly string[];
-  readonly errorCode: number;
-  readonly errorString: string;
-}
-
-interface UserStatus {
-  readonly user: string;
-  readonly db: string;
-  readonly ready: boolean;
-  readonly message: string;
-}
-
-interface Binaries {
-  /** The versions that the members report. */
-  readonly running: readonly string[];
-  /** The build that was chosen for the current config. */
-  readonly target: string | undefined;
-  /** A member that has been started reports no version. */
-  readonly unreported: boolean;
-}
-
-export interface AutomationStatus {
-  readonly goalVersion: number;
-  readonly processes: readonly ProcessStatus[];
-  readonly belay: Obstacle &
-    Pick<
-      MongoDBStatus,
-      'phase' | CopiedField | 'version' | 'featureCompatibilityVersion' | 'remedies' | 'warnings' | 'adoption'
-    > & {
-      /** A fault has a message: its effect on applications, then its cause. */
-      readonly health: (Health & Pick<MongoDBStatus, 'message'>) | undefined;
-      readonly conditions: MongoDBStatus['conditions'] | undefined;
-      readonly memberStates: readonly MemberSummary[] | undefined;
-      readonly binaries: Binaries;
-      readonly ready: boolean;
-      /** The goal is reached, apart from users. */
-      readonly databaseReady: boolean;
-      readonly users: readonly UserStatus[];
-    };
 }
 
 export const RAISE_FCV = 'RaiseFCV';

@@ -1,6 +1,8 @@
 import { hasSubscribers } from 'node:diagnostics_channel';
-import { expect, test } from 'vitest';
+import { expect, expectTypeOf, test } from 'vitest';
 import { responseProblems } from '../../../test/support/responseSchemas.ts';
+import type { AutomationStatus } from '../../api/automationStatus.ts';
+import type { Goal, goalSchema } from '../../operator/plan/automationConfig.ts';
 
 const TOKEN = { id: '1f', token: 'belay_x', expiresAt: null };
 
@@ -19,3 +21,9 @@ test.each([
 
 test('the setup file watches the servers of these tests', () =>
   expect(hasSubscribers('fastify.initialization')).toBe(true));
+
+test('the automation status has every field that the operator parses', () => {
+  type Parsed = keyof ReturnType<typeof goalSchema.shape.belay.unwrap>['shape'];
+  expectTypeOf<Parsed>().toExtend<keyof AutomationStatus['belay']>();
+  expectTypeOf<AutomationStatus['processes'][number]>().toExtend<Omit<Goal['processes'][number], 'plan'>>();
+});

@@ -51,7 +51,7 @@ export async function createOperation(
 ): Promise<StoredObject<'Operation'>> {
   if (limited) await pruneOperations(deps, admitted.cluster);
   checkLease?.();
-  return deps.store.create({ ...newOperation(admitted, who), kind: 'Operation' });
+  return deps.store.create(newOperation(admitted, who));
 }
 
 /** Only the operator can delete the member's claim, and it acts only on its own resources. */

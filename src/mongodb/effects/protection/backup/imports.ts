@@ -36,8 +36,7 @@ export async function importBackup(
   store: Store,
   { existing, ...backup }: ListedBackup,
 ): Promise<StoredObject<'Backup'> | null> {
-  if (existing === undefined)
-    return store.create({ kind: 'Backup', ...backup }) as Promise<StoredObject<'Backup'>>;
+  if (existing === undefined) return store.create<'Backup'>({ kind: 'Backup', ...backup });
   const known = existing.status ?? {};
   const wasImported = known.source?.uid === backup.status.source?.uid;
   if (!wasImported && known.state !== 'Succeeded') return null;

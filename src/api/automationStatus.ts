@@ -1,0 +1,64 @@
+/** Ops Manager's automation status, and the section that Belay adds for the operator. */
+
+import type { z } from 'zod';
+import { copiedFields } from '../model/display/resourceStatus.ts';
+import { healthSchema } from '../model/kinds/health.ts';
+import { memberStatusSchema, mongodbStatusSchema } from '../model/kinds/mongodbStatus.ts';
+import { risksSchema } from '../model/kinds/risk.ts';
+import type { DeepReadonly } from '../model/schema/fields.ts';
+import { flag, integer, list, object, text } from './schema.ts';
+
+const member = object({
+  name: text,
+  hostname: text,
+  lastGoalVersionAchieved: integer,
+  plan: list(text),
+  errorCode: integer,
+  errorString: text,
+});
+export type ProcessStatus = z.output<typeof member>;
+
+const user = object({ user: text, db: text, ready: flag, message: text });
+export type UserStatus = z.output<typeof user>;
+
+const binaries = object({
+  running: list(text).describe('The versions that the members report.'),
+  target: text.optional().describe('The build that was chosen for the current config.'),
+  unreported: flag.describe('A member that has been started reports no version.'),
+});
+export type Binaries = z.output<typeof binaries>;
+
+const otherObject = object({ kind: text, name: text, summary: text, state: text });
+export type OtherObject = z.output<typeof otherObject>;
+
+const { shape } = mongodbStatusSchema;
+const SUMMARY = {
+  name: true,
+  replicaSet: true,
+  state: true,
+  health: true,
+  version: true,
+  votes: true,
+} as const;
+
+const belay = mongodbStatusSchema
+  .pick({ phase: true, version: true, featureCompatibilityVersion: true, remedies: true, adoption: true })
+  .extend({
+    ...copiedFields(shape),
+    ready: flag,
+    databaseReady: flag.describe('The goal is reached, apart from users.'),
+    blocked: flag,
+    reason: text,
+    message: text,
+    warnings: list(text),
+    health: healthSchema.extend({ message: text.optional() }).optional(),
+    conditions: shape.conditions.optional(),
+    memberStates: list(memberStatusSchema.pick(SUMMARY)).optional(),
+    binaries,
+    users: list(user),
+    risks: risksSchema.optional(),
+    otherObjects: list(otherObject).optional(),
+  });
+
+export const automationStatusSchema = object({ goalVersion: integer, processes: list(member), belay });
+export type AutomationStatus = DeepReadonly<z.output<typeof automationStatusSchema>>;
