@@ -1,6 +1,5 @@
 /** `belay notifications`. */
 
-import type { Destination, TestResult } from '../../../api/notifications.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
