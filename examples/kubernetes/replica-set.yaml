@@ -1,4 +1,4 @@
-# A replica set for a Helm release named belay.
+# A replica set for a Helm release named belay. Its members may share a node; see production.yaml.
 apiVersion: mongodb.com/v1
 kind: MongoDB
 metadata:

@@ -1,4 +1,4 @@
-# A sharded cluster of 11 pods for a Helm release named belay.
+# A sharded cluster of 11 pods for a Helm release named belay. It needs three nodes, and puts one member of each replica set on each.
 apiVersion: mongodb.com/v1
 kind: MongoDB
 metadata:
@@ -23,3 +23,32 @@ spec:
     persistence:
       single:
         storage: 10Gi
+  shardSpecificPodSpec:
+    - podTemplate:
+        spec:
+          affinity:
+            podAntiAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - topologyKey: kubernetes.io/hostname
+                  labelSelector:
+                    matchLabels:
+                      belay.dev/statefulset: events-0
+    - podTemplate:
+        spec:
+          affinity:
+            podAntiAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - topologyKey: kubernetes.io/hostname
+                  labelSelector:
+                    matchLabels:
+                      belay.dev/statefulset: events-1
+  configSrvPodSpec:
+    podTemplate:
+      spec:
+        affinity:
+          podAntiAffinity:
+            requiredDuringSchedulingIgnoredDuringExecution:
+              - topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    belay.dev/statefulset: events-config

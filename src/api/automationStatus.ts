@@ -57,6 +57,7 @@ const belay = mongodbStatusSchema
     binaries,
     users: list(user),
     risks: risksSchema.optional(),
+    placement: risksSchema.optional(),
     otherObjects: list(otherObject).optional(),
   });
 

@@ -157,7 +157,7 @@ export const PROJECT = routes('Project', {
     route: 'PUT belay/risks',
     summary: 'Report the risks seen in Kubernetes, for warnings and notifications',
     role: 'operator',
-    body: z.object({ risks: risksSchema }),
+    body: z.object({ risks: risksSchema, placement: risksSchema.optional() }),
     responses: { 204: ['Stored'] },
   },
   exportRecoveryRecord: {

@@ -122,6 +122,8 @@ export async function runOperator(options: OperatorOptions, stopped: Promise<voi
       WATCHED.map((kind) => cache.watch(kind, namespace, abort.signal)),
     );
     if (options.clusterRoles) watches.push(cache.watch('ClusterMongoDBRole', '', abort.signal));
+    // Not awaited, because a ClusterRole that was written for an earlier release does not allow it.
+    if (options.clusterRoles) void cache.watch('Node', '', abort.signal);
     const credentials =
       webhookCertDir === undefined
         ? release && (await untilCredentials(release, stopped))

@@ -3,12 +3,15 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { MongoClient } from 'mongodb';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { type AddedNode, killNode, ownCluster, startNode } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
-import { follow } from '../support/kubernetes/recovery.ts';
+import { advised, follow, paste, resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
+import { NODE_ADDRESS } from '../support/kubernetes/vault.ts';
+import { read } from '../support/pages.ts';
+import { startS3 } from '../support/s3.ts';
 
 const ADDED = ['n2', 'n3'] as const;
 const NODES = ['n1', ...ADDED];
@@ -68,12 +71,13 @@ async function untilHealthy(): Promise<void> {
   await writer.proceeds();
 }
 
-/** Drains as the manual says, and puts the node back into service at once. */
-async function drain(node: string): Promise<void> {
+/** Drains as the manual says, and puts the node back into service. */
+async function drain(node: string, beforeUncordon?: () => Promise<void>): Promise<void> {
   await kubectl(['drain', node, '--delete-emptydir-data', '--ignore-daemonsets', '--timeout=8m']);
   expect(
     await belay.kubectl('get', 'pods', `--field-selector=spec.nodeName=${node},status.phase=Running`),
   ).toBe('');
+  await beforeUncordon?.();
   await kubectl(['uncordon', node]);
 }
 
@@ -122,13 +126,56 @@ async function drainInTurn(): Promise<void> {
 
 async function drainTwoAtOnce(): Promise<void> {
   const members = await Promise.all(ADDED.map(memberOn));
-  expect(await expectOneAtATime(() => Promise.all(ADDED.map(drain)))).toEqual(new Set(members));
+  expect(await expectOneAtATime(() => Promise.all(ADDED.map((node) => drain(node))))).toEqual(
+    new Set(members),
+  );
 }
 
 async function kill(node: AddedNode): Promise<void> {
   await killNode(node);
   await writer.proceeds();
   await kubectl(['wait', `node/${node}`, '--for=condition=Ready=Unknown', '--timeout=5m']);
+}
+
+/** Waits for the warning about a crowded node, and pastes its remedy. */
+async function spreadAsAdvised(): Promise<void> {
+  const crowded = (await memberNodes()).sort()[1];
+  const warning = new RegExp(`node ${crowded} has a majority .*; evict pod`);
+  const warnings = (): Promise<string> =>
+    belay.kubectl('get', 'mdb/orders', '-o=jsonpath={.status.warnings}');
+  const described = (): Promise<string> => belay.cli('describe', 'mongodb', 'orders', '-n', belay.namespace);
+  await until('the warning', async () => warning.test(await warnings()));
+  await until('the same in belay describe', async () =>
+    (await described()).includes(`node ${crowded} has a majority`),
+  );
+  const command = await advised(belay, 'orders', 'EvictPod');
+  expect(await belay.kubectl('get', 'events', '--field-selector=reason=MajorityOnOneNode')).toContain(
+    command,
+  );
+  await paste(command);
+  await until(
+    'one member on each node',
+    async () => String((await memberNodes().catch(() => [])).sort()) === String(NODES),
+  );
+  await untilHealthy();
+  expect(await warnings()).not.toContain('majority');
+}
+
+/** Writes must continue before anything is repaired. */
+async function loseAndRegain(node: AddedNode): Promise<void> {
+  const member = await memberOn(node);
+  const claim = await claimOf(member);
+  await kill(node);
+  const command = await advised(belay, 'orders', 'TaintNode');
+  expect(await belay.kubectl('get', 'mdb/orders', '-o=jsonpath={.status.remedies[0].command}')).toBe(command);
+  await paste(command);
+  await untilHealthy();
+  expect(await claimOf(member)).toBe(claim);
+  await belay.kubectl('rollout', 'status', 'statefulset/belay-server', '--timeout=5m');
+
+  await startNode(node);
+  await kubectl(['taint', 'node', node, `${OUT_OF_SERVICE}-`]);
+  await spreadAsAdvised();
 }
 
 async function expectNoLoss(): Promise<void> {
@@ -152,28 +199,32 @@ describe.skipIf(!ownCluster())('three nodes', { timeout: 1_200_000 }, () => {
       expect((await memberNodes()).sort()).toEqual(NODES);
     });
 
-    test('a dead node with a member, the control plane and an operator is taken out of service', async () => {
-      const node = (await nodeOf(SERVER)) as AddedNode;
-      const member = await memberOn(node);
-      const claim = await claimOf(member);
-      await kill(node);
-      await kubectl(['taint', 'node', node, OUT_OF_SERVICE]);
-      await untilHealthy();
-      expect(await claimOf(member)).toBe(claim);
-      await belay.kubectl('rollout', 'status', 'statefulset/belay-server', '--timeout=5m');
-
-      await startNode(node);
-      await kubectl(['taint', 'node', node, `${OUT_OF_SERVICE}-`]);
-      const taints = ['get', 'node', node, '-o', 'jsonpath={.spec.taints}'];
-      await until('the node to take pods', async () => (await kubectl(taints)) === '');
-      await until('the eviction', async () => (await belay.evict(member)) === null);
-      await until('the member to move back', async () => (await nodeOf(member).catch(String)) === node);
-      await untilHealthy();
+    test('a drain leaves a majority on one node, and the advised eviction spreads it', async () => {
+      await drain('n1', untilHealthy);
+      await spreadAsAdvised();
     });
+
+    // n1 runs the API server. One of the others has the control plane, and each has an operator.
+    test.each(ADDED)('%s dies without an outage, and the first remedy moves its pods', loseAndRegain);
 
     test('two drains at once stop one member at a time', drainTwoAtOnce);
     test('each node is drained in turn', drainInTurn);
     test('no acknowledged write was lost', expectNoLoss);
+  });
+
+  test('the production example has one member on each node, and passes a drill', async () => {
+    const s3 = await startS3({ address: NODE_ADDRESS });
+    onTestFinished(() => s3.close());
+    belay = await Installation.create('production');
+    onTestFinished(() => belay.remove());
+    await belay.apply(s3Keys(s3), s3Storage(s3), read('examples/kubernetes/production.yaml'));
+    await belay.patch('mdb/ledger', { spec: { backup: { storage: 'main' } } });
+    await belay.phase('mdb/ledger', 'Running');
+    expect((await Promise.all([0, 1, 2].map((i) => nodeOf(`ledger-${i}`)))).sort()).toEqual(NODES);
+    for (const kind of ['Backup', 'RestoreDrill']) {
+      await belay.apply(resource(kind, 'first', { mongodbResourceRef: { name: 'ledger' } }));
+      await belay.phase(`${kind}.belay.dev/first`, 'Succeeded');
+    }
   });
 
   describe('with local volumes', () => {

@@ -1,9 +1,10 @@
 // @module-tag health
 /** The health of a database in its MongoDB resource. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { until } from '../support/kubernetes/kubectl.ts';
-import { paste } from '../support/kubernetes/recovery.ts';
+import { paste, resource } from '../support/kubernetes/recovery.ts';
 
 let belay: Installation;
 
@@ -79,4 +80,30 @@ test('with spec.suspend, belay resume is refused with a kubectl command that wor
   await paste(/kubectl patch .*/.exec(refusal)![0]);
   await untilAvailable('True');
   await belay.phase('mdb/orders', 'Running');
+});
+
+test('applying the deleted resource again keeps a declared user and its client, and drops a deleted one', async () => {
+  const secret = await belay.addUser('orders');
+  const { spec } = await belay.get('mdbu/orders-app');
+  await belay.apply({
+    ...resource('MongoDBUser', 'former', { ...spec, username: 'former' }),
+    apiVersion: 'mongodb.com/v1',
+  });
+  await belay.phase('mdbu/former', 'Updated');
+  const client = await belay.connect(secret);
+  const idOf = async (user: string): Promise<unknown> =>
+    (await client.db('admin').command({ usersInfo: user })).users[0]?.userId;
+  const before = await idOf('app');
+  const writer = await MajorityWriter.start(await belay.connect(secret), 200);
+  onTestFinished(() => writer.close());
+
+  await belay.kubectl('delete', 'mdb/orders', '--cascade=foreground', '--timeout=5m');
+  await belay.kubectl('delete', 'mdbu/former');
+  await belay.apply(mongodb('orders'));
+  await belay.phase('mdb/orders', 'Running');
+  await belay.phase('mdbu/orders-app', 'Updated');
+  await until('the deleted user to go', async () => (await idOf('former')) === undefined);
+  expect(await idOf('app')).toEqual(before);
+  await writer.proceeds();
+  expect((await writer.stop()).lost).toBe(0);
 });

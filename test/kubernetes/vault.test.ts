@@ -251,7 +251,7 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
     expect(await belay.secret(agentKey)).toEqual({ agentApiKey: values.get('agent key') });
   });
 
-  test('a BackupStorage takes its keys from Vault', async () => {
+  test('a BackupStorage takes its keys from Vault, and the MongoDB shows the health of its backups', async () => {
     const s3 = await startS3({ address: NODE_ADDRESS });
     onTestFinished(() => s3.close());
     const { bucket, endpointUrl, accessKeyId, secretAccessKey } = s3;
@@ -276,6 +276,26 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
     await belay.apply(resource('Backup', { mongodbResourceRef: { name: 'payments' } }));
     const { status } = await belay.phase('backups.belay.dev/main', 'Succeeded');
     expect((await s3.keys()).join()).toContain(status?.['pbmName']);
+
+    // The status follows the backups while Vault is sealed.
+    const untilStatus = (condition: string) =>
+      belay.kubectl('wait', 'mdb/payments', `--for=${condition}`, '--timeout=4m');
+    await vault.seal();
+    await untilReason('VaultSealed', 'mdb/payments');
+    await belay.cli('backup', 'create', 'payments', '--name', 'sealed', '-n', belay.namespace);
+    await untilStatus('jsonpath={.status.backup.lastSuccessful.name}=sealed');
+    await untilStatus('condition=BackupReady');
+    await vault.unseal();
+
+    await vault.put(inVault('s3-keys'), { accessKeyId, secretAccessKey: 'wrong-key' });
+    await untilStatus('condition=BackupReady=False');
+    await until('the Event', async () =>
+      (
+        await belay.kubectl('get', 'events', '--field-selector=type=Warning,involvedObject.kind=MongoDB')
+      ).includes('StorageUnavailable'),
+    );
+    await vault.put(inVault('s3-keys'), { accessKeyId, secretAccessKey });
+    await untilReason('Running', 'mdb/payments');
   });
 
   test('Secrets hold only the values that the manual lists, and logs, Events and statuses none', async () => {

@@ -74,7 +74,7 @@ server:
 operator:
   # One is the leader. All serve the webhooks, so a drain can evict one and continue.
   replicas: 2
-  # Whether the operator gets ClusterRoles to read ClusterMongoDBRoles, and to remove its finalizers from a watched
+  # Whether the operator gets ClusterRoles to read ClusterMongoDBRoles and Nodes, and to remove its finalizers from a watched
   # namespace that is being deleted.
   clusterRoles: true
   # Reads API keys, passwords, certificates and storage keys from HashiCorp Vault instead of Secrets.

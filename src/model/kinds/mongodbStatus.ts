@@ -330,7 +330,7 @@ export const mongodbStatusSchema = z.strictObject({
     .array(remedySchema)
     .optional()
     .describe(
-      'What to do about blocks and faults, safest first, and then about conditions and warnings. Absent if nothing is needed.',
+      'What to do about blocks, faults, conditions and warnings. Remedies that lose no data come first. Absent if nothing is needed.',
     ),
   backup: backupSummarySchema
     .optional()

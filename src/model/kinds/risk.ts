@@ -1,15 +1,17 @@
-/** A deletion in Kubernetes that loses data when a pod ends. The operator finds it, and the control plane notifies. */
+/** Dangers that only the operator sees: a deletion that loses data when a pod ends, or a majority on one node. */
 import { z } from 'zod';
 import type { DeepReadonly } from '../schema/fields.ts';
 
 /** On a MongoDB in the control plane: the risks that its operator last reported, as JSON. */
 export const RISKS_ANNOTATION = 'belay.dev/risks';
+/** Likewise, those of its placement, which are only warnings. */
+export const PLACEMENT_ANNOTATION = 'belay.dev/placement-risks';
 export const MAX_RISKS = 20;
 
 const text = z.string().max(2_000);
 const riskSchema = z.object({
   reason: text,
-  /** KIND/NAMESPACE/NAME of the deleted object. */
+  /** KIND/NAMESPACE/NAME of the deleted object, or of the replica set. */
   object: text,
   message: text,
   remedies: z
@@ -19,8 +21,11 @@ const riskSchema = z.object({
 export const risksSchema = z.array(riskSchema).max(MAX_RISKS);
 export type Risk = DeepReadonly<z.output<typeof riskSchema>>;
 
-export function risksOf(annotations: Readonly<Record<string, string>>): readonly Risk[] {
-  const stored = annotations[RISKS_ANNOTATION];
+export function risksOf(
+  annotations: Readonly<Record<string, string>>,
+  key: string = RISKS_ANNOTATION,
+): readonly Risk[] {
+  const stored = annotations[key];
   if (stored === undefined) return [];
   try {
     return risksSchema.parse(JSON.parse(stored));
@@ -32,3 +37,7 @@ export function risksOf(annotations: Readonly<Record<string, string>>): readonly
 const PREFIX = 'data is at risk: ';
 export const riskWarning = ({ message }: Risk): string => PREFIX + message;
 export const isRiskWarning = (warning: string): boolean => warning.startsWith(PREFIX);
+
+const PLACEMENT_PREFIX = 'placement: ';
+export const placementWarning = ({ message }: Risk): string => PLACEMENT_PREFIX + message;
+export const isPlacementWarning = (warning: string): boolean => warning.startsWith(PLACEMENT_PREFIX);

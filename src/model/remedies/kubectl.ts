@@ -19,3 +19,10 @@ export function kubectlCreate(
   };
   return `${commandLine('echo', JSON.stringify(manifest))} | ${kubectl(namespace, 'create', '-f', '-')}`;
 }
+
+/** Unlike `kubectl delete pod`, an eviction is refused while the replica set needs the member. */
+export function kubectlEvict(namespace: string, pod: string): string {
+  const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name: pod } };
+  const path = `/api/v1/namespaces/${namespace}/pods/${pod}/eviction`;
+  return `${commandLine('echo', JSON.stringify(eviction))} | ${commandLine('kubectl', 'create', '--raw', path, '-f', '-')}`;
+}

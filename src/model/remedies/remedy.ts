@@ -7,6 +7,8 @@ type Action =
   | { readonly action: 'Manual' }
   | { readonly action: 'EditSpec'; readonly field?: string }
   | { readonly action: 'StartAgent'; readonly host: string; readonly member?: string }
+  /** Only the operator knows the node, so it adds the command. */
+  | { readonly action: 'TaintNode' }
   | { readonly action: 'FreeDisk'; readonly host: string }
   | { readonly action: 'AddHost' }
   | { readonly action: 'InstallVersion'; readonly version: string }
@@ -44,6 +46,7 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   Manual: 0,
   EditSpec: 0,
   StartAgent: 0,
+  TaintNode: 0,
   FreeDisk: 0,
   AddHost: 0,
   InstallVersion: 0,
@@ -73,6 +76,10 @@ export const DATA_RISK: Readonly<Record<Remedy['action'], number>> = {
   DeleteDatabase: 4,
 };
 
+/** Those that lose nothing come first. The order is otherwise kept. */
+export const safestFirst = <T extends { readonly losesData: boolean }>(remedies: readonly T[]): T[] =>
+  remedies.toSorted((a, b) => Number(a.losesData) - Number(b.losesData));
+
 export const manual = (description: string): Remedy => ({ action: 'Manual', description });
 
 export const editSpec = (description: string, field?: string): Remedy => ({
@@ -98,6 +105,7 @@ export const remedyCommand = (remedy: Remedy, scope: RemedyScope): string | null
 /** The remedies as one clause, for messages. */
 export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): string =>
   remedies
+    .toSorted((a, b) => DATA_RISK[a.action] - DATA_RISK[b.action])
     .map((remedy) => {
       const command = remedyCommand(remedy, scope);
       return command === null ? remedy.description : `${remedy.description}: ${command}`;
@@ -118,6 +126,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'ForceReconfigManually':
     case 'EditSpec':
     case 'StartAgent':
+    case 'TaintNode':
     case 'FreeDisk':
       return null;
     case 'AddHost':
@@ -188,6 +197,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
   switch (remedy.action) {
     case 'Manual':
     case 'ForceReconfigManually':
+    case 'TaintNode':
     case 'AddHost':
     case 'MoveMember':
     case 'RotateCA':

@@ -6,7 +6,7 @@ import { keyOf } from '../../engine/informer.ts';
 import type { AnyPlan, Provider, Report, Subject } from '../../engine/provider.ts';
 import type { NewEvent, StoredObject } from '../../engine/store.ts';
 import { memberKey } from '../../maintenance/availability/index.ts';
-import { risksOf, riskWarning } from '../../model/kinds/risk.ts';
+import { PLACEMENT_ANNOTATION, placementWarning, risksOf, riskWarning } from '../../model/kinds/risk.ts';
 import { timingOf } from '../../model/kinds/timing.ts';
 import type { Secrets } from '../../security/types.ts';
 import {
@@ -146,6 +146,7 @@ function report(
   const plannerInput = { observed: observation, desired, state, now, all: views(state, observation) };
   const warnings = [
     ...risksOf(object.metadata.annotations).map(riskWarning),
+    ...risksOf(object.metadata.annotations, PLACEMENT_ANNOTATION).map(placementWarning),
     ...warningsOf(object),
     ...userWarnings(observation.userObjects, state),
     ...backupWarnings(plannerInput),

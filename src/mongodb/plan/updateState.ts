@@ -10,6 +10,7 @@ import { updateGoal } from './changes/rollout/goal.ts';
 import { trackKills } from './changes/rollout/kills.ts';
 import { pruneSettingsRetries } from './changes/rollout/settingsNeed.ts';
 import { updateScramSha1 } from './changes/users/mechanisms.ts';
+import { transferUsers } from './changes/users/users.ts';
 import { isSwitchingData } from './core/activity/restore.ts';
 import { updatePhase } from './core/phase.ts';
 import { updateRefusals } from './core/refusals.ts';
@@ -70,6 +71,7 @@ function update(state: State, desired: Desired, observed: Observed, now: Millis)
   next = updateGoal(next, desired, observed);
   next = trackResume(next, desired, observed, now);
   next = updateScramSha1(next, desired);
+  next = transferUsers(next, observed);
   next = updatePhase(next, desired, observed);
   next = trackRestores(next, desired, observed, now);
   next = trackCollectionRestores(next, desired, observed, now);

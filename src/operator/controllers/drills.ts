@@ -2,8 +2,8 @@
 import { scratchNameInPods } from '../../model/kinds/drill.ts';
 import { hasStatus, ignoreNotFound, messageOf } from '../http.ts';
 import type { Project } from '../opsmanager/project.ts';
-import { controllerOf, isDeleting } from '../plan/objects.ts';
-import { DRILL_ANNOTATION, scratchOf } from '../plan/scratch.ts';
+import { controllerOf, DRILL_ANNOTATION, isDeleting } from '../plan/objects.ts';
+import { scratchOf } from '../plan/scratch.ts';
 import type { Resource } from '../plan/shapes.ts';
 import type { Outcome } from '../plan/status.ts';
 import { databaseOf } from '../plan/users.ts';

@@ -4,7 +4,7 @@ import { equalValues } from '../../base/equal.ts';
 import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { WorkQueue } from '../../engine/queue.ts';
-import { isRiskWarning } from '../../model/kinds/risk.ts';
+import { isPlacementWarning, isRiskWarning } from '../../model/kinds/risk.ts';
 import { hasStatus, messageOf } from '../http.ts';
 import { indexKeysOf, keyOf } from '../kubernetes/cache.ts';
 import { isUnknownField, KubeError } from '../kubernetes/client.ts';
@@ -231,6 +231,8 @@ async function announceWarnings(scope: Scope, previous: KubeObject['status']): P
   for (const { type, reason, message } of newlyFailing(before, now))
     await scope.event('Warning', reason, withRemedy(message, now.remedies, type));
   const known = [...before.warnings, ...failingConditions(now).map(({ message }) => message)];
-  const added = now.warnings.filter((warning) => !isRiskWarning(warning) && !known.includes(warning));
+  const added = now.warnings.filter(
+    (warning) => !isRiskWarning(warning) && !isPlacementWarning(warning) && !known.includes(warning),
+  );
   if (added.length > 0) await scope.event('Warning', 'SpecWarning', added.join('; '));
 }

@@ -21,6 +21,7 @@ import { servicesOf } from '../plan/services.ts';
 import type { Pod, Resource } from '../plan/shapes.ts';
 import { pemSecret, statefulSetOf } from '../plan/statefulSet.ts';
 import { failed, type Outcome, pending, unlessEmpty } from '../plan/status.ts';
+import { withDeclaredUsers } from '../plan/users.ts';
 import { check, type Server, serverOf } from '../plan/validate.ts';
 import { changeProblems, changeWarnings } from '../plan/volumes.ts';
 import { giveBack, prepareAdoption } from './adoption.ts';
@@ -129,7 +130,8 @@ export async function reconcileMongoDB(scope: Scope): Promise<Outcome> {
     // Recorded first, so that a role is still removed later if the operator stops right after publishing.
     const configuredRoles = [...new Set([...(resource.status?.configuredRoles ?? []), ...roles.map(roleId)])];
     if (roles.length > 0) await scope.saveStatus({ configuredRoles });
-    await scope.asLeader(project).publish(config, stored);
+    const users = scope.related('MongoDBUser', idOf(resource));
+    await scope.asLeader(project).publish(withDeclaredUsers(config, resource, users), stored);
     observed = await observe(scope, project, config);
     reportVersions(scope, database, observed);
   }
@@ -270,7 +272,7 @@ export async function finalizeMongoDB(scope: Scope): Promise<void> {
     if (hostnamesOf(stored.config).length > 0 && otherDeployment(stored.config, resource) === undefined)
       await scope
         .asLeader(project)
-        .publish(withoutDeployment(stored.config, project.isBelay && deleteData), stored);
+        .publish(withoutDeployment(stored.config, project.isBelay, deleteData), stored);
   });
   if (deleteData) await deleteRecord(scope);
   if (deleteVolumes) for (const claim of claims) await scope.writer.delete(claim);

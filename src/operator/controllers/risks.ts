@@ -12,6 +12,7 @@ import { riskText, withRiskRemedies } from '../plan/risks.ts';
 import type { Pod, Resource } from '../plan/shapes.ts';
 import { type Outcome, unlessEmpty } from '../plan/status.ts';
 import { serverOf } from '../plan/validate.ts';
+import { reportPlacement } from './placement.ts';
 import type { Reader } from './reader.ts';
 import type { Scope } from './scope.ts';
 
@@ -71,17 +72,26 @@ async function report(scope: Scope): Promise<readonly Risk[]> {
   for (const risk of risks)
     if (!before.some((known) => known.object === risk.object))
       await scope.event('Warning', risk.reason, riskText(risk));
+  const placement = await reportPlacement(scope);
   const project = context.sessions.get(resource.metadata.uid)?.project;
-  if (project !== undefined) await notify(scope, project, risks);
+  if (project !== undefined) await notify(scope, project, risks, placement);
   return risks;
 }
 
 /** An earlier control plane reports no risks, and takes none. */
-async function notify(scope: Scope, project: Project, risks: readonly Risk[]): Promise<void> {
-  if (project.knownRisks === undefined || equalValues(project.knownRisks, risks)) return;
+async function notify(
+  scope: Scope,
+  project: Project,
+  risks: readonly Risk[],
+  placement: readonly Risk[],
+): Promise<void> {
+  const known = project.knownRisks;
+  // Without the members' votes, the placement is unknown, and no reason for a request.
+  const knownPlacement = scope.status['memberStates'] && known.placement;
+  if (equalValues([known.risks ?? risks, knownPlacement ?? placement], [risks, placement])) return;
   await scope
     .asLeader(project)
-    .belay('PUT belay/risks', { body: { risks } })
+    .belay('PUT belay/risks', { body: { risks, placement } })
     .catch(ignoreNotFound)
     .catch((error) => scope.context.log.warn('cannot report risks', { error: messageOf(error) }));
 }

@@ -124,7 +124,8 @@ export async function removeUser(scope: Scope): Promise<void> {
     identity === undefined ||
     database === undefined ||
     isDeleting(database) ||
-    projectRefOf(database).id === undefined
+    // A MongoDB that is applied again publishes its retained users before its status names the project.
+    (projectRefOf(database).id === undefined && !scope.context.sessions.has(database.metadata.uid))
   )
     return;
   const project = await reconnect(scope, database);

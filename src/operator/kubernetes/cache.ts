@@ -28,12 +28,13 @@ export const objectKey = (kind: Kind, id: string): string => `${kind}/${id}`;
 export const indexKey = (kind: Kind, parent: string): string => `${kind} of ${parent}`;
 export const keyOf = (object: KubeObject): string => objectKey(object.kind, idOf(object));
 
-/** A MongoDB or Backup is indexed by its BackupStorages, and other objects by their MongoDB. */
+/** A MongoDB or Backup is indexed by its BackupStorages, a Node by the empty string, and other objects by their MongoDB. */
 function parentsOf(object: Resource): readonly (string | undefined)[] {
   const { namespace, labels } = object.metadata;
   if (object.kind === 'MongoDB' || object.kind === 'Backup')
     return storageNames(object).map((name) => `${namespace}/${name}`);
   if (object.kind === 'MongoDBUser') return [databaseOf(object), object.status?.mongodb];
+  if (object.kind === 'Node') return [''];
   if (object.kind === 'Operation') return [databaseOf(object)];
   const isOwnClaim = object.kind === 'PersistentVolumeClaim' && labels?.[MANAGED_BY_LABEL] === OPERATOR;
   return isOwnClaim || LABELLED.includes(object.kind) ? [`${namespace}/${labels?.[OWNER_LABEL]}`] : [];
@@ -54,6 +55,7 @@ function trim(object: KubeObject): KubeObject {
   };
   const header: Loose = { apiVersion, kind, metadata: { ...metadata, annotations: undefined } };
   if (kind === 'Secret' || kind === 'ConfigMap') return header as KubeObject;
+  if (kind === 'Node') return { ...header, spec: object.spec } as KubeObject;
   if (kind !== 'Pod') return { ...object, metadata } as KubeObject;
   const pod: Pod = object;
   const volumes = (pod.spec?.volumes ?? []).filter((volume) => volume.persistentVolumeClaim?.claimName);

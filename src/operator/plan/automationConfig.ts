@@ -12,6 +12,7 @@ import { memberInOpsManager, opsManagerAuth, optionsInOpsManager } from './merge
 import { idOf, range } from './objects.ts';
 import type { AutomationConfig, ReplicaSetConfig, Resource } from './shapes.ts';
 import { TLS_DIRECTORY } from './statefulSet.ts';
+import { retainedUsers } from './users.ts';
 
 /** The parts of automationStatus that the operator reads. */
 export const goalSchema = z.object({
@@ -43,6 +44,7 @@ export const goalSchema = z.object({
       conditions: z.unknown().optional(),
       memberStates: z.unknown().optional(),
       remedies: z.unknown().optional(),
+      placement: z.unknown().optional(),
       risks: z.unknown().optional(),
       otherObjects: z.array(z.unknown()).optional(),
       users: z
@@ -248,13 +250,13 @@ const shardingOf = ({ name, groups }: Database, { sharding }: AutomationConfig):
     })),
 });
 
-/** Frees the project. Users go too, so that one whose MongoDBUser is deleted in the meantime does not return. */
-export const withoutDeployment = (current: AutomationConfig, deleteData: boolean): Loose => ({
+/** Frees the project. With Belay, its users stay as long as its data; see `withDeclaredUsers`. */
+export const withoutDeployment = (current: AutomationConfig, isBelay: boolean, deleteData: boolean): Loose => ({
   ...current,
   processes: [],
   replicaSets: [],
   sharding: [],
   roles: [],
-  auth: { ...current.auth, usersWanted: [] },
-  belay: deleteData ? { deleteData } : undefined,
+  auth: { ...current.auth, usersWanted: isBelay && !deleteData ? retainedUsers(current) : [] },
+  belay: isBelay && deleteData ? { deleteData } : undefined,
 });

@@ -57,6 +57,7 @@ export const RESOURCES = {
   ConfigMap: ['v1', 'configmaps'],
   Event: ['v1', 'events'],
   Lease: ['coordination.k8s.io/v1', 'leases'],
+  Node: ['v1', 'nodes'],
   Namespace: ['v1', 'namespaces'],
   ValidatingWebhookConfiguration: ['admissionregistration.k8s.io/v1', 'validatingwebhookconfigurations'],
 } as const;
@@ -66,6 +67,9 @@ export const OPERATOR = 'belay-operator';
 export const MANAGED_BY_LABEL = 'app.kubernetes.io/managed-by';
 export const OWNER_LABEL = 'mongodb.com/v1.mongodbResourceOwner';
 export const STATEFULSET_LABEL = 'belay.dev/statefulset';
+
+/** On the scratch MongoDB of a drill: the uid of the drill in the control plane. */
+export const DRILL_ANNOTATION = 'belay.dev/drill';
 
 export const ownerLabels = (database: string): StringMap => ({
   [MANAGED_BY_LABEL]: OPERATOR,

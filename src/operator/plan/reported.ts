@@ -16,10 +16,21 @@ export type ReportedCondition = z.output<typeof conditionsSchema>[number];
 const statusSchema = z.object({
   conditions: conditionsSchema.catch([]),
   warnings: z.array(z.string()).catch([]),
+  memberStates: z
+    .array(
+      z.object({
+        name: z.string(),
+        replicaSet: z.string().optional(),
+        state: z.string().optional(),
+        votes: z.number().optional(),
+      }),
+    )
+    .catch([]),
   remedies: z
     .array(
       z.looseObject({
         reason: z.string().exactOptional(),
+        action: z.string().exactOptional(),
         source: z.string().optional(),
         description: z.string(),
         command: z.string().optional(),

@@ -5,13 +5,10 @@ import { scratchNameInPods } from '../../model/kinds/drill.ts';
 import { isMap, type Loose, listAt, mapAt } from '../../model/schema/paths.ts';
 import { ARCHITECTURE_ANNOTATION } from './architecture.ts';
 import { merge } from './merge.ts';
-import { type Manifest, ownedBy } from './objects.ts';
+import { DRILL_ANNOTATION, type Manifest, ownedBy } from './objects.ts';
 import { OPERATOR_ANNOTATION, operatorOf } from './ownership.ts';
 import type { Resource } from './shapes.ts';
 import { CONTAINER } from './statefulSet.ts';
-
-/** The uid of the drill in the control plane. */
-export const DRILL_ANNOTATION = 'belay.dev/drill';
 
 const COPIED = ['opsManager', 'cloudManager', 'credentials', 'clusterDomain', 'persistent', 'storage'];
 const POD_SPECS = ['podSpec', 'shardPodSpec', 'configSrvPodSpec', 'mongosPodSpec'];

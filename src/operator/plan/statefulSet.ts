@@ -7,8 +7,16 @@ import type { Database, Group } from './database.ts';
 import { keepsOldDefaults } from './defaults.ts';
 import { ABSENT_CONTAINERS, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
 import { merge } from './merge.ts';
-import { type Manifest, ownedBy, ownerLabels, STATEFULSET_LABEL, type StringMap } from './objects.ts';
+import {
+  DRILL_ANNOTATION,
+  type Manifest,
+  ownedBy,
+  ownerLabels,
+  STATEFULSET_LABEL,
+  type StringMap,
+} from './objects.ts';
 import { INIT_CONTAINER, LAYOUT_ANNOTATION, opsManagerPod } from './opsManagerPod.ts';
+import { withRelaxedPlacement } from './scratchPlacement.ts';
 
 export const CONTAINER = 'mongodb-enterprise-database';
 export const SERVICE_LABEL = 'belay.dev/service';
@@ -63,7 +71,9 @@ export function statefulSetOf(
     Object.fromEntries(RESERVED_STATEFULSET_FIELDS.map((field) => [field, null])),
   );
   const inSubdirectories = !agent.isBelay && !dataAtRoot && !keepsOldDefaults(database.resource);
-  const template = podTemplate(database, group, defaults, agent, dataAtRoot);
+  const declared = podTemplate(database, group, defaults, agent, dataAtRoot);
+  const isScratch = database.resource.metadata.annotations?.[DRILL_ANNOTATION] !== undefined;
+  const template = isScratch ? withRelaxedPlacement(declared) : declared;
   const layout = inSubdirectories && { metadata: { annotations: { [LAYOUT_ANNOTATION]: 'true' } } };
   return {
     ...merge(header, { metadata: { labels, annotations } }, header, {

@@ -1,4 +1,5 @@
 /** Users in the automation config, and their connection strings. */
+import { z } from 'zod';
 import { withHorizonPort } from '../../model/kinds/horizons.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { idOf, isDeleting, type StringMap } from './objects.ts';
@@ -33,6 +34,9 @@ export function acceptsUser({ metadata }: Resource, user: Resource): boolean {
   return allowed.includes('*') || allowed.includes(user.metadata.namespace);
 }
 
+const records = ({ status }: KubeObject, database: KubeObject, identity: Identity): boolean =>
+  status?.['mongodb'] === idOf(database) && sameIdentity(identityOf(status), identity);
+
 /** The resource that owns a user name: the one whose status records it, or else the oldest that asks for it. */
 export function holderOf(
   identity: Identity,
@@ -42,9 +46,7 @@ export function holderOf(
   const age = (user: Resource): string => `${user.metadata.creationTimestamp} ${idOf(user)}`;
   const sorted = users.toSorted((a, b) => (age(a) < age(b) ? -1 : 1));
   return (
-    sorted.find(
-      ({ status }) => status?.['mongodb'] === idOf(database) && sameIdentity(identityOf(status), identity),
-    ) ??
+    sorted.find((user) => records(user, database, identity)) ??
     sorted.find(
       (user) =>
         !isDeleting(user) && acceptsUser(database, user) && sameIdentity(identityOf(user.spec), identity),
@@ -65,6 +67,34 @@ export function withUser(config: AutomationConfig, identity: Identity, entry?: L
   const usersWanted =
     existing === undefined ? [...users, ...added] : users.toSpliced(users.indexOf(existing), 1, ...added);
   return { ...config, auth: { ...config.auth, usersWanted } };
+}
+
+const usersSchema = z.object({
+  auth: z.looseObject({
+    usersWanted: z.array(
+      z.looseObject({ user: z.string(), db: z.string(), belayRetained: z.boolean().optional() }),
+    ),
+  }),
+});
+
+/** The entries to keep while the MongoDB is deleted. A user that is dropped and created again loses its connections. */
+export const retainedUsers = (config: Loose): readonly Loose[] =>
+  (usersSchema.safeParse(config).data?.auth.usersWanted ?? []).map((entry) => ({
+    ...entry,
+    belayRetained: true,
+  }));
+
+/** A retained user returns with its database only if its MongoDBUser has not been deleted in the meantime. */
+export function withDeclaredUsers(config: Loose, database: KubeObject, users: readonly KubeObject[]): Loose {
+  const auth = usersSchema.safeParse(config).data?.auth;
+  if (!auth?.usersWanted.some(({ belayRetained }) => belayRetained)) return config;
+  const declared = users.filter((user) => !isDeleting(user) && acceptsUser(database, user));
+  const usersWanted = auth.usersWanted.flatMap(({ belayRetained, ...entry }) =>
+    !belayRetained || declared.some((user) => records(user, database, { username: entry.user, db: entry.db }))
+      ? [entry]
+      : [],
+  );
+  return { ...config, auth: { ...auth, usersWanted } };
 }
 
 export const defaultSecretName = (database: string, user: string, db: string): string =>

@@ -1,9 +1,10 @@
 /** Serves Belay's additions to the Ops Manager API. */
 
 import { IMPORT_RECORD, PROJECT } from '../../api/opsManager.ts';
+import { equalValues } from '../../base/equal.ts';
 import { asBelayError } from '../../base/error.ts';
 import { keyOf } from '../../engine/informer.ts';
-import { RISKS_ANNOTATION, risksOf } from '../../model/kinds/risk.ts';
+import { PLACEMENT_ANNOTATION, RISKS_ANNOTATION, risksOf } from '../../model/kinds/risk.ts';
 import { warning } from '../../mongodb/plan/external/discovery/types.ts';
 import { ApiError, notFound } from '../features/projects/errors.ts';
 import { allowsProject } from '../features/projects/keys.ts';
@@ -28,6 +29,7 @@ export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
     const status = automationStatus(observation);
     const more = database && {
       risks: risksOf(database.metadata.annotations),
+      placement: risksOf(database.metadata.annotations, PLACEMENT_ANNOTATION),
       otherObjects: otherObjects(deps.informer, database),
     };
     return { ...status, belay: { ...status.belay, ...more } };
@@ -53,17 +55,20 @@ export const BELAY_ROUTES: readonly ProjectRoute[] = serveInProject(PROJECT, {
     audit.detail = `${body.cause} of ${granted.map(({ hostname }) => hostname).join(', ')}`;
     return reply;
   },
-  reportRisks: async ({ deps, project, body: { risks }, audit }) => {
+  reportRisks: async ({ deps, project, body: { risks, placement = [] }, audit }) => {
     const database = await databaseOf(deps.store, project);
     if (database === null) throw notFound('the deployment');
-    const text = risks.length === 0 ? undefined : JSON.stringify(risks);
     await changeObject(deps, keyOf(database), ({ metadata }) => {
-      const { [RISKS_ANNOTATION]: stored, ...others } = metadata.annotations;
-      audit.changed = stored !== text;
-      if (!audit.changed) return null;
-      return { annotations: text === undefined ? others : { ...others, [RISKS_ANNOTATION]: text } };
+      const { [RISKS_ANNOTATION]: _, [PLACEMENT_ANNOTATION]: __, ...others } = metadata.annotations;
+      const annotations = {
+        ...others,
+        ...(risks.length > 0 && { [RISKS_ANNOTATION]: JSON.stringify(risks) }),
+        ...(placement.length > 0 && { [PLACEMENT_ANNOTATION]: JSON.stringify(placement) }),
+      };
+      audit.changed = !equalValues(annotations, metadata.annotations);
+      return audit.changed ? { annotations } : null;
     });
-    audit.detail = risks.map(({ object }) => object).join(', ') || 'none';
+    audit.detail = [...risks, ...placement].map(({ object }) => object).join(', ') || 'none';
   },
   exportRecoveryRecord: async ({ deps, project, query }) =>
     (await exportRecord(deps, project, query['known'])) ?? undefined,

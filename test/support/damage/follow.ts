@@ -3,7 +3,7 @@ import type { MongoDBStatus } from '../../../src/model/index.ts';
 export type AdvisedRemedy = NonNullable<MongoDBStatus['remedies']>[number];
 
 /** Reading and unspecified manual work repair nothing in a test. */
-const NEVER_FOLLOWED: ReadonlySet<string> = new Set(['Manual', 'ReadLogs', 'EditSpec']);
+const NEVER_FOLLOWED: ReadonlySet<string> = new Set(['Manual', 'ReadLogs', 'EditSpec', 'TaintNode']);
 
 /**
  * The first remedy that is possible. `canDo` supplies only what Belay cannot know, such as whether a host is gone

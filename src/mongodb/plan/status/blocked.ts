@@ -3,7 +3,7 @@
 import { formatCount, MINUTE } from '../../../base/units.ts';
 import type { BlockStatus, Health } from '../../../model/kinds/health.ts';
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
-import { DATA_RISK, manual, remedyCommand } from '../../../model/remedies/remedy.ts';
+import { DATA_RISK, manual, remedyCommand, safestFirst } from '../../../model/remedies/remedy.ts';
 import type { Condition, Phase } from '../../../model/schema/meta.ts';
 import { firstRemedy } from '../core/health/remedies.ts';
 import { RETRY_KEEPS_FAILING } from '../core/limits.ts';
@@ -112,7 +112,7 @@ function fullDisks(input: StallInput): readonly RemedySource[] {
     .map(({ member }) => ({ by: 'DiskFull', remedies: [freeDisk(input, member.name)] }));
 }
 
-/** The remedies for blocks and faults, from the least to the most destructive, then those for conditions and warnings. */
+/** The remedies that lose nothing come first. In each half, those for blocks and faults precede those for conditions and warnings. */
 export function remediesStatus(
   input: StallInput,
   phase: Phase,
@@ -146,7 +146,7 @@ export function remediesStatus(
     (one, i, all) =>
       all.findIndex((r) => r.description === one.description && r.command === one.command) === i,
   );
-  return remedies.length === 0 ? {} : { remedies };
+  return remedies.length === 0 ? {} : { remedies: safestFirst(remedies) };
 }
 
 /** A lost majority needs no general advice if each lost member has a block of its own. */

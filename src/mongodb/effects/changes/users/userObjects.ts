@@ -316,7 +316,9 @@ export async function userObjects(
     const name = qualifiedName(spec);
     const other = seen.get(name);
     const refused =
-      refusal(spec, other, state) ?? notDropped(object, state) ?? (await foreignSecret(secrets, object));
+      refusal(spec, other, state) ??
+      notDropped(object, objects, state) ??
+      (await foreignSecret(secrets, object));
     if (other === undefined) seen.set(name, object);
     const takesOver =
       (spec.passwordSecretKeyRef ?? spec.scramSecretKeyRef) !== undefined || index.inherits(cluster, object);
@@ -357,13 +359,17 @@ function refusal(
   };
 }
 
-/** A name that another document used is free only after that database user is dropped. */
-function notDropped(user: StoredObject<'MongoDBUser'>, state: Pick<State, 'users'>): UserObject['refused'] {
+/** A name that an existing document used is free only after that database user is dropped; see also `transferUsers`. */
+function notDropped(
+  user: StoredObject<'MongoDBUser'>,
+  all: readonly StoredObject<'MongoDBUser'>[],
+  state: Pick<State, 'users'>,
+): UserObject['refused'] {
   const { username, db } = user.spec;
   const holder = state.users.find(
     (u) => u.username === username && u.db === db && u.uid !== user.metadata.uid,
   );
-  return holder === undefined
+  return !all.some(({ metadata }) => metadata.uid === holder?.uid)
     ? null
     : { reason: 'NameTaken', message: `${db}.${username} is pending deletion by another MongoDBUser` };
 }

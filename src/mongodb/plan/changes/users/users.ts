@@ -21,7 +21,7 @@ import {
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { isUserAction, retryOf } from '../../core/state.ts';
 import { connectionString } from '../../core/topology.ts';
-import type { Desired, State } from '../../core/types.ts';
+import type { Desired, Observed, State } from '../../core/types.ts';
 import { noPrimary } from '../../lifecycle/bootstrap/bootstrap.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { dataAccessUsers } from './dataAccess.ts';
@@ -140,6 +140,22 @@ export const planUsers: Planner = (input) => {
   const because = changed.length > 0 ? 'UserChanged' : 'UserRemoved';
   return verdict([act(because, steps, formatCount(steps.length, 'user'))], false);
 };
+
+/**
+ * A MongoDBUser that was recreated while its database was deleted continues the database user. Dropping and creating
+ * it would log out the clients that have reconnected, and drivers do not log in again.
+ */
+export function transferUsers(state: State, observed: Observed): State {
+  const uids = new Set(observed.users.map(({ uid }) => uid));
+  const users = state.users.map((applied) => {
+    if (uids.has(applied.uid)) return applied;
+    const successor = observed.users.find(
+      ({ db, username }) => db === applied.db && username === applied.username,
+    );
+    return successor === undefined ? applied : { ...applied, uid: successor.uid, hash: UNCONFIRMED };
+  });
+  return users.every((user, index) => user === state.users[index]) ? state : { ...state, users };
+}
 
 /** The plan's fields about MongoDBUsers. */
 export function userWork(

@@ -229,13 +229,23 @@ function lostPod(input: PlannerInput, member: MemberState, host: string): readon
   return [{ action: 'DeclareHostLost', host, member: name, description }];
 }
 
+const TAINT_NODE: Remedy = {
+  action: 'TaintNode',
+  description:
+    "if a member's node is powered off and its volumes can be attached elsewhere, give it the taint node.kubernetes.io/out-of-service=nodeshutdown:NoExecute, which moves its pods with their data",
+};
+
 /** For a member whose agent is silent. A member that its peers still reach needs only that agent. */
 export function hostRecovery(input: PlannerInput, member: MemberState): readonly Remedy[] {
   const { name, host } = member;
   if (host === null || isOnLostHost(input.observed, member)) return [];
-  if (capabilitiesOf(input.desired).schedulesMembers)
-    return [startAgent(input, host, name), ...memberRecovery(input, name), ...lostPod(input, member, host)];
   const start = startAgent(input, host, name);
+  if (capabilitiesOf(input.desired).schedulesMembers) {
+    const repairs = [...memberRecovery(input, name), ...lostPod(input, member, host)];
+    const mayMove =
+      capabilitiesOf(input.desired).externalRuntimes && member.volumeId !== null && repairs.length > 0;
+    return [start, ...(mayMove ? [TAINT_NODE] : []), ...repairs];
+  }
   // During an adoption, giving up a host can wait until the survivors have a primary.
   const needsMajority = setRecovery(input, member.replicaSet).some(
     ({ action }) => action === 'ForceReconfigManually',

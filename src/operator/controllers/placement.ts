@@ -1,0 +1,52 @@
+/** Reports where the members of a MongoDB run, if that endangers it. */
+import { isPlacementWarning, MAX_RISKS, placementWarning, type Risk } from '../../model/kinds/risk.ts';
+import { idOf } from '../plan/objects.ts';
+import {
+  clusterNode,
+  deadNodeRemedies,
+  type Placement,
+  placementRisks,
+  withPlacementRemedies,
+} from '../plan/placement.ts';
+import { reportedIn } from '../plan/reported.ts';
+import { unlessEmpty } from '../plan/status.ts';
+import type { Scope } from './scope.ts';
+
+function nodesOfPods(scope: Scope): Placement['nodeOfPod'] {
+  return new Map(
+    scope.related('Pod', idOf(scope.resource)).flatMap(({ metadata, spec }) => {
+      const name = spec?.['nodeName'];
+      if (typeof name !== 'string') return [];
+      const node = scope.get('Node', `/${name}`);
+      return [
+        [
+          metadata.name,
+          node === undefined ? { name, zone: undefined, taints: [] } : clusterNode(node),
+        ] as const,
+      ];
+    }),
+  );
+}
+
+/** Sets the warnings and remedies, and records Events. */
+export async function reportPlacement(scope: Scope): Promise<readonly Risk[]> {
+  const { resource, status, context } = scope;
+  const { memberStates, remedies, warnings: before } = reportedIn({ ...resource.status, ...status });
+  const placement: Placement = {
+    namespace: scope.namespace,
+    database: resource.metadata.name,
+    members: memberStates,
+    nodeOfPod: nodesOfPods(scope),
+    // Not a dependency, or each node's heartbeat would start a reconcile.
+    nodes: () => context.cache.related('Node', '').map(clusterNode),
+  };
+  const risks = placementRisks(placement).slice(0, MAX_RISKS);
+  // The control plane repeats the warnings, and still does for a moment after they have ended.
+  const others = scope.warnings.filter((warning) => !isPlacementWarning(warning));
+  scope.warnings.splice(0, Infinity, ...others, ...risks.map(placementWarning));
+  status['remedies'] = unlessEmpty(withPlacementRemedies(remedies, deadNodeRemedies(placement), risks));
+  for (const risk of risks)
+    if (!before.includes(placementWarning(risk)))
+      await scope.event('Warning', risk.reason, `${risk.message}: ${risk.remedies[0]?.command}`);
+  return risks;
+}

@@ -1,0 +1,128 @@
+/** Finds the nodes and zones whose failure would cost a replica set its majority, and the pods that a dead node holds. */
+import { z } from 'zod';
+import { commandLine } from '../../base/commandLine.ts';
+import type { Risk } from '../../model/kinds/risk.ts';
+import { kubectlCreate, kubectlEvict } from '../../model/remedies/kubectl.ts';
+import { safestFirst } from '../../model/remedies/remedy.ts';
+import type { KubeObject } from './objects.ts';
+import type { Reported } from './reported.ts';
+
+const ZONE_LABEL = 'topology.kubernetes.io/zone';
+const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
+
+const nodeSpecSchema = z.object({
+  taints: z.array(z.object({ key: z.string(), effect: z.string() })).default([]),
+});
+
+export interface ClusterNode {
+  readonly name: string;
+  readonly zone: string | undefined;
+  /** The keys of those that keep pods away. Kubernetes also taints cordoned and unreachable nodes. */
+  readonly taints: readonly string[];
+}
+
+export const clusterNode = ({ metadata, spec = {} }: KubeObject): ClusterNode => ({
+  name: metadata.name,
+  zone: metadata.labels?.[ZONE_LABEL],
+  taints: nodeSpecSchema
+    .parse(spec)
+    .taints.flatMap(({ key, effect }) => (effect === 'PreferNoSchedule' ? [] : key)),
+});
+
+export interface Placement {
+  readonly namespace: string;
+  readonly database: string;
+  readonly members: Reported['memberStates'];
+  /** By the name of each scheduled pod, which is also that of its member. */
+  readonly nodeOfPod: ReadonlyMap<string, ClusterNode>;
+  /** All nodes of the cluster, or none if the operator may not read them. */
+  readonly nodes: () => readonly ClusterNode[];
+}
+
+type Domain = 'node' | 'zone';
+
+const nameOf = (domain: Domain, node: ClusterNode | undefined): string | undefined =>
+  domain === 'node' ? node?.name : node?.zone;
+
+const isUnreachable = ({ taints }: ClusterNode): boolean => taints.includes('node.kubernetes.io/unreachable');
+
+/** At most one for each replica set. */
+export function placementRisks(placement: Placement): readonly Risk[] {
+  const voters = placement.members.filter(({ votes }) => votes === 1);
+  return [...Map.groupBy(voters, ({ replicaSet }) => replicaSet).values()]
+    .filter((set) => set.length > 2)
+    .flatMap((set) => crowding(placement, set, 'node') ?? crowding(placement, set, 'zone') ?? []);
+}
+
+function crowding(placement: Placement, voters: Placement['members'], domain: Domain): Risk | undefined {
+  const { namespace, database, nodeOfPod } = placement;
+  const groups = Map.groupBy(voters, ({ name }) => nameOf(domain, nodeOfPod.get(name)));
+  const [place, crowd = []] =
+    [...groups].find(([name, group]) => name !== undefined && 2 * group.length > voters.length) ?? [];
+  const member = crowd.findLast(({ state }) => state !== 'PRIMARY');
+  const node = member && nodeOfPod.get(member.name);
+  if (member === undefined || node === undefined || isUnreachable(node)) return undefined;
+  const nodes = placement.nodes();
+  const elsewhere = nodes.filter((other) => (nameOf(domain, other) ?? place) !== place);
+  if (domain === 'zone' && elsewhere.length === 0) return undefined;
+  // The pod tolerates the taints that an administrator gave to its present node.
+  const hasRoom = (other: ClusterNode): boolean =>
+    other.taints.every((key) => node.taints.includes(key) && !key.startsWith('node.kubernetes.io/')) &&
+    (groups.get(nameOf(domain, other))?.length ?? 0) + 1 < crowd.length;
+  const canMove = nodes.length === 0 || elsewhere.some(hasRoom);
+  const first = canMove
+    ? ''
+    : `add or uncordon a node${domain === 'zone' ? ' in a further zone' : ''}, then `;
+  const { name, replicaSet } = member;
+  return {
+    reason: domain === 'node' ? 'MajorityOnOneNode' : 'MajorityInOneZone',
+    object: `ReplicaSet/${namespace}/${replicaSet}`,
+    message: `${domain} ${place} has a majority of the voting members of ${replicaSet}, so its failure would stop writes; ${first}evict pod ${name}`,
+    remedies: [
+      {
+        action: 'EvictPod',
+        description: `${first}evict ${name}, so that it moves to another ${domain}`,
+        command: kubectlEvict(namespace, name),
+        losesData: false,
+      },
+      {
+        action: 'MoveMember',
+        description: `if its volume ties ${name} to ${domain} ${place}, give it a new one with an initial sync`,
+        command: kubectlCreate(namespace, database, 'Operation', { type: 'Replace', member: name }),
+        losesData: false,
+      },
+    ].slice(0, canMove ? 2 : 1),
+  };
+}
+
+/** Kubernetes does not move a StatefulSet's pod off a node that does not answer. */
+export function deadNodeRemedies({ nodeOfPod }: Placement): Reported['remedies'] {
+  const dead = [...nodeOfPod.values()].filter(
+    (node) => isUnreachable(node) && !node.taints.includes(OUT_OF_SERVICE),
+  );
+  return [...new Set(dead.map(({ name }) => name))].map((node) => ({
+    reason: 'NodeUnreachable',
+    action: 'TaintNode',
+    description: `if node ${node} is powered off and its volumes can be attached elsewhere, move its pods with their data`,
+    command: commandLine('kubectl', 'taint', 'node', node, `${OUT_OF_SERVICE}=nodeshutdown:NoExecute`),
+    losesData: false,
+  }));
+}
+
+const OWN_REASONS = ['MajorityOnOneNode', 'MajorityInOneZone', 'NodeUnreachable'];
+
+/** Replaces the earlier remedies of this file, and the control plane's advice about a node that it cannot name. */
+export function withPlacementRemedies(
+  remedies: Reported['remedies'],
+  deadNodes: Reported['remedies'],
+  risks: readonly Risk[],
+): Reported['remedies'] {
+  const others = remedies.filter(
+    ({ reason = '', action }) =>
+      !OWN_REASONS.includes(reason) && (action !== 'TaintNode' || deadNodes.length === 0),
+  );
+  const moves = risks.flatMap(({ reason, remedies }) =>
+    remedies.map((one) => ({ reason, source: 'Warning', ...one })),
+  );
+  return safestFirst([...deadNodes, ...others, ...moves]);
+}
