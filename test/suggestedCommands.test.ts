@@ -91,6 +91,7 @@ const NOT_ON_KUBERNETES = [
   'ForceReconfigManually',
   'Manual',
   'AddHost',
+  'TaintNode',
   'MoveMember',
   'DeleteHost',
   'DeleteRestore',

@@ -34,6 +34,8 @@ export const dataGoal = object({
   existing: flag.exactOptional(),
   /** The feature compatibility version of a replica set that is initiated on the directory. */
   fcv: text.exactOptional(),
+  /** Users, as `db.name`, whose passwords in the restored files are disabled before the member starts on them. */
+  replacedPasswords: list(text).exactOptional(),
   /** The database's data generation, which the agent only reports back. */
   generation: z.int(),
   /** Also only reported back. Absent if the control plane or the agent was of Belay 0.2.0 at the last switch. */

@@ -52,6 +52,8 @@ export const FEATURES = [
   'claimPbm',
   /** Runs the job of a rehearsal, and ends its sampling. */
   'rehearsals',
+  /** Disables the replaced passwords in restored data. */
+  'replacedPasswords',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

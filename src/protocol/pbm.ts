@@ -106,6 +106,8 @@ export const pbmJob = union('kind', {
     physical: storage.exactOptional(),
     /** The lowest memory limit of the members, if they have one. */
     memoryBytes: number.exactOptional(),
+    /** Users, as `db.name`, whose passwords a logical restore disables. */
+    replacedPasswords: list(text).exactOptional(),
     /** Leaves the oplog and the result as PBM has them. */
     skipChecks: optionalFlag,
   },

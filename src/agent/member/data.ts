@@ -2,7 +2,8 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
-import { BelayError } from '../../base/error.ts';
+import { asBelayError, BelayError } from '../../base/error.ts';
+import type { Log } from '../../base/log.ts';
 import type { DataFacts, DiscardDataCommand } from '../../protocol/dataDirectory.ts';
 import type { DatabaseFacts } from '../../protocol/facts.ts';
 import type { CommandOutcome, MemberGoalConfig } from '../../protocol/goalConfig.ts';
@@ -10,11 +11,13 @@ import { bounded } from '../../system/clock.ts';
 import { readText } from '../../system/files.ts';
 import { commandLine, identify, isAlive } from '../../system/procfs.ts';
 import { done } from '../core/database/commandContext.ts';
+import { disablePasswords } from '../core/database/disabledPasswords.ts';
 import { dropClient, endpointOf, internalLogin, openClient } from '../core/database/mongo.ts';
 import { findNewerGeneration } from '../core/database/superseded.ts';
 import {
   discardDirectory,
   finishSwitch,
+  keptPath,
   readDataFacts,
   replacementMarker,
   switchDirectory,
@@ -22,16 +25,20 @@ import {
 import { type Inventory, type ServiceRecord, sameOwner } from '../core/host/inventory.ts';
 import { STOP_POLL, STOP_TIMEOUT } from '../core/limits.ts';
 import { signal } from '../core/process/launch.ts';
+import { editOffline } from '../jobs/offlineEdit.ts';
 
 interface Options {
   readonly serviceId: string;
   readonly inventory: Inventory;
   readonly clock: Clock;
+  readonly log: Log;
+  readonly paths: { readonly folder: string };
 }
 
 export class MemberData {
   facts: DataFacts = { epoch: 0, directory: 0, generation: 0, setAside: [] };
   readonly #options: Options;
+  readonly #closing = new AbortController();
   #askingPeers = false;
 
   constructor(options: Options) {
@@ -56,7 +63,7 @@ export class MemberData {
   }
 
   /** Call before every start, with mongod stopped, and before a switch also pbm-agent. */
-  async prepare(config: MemberGoalConfig): Promise<void> {
+  async prepare(config: MemberGoalConfig, mongod: string): Promise<void> {
     const { inventory, clock } = this.#options;
     const [service, goal] = [this.#service, config.data];
     if (service === null || goal === undefined) return;
@@ -67,12 +74,30 @@ export class MemberData {
     if (volume !== null && !sameOwner(volume.owner, service.owner)) return;
     if (this.mustSwitch(config)) {
       await killLockHolder(paths.data);
+      await this.#disableReplacedPasswords(config, mongod, keptPath(paths, goal.directory));
       await switchDirectory(paths, volume ?? replacementMarker(service, goal, clock.now()), goal);
     } else if (volume !== null) finishSwitch(paths, volume.inUse?.directory ?? 0);
     const latest = this.#service;
     if (latest !== null && latest.dataEpoch !== goal.epoch)
       inventory.putService({ ...latest, dataEpoch: goal.epoch });
     this.refresh();
+  }
+
+  /** Runs before the switch, so a crash repeats it and a later start does not. A failure must not keep the data from returning. */
+  async #disableReplacedPasswords(member: MemberGoalConfig, mongod: string, dataPath: string): Promise<void> {
+    const users = member.data?.replacedPasswords;
+    if (users === undefined) return;
+    const { paths, log } = this.#options;
+    const { signal } = this.#closing;
+    const edit = { member, mongod, dataPath, directory: join(paths.folder, 'passwords'), signal };
+    await editOffline(edit, (client) => disablePasswords(client, users)).catch((error) => {
+      signal.throwIfAborted();
+      log.warn('cannot disable replaced passwords before the start', { error: asBelayError(error).message });
+    });
+  }
+
+  close(): void {
+    this.#closing.abort(new Error('the agent was stopped'));
   }
 
   async discard(command: DiscardDataCommand, config: MemberGoalConfig | null): Promise<CommandOutcome> {

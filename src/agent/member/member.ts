@@ -401,7 +401,7 @@ export class Member {
       prepare: async () => {
         await this.#options.beforeStart?.();
         const executable = await this.#options.executables.find(config.product, version);
-        await this.#prepareData(config);
+        await this.#prepareData(config, executable);
         if (this.#pbm.ownsMongod)
           throw new BelayError('PhysicalRestore', 'mongod stays stopped while PBM restores its data files');
         const problem = volumeProblem(this.#options.inventory, record);
@@ -416,12 +416,12 @@ export class Member {
     return this.#outgoing && this.#ownsPort(this.#outgoing) ? this.#data.shutDown(this.#outgoing) : undefined;
   }
 
-  async #prepareData(config: MemberGoalConfig): Promise<void> {
-    if (!this.#data.mustSwitch(config)) return this.#data.prepare(config);
+  async #prepareData(config: MemberGoalConfig, mongod: string): Promise<void> {
+    if (!this.#data.mustSwitch(config)) return this.#data.prepare(config, mongod);
     this.#outgoing = null;
     this.#recoveries.switching(config.data?.directory);
     await this.#pbm.reset();
-    await this.#data.prepare(config);
+    await this.#data.prepare(config, mongod);
     this.#identity.switched();
     this.#volume.expireUsage();
     this.#firstElection.expect();
@@ -524,6 +524,7 @@ export class Member {
 
   /** Leaves the process running. Resolves when a snapshot no longer has it locked. */
   close(): Promise<void> {
+    this.#data.close();
     this.sampler.close();
     this.diagnostics.close();
     const unlocked = this.#pbm.close();

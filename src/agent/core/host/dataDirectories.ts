@@ -15,7 +15,7 @@ import type { ServiceRecord, VolumeRecord } from './inventory.ts';
 
 type Paths = ReturnType<Layout['volume']>;
 
-const keptPath = ({ folder }: Paths, directory: number | '' = ''): string =>
+export const keptPath = ({ folder }: Paths, directory: number | '' = ''): string =>
   join(folder, 'kept', String(directory));
 
 export function readDataFacts(paths: Paths, volume: VolumeRecord | null): DataFacts {

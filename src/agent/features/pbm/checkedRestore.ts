@@ -29,6 +29,7 @@ import { aliasOf } from './collections.ts';
 import { type JobContext, type JobResult, poll } from './context.ts';
 import { applyDeferredWrites } from './deferredWrites.ts';
 import { repairCatalog } from './repair.ts';
+import { withPasswordsDisabled } from './replacedPasswords.ts';
 import { completeRestore } from './restoredSettings.ts';
 import { runTransfer } from './transfer.ts';
 
@@ -54,11 +55,14 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
     if (inspection) await prepare(context, inspection, directory);
     if (inspection && context.entry().cancel) return { state: 'cancelled', message: '' };
     const { time: _, ...untimed } = job;
-    const result = await runTransfer(context, {
+    const transfer = {
       ...(context.entry().corrected ? untimed : job),
       backup: usesCopy(context) ? aliasOf(job.backup) : job.backup,
       orderedInserts: inspection !== undefined && hasCappedData(inspection),
-    });
+    };
+    const result = await withPasswordsDisabled(context, job.replacedPasswords, () =>
+      runTransfer(context, transfer),
+    );
     return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
   } finally {
     if (!context.signal.aborted) await cleanUp(context, job, directory).catch(() => {});
@@ -196,7 +200,9 @@ async function repair(context: JobContext, job: RestoreJob, inspection?: Inspect
       ([name, { corrections }]) =>
         [name, { name: targets.get(name) ?? name, changes: corrections.settings }] as const,
     );
-    const settings = await retrying(context, () => completeRestore(context, target, new Map(restored)));
+    const settings = await retrying(context, () =>
+      completeRestore(context, target, new Map(restored), job.replacedPasswords),
+    );
     return { state: 'succeeded', message: '', ...(settings && { settings }) };
   } catch (error) {
     return { state: 'failed', message: checkFailure(error) };

@@ -3,18 +3,14 @@
  * knows. No command can add the `replicaSetId` later, so the configuration is put back before the member starts.
  */
 
-import { existsSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { BSON } from 'mongodb';
-import { GIB, MINUTE, type Millis } from '../../../base/units.ts';
-import { flattenConfig } from '../../../model/mongodb/managedKeys.ts';
 import type { DatabaseFacts, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { derivedWriteIfChanged, makeFolder, readJson } from '../../../system/files.ts';
-import { whileProgressing } from '../../../system/progress.ts';
-import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
-
-const STALL_LIMIT: Millis = 5 * MINUTE;
+import { disablePasswords } from '../../core/database/disabledPasswords.ts';
+import { editOffline } from '../../jobs/offlineEdit.ts';
 
 /**
  * PBM may replay the oplog on the primary alone, and another member that won the election would roll those writes back. The
@@ -46,42 +42,22 @@ export class KeptConfig {
     derivedWriteIfChanged(this.#path, JSON.stringify(withOnlyElectable(database.config, database.primary)));
   }
 
-  /** mongod must be stopped. A configuration that PBM has not replaced stays. */
+  /** mongod must be stopped. A configuration that PBM has not replaced stays. The same start disables replaced passwords. */
   async putBack(
     member: MemberGoalConfig,
     mongod: string,
     dataPath: string,
     closed: AbortSignal,
   ): Promise<void> {
-    if (!existsSync(join(dataPath, 'WiredTiger.turtle'))) return;
-    const directory = this.#directory;
     const config = BSON.EJSON.deserialize(readJson(this.#path) as ReplSetConfig);
-    rmSync(dataPathOf({ directory }), { force: true });
-    symlinkSync(dataPath, dataPathOf({ directory }));
-    const measures = new Set<() => number>();
-    const measure = (): string => [...measures].map((read) => read()).join();
-    await whileProgressing(
-      { what: 'mongod', limit: STALL_LIMIT, measure, signal: closed, grace: MINUTE },
-      ({ signal }) =>
-        withMongod(
-          {
-            directory,
-            mongod,
-            signal,
-            measures,
-            version: member.version,
-            environment: {},
-            options: Object.fromEntries(flattenConfig(member.userConfig)),
-            memory: () => 2 * member.cacheGb * GIB,
-          },
-          { altersTables: true },
-          (client) =>
-            client
-              .db('local')
-              .collection('system.replset')
-              .replaceOne({ 'settings.replicaSetId': { $exists: false } }, config),
-        ),
-    );
+    const edit = { member, mongod, dataPath, directory: this.#directory, altersTables: true, signal: closed };
+    await editOffline(edit, async (client) => {
+      await client
+        .db('local')
+        .collection('system.replset')
+        .replaceOne({ 'settings.replicaSetId': { $exists: false } }, config);
+      if (member.data?.replacedPasswords) await disablePasswords(client, member.data.replacedPasswords);
+    });
   }
 
   discard(): void {

@@ -24,14 +24,17 @@ export async function completeRestore(
   { access, progress }: JobContext,
   target: RestoreTarget,
   sets: ReadonlyMap<string, RestoredSet>,
+  disabledUsers: readonly string[] = [],
 ): Promise<ClusterSettings | undefined> {
   const { meta, namespaces = [] } = target;
   const full = namespaces.length === 0;
   const record = await access.withStorage((files) => readStoredRecord(files, meta.name));
+  const isDisabled = (scope: string, name: string): boolean =>
+    scope === 'admin.system.users' && disabledUsers.includes(name);
   const includes = (key: string): boolean =>
     isCollectionKey(key)
       ? isSelected(target, ...splitKey(key))
-      : full && !SET_LATER.includes(splitKey(key)[0]);
+      : full && !SET_LATER.includes(splitKey(key)[0]) && !isDisabled(...splitKey(key));
   progress('comparing the result with the settings record');
   for (const [source, { name, changes }] of sets) {
     const contents = record?.contents[source];

@@ -342,6 +342,8 @@ export interface State extends ExposureState {
   readonly pending: readonly PendingOperation[];
   readonly retries: readonly RetryState[];
   readonly users: readonly AppliedUser[];
+  /** By system user, the end of its last password rotation. */
+  readonly passwordsRotatedAt?: Readonly<Record<string, Millis>>;
   /** By user of the MCP server, the uid of the last operation that rotated its password. */
   readonly dataAccessRotations?: Readonly<Record<string, string>>;
   /** The spec enables SCRAM-SHA-1, and every member has been started with it. */

@@ -20,6 +20,7 @@ import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { replicaSetMapping, selects } from '../../../plan/protection/restore/checks.ts';
 import { safetySource } from '../../../plan/protection/restore/kept.ts';
 import { foundingConfig } from '../../../plan/protection/restore/members.ts';
+import { replacedPasswords } from '../../../plan/protection/restore/replacedPasswords.ts';
 import { savedBalancer } from '../../../plan/protection/restore/settings.ts';
 import { jobId } from '../../../plan/protection/restore/stages.ts';
 import { recoveryUserOf, safetyBackupOf } from '../../../plan/protection/restore/state.ts';
@@ -162,7 +163,9 @@ export const RESTORE_EFFECTS: EffectTable<RestoreStep> = {
       ...(namespaces.length === 0 ? {} : { namespaces }),
       ...(Object.keys(remap).length === 0 ? {} : { remap }),
       ...(restore.skipChecks && restore.failure === undefined && { skipChecks: true }),
-      ...(source.physical ? { physical: await storageOf(work, source) } : {}),
+      ...(source.physical
+        ? { physical: await storageOf(work, source) }
+        : replacedPasswords(inputOf(work), restore)),
     };
   }),
   resetUsers: stage(resetSystemUsers),

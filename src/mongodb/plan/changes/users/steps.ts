@@ -62,10 +62,13 @@ export const USER_STEPS: StepTable<UserStep> = {
       code === 'UserExists'
         ? withProof(state, user, (before) => ({ ...before, other: true }))
         : withRefusedLogin(state, code),
-    onSuccess: (state, { user, hash }, { userCreated }) => {
+    onSuccess: (state, { user, hash }, { userCreated }, { now }) => {
       // A user without a password has no other proof than the reply.
       const unproven = user.passwordRef === null && !userCreated ? unprovenOf(state, user) : undefined;
-      const applied = { ...appliedUser(user, hash), ...(unproven && { unproven }) };
+      const known = state.users.find((u) => isSameUser(u, user))?.password;
+      const fingerprint = user.passwordFingerprint;
+      const password = known?.fingerprint === fingerprint ? known : { fingerprint, since: now };
+      const applied = { ...appliedUser(user, hash), password, ...(unproven && { unproven }) };
       return { ...state, users: [...state.users.filter((u) => !isSameUser(u, user)), applied] };
     },
     predict: unchanged,
@@ -126,7 +129,13 @@ export const USER_STEPS: StepTable<UserStep> = {
     conflicts: NO_CONFLICTS,
     disruptions: notDisruptive,
     ...NO_STATE_UPDATES,
-    onSuccess: (state) => withWork(state, 'RotateUsers', () => ({ kept: true })),
+    onSuccess: (state, { users }, _, { now }) => ({
+      ...withWork(state, 'RotateUsers', () => ({ kept: true })),
+      passwordsRotatedAt: {
+        ...state.passwordsRotatedAt,
+        ...Object.fromEntries(users.map((user) => [user, now])),
+      },
+    }),
     predict: unchanged,
     describe: noImpact,
   },

@@ -1,3 +1,5 @@
+import type { Millis } from '../../../../base/units.ts';
+
 export type UserStep =
   | { readonly kind: 'reconcileSystemUsers'; readonly replicaSet: string; readonly via: string }
   | { readonly kind: 'applyUser'; readonly via: string; readonly user: DesiredUser; readonly hash: string }
@@ -59,6 +61,8 @@ export interface AppliedUser {
    * `other`: the user was found with another password.
    */
   readonly unproven?: { readonly passwordRef: string | null; readonly other?: true };
+  /** Data from before `since` may have another password. Absent if a release before 0.4.0 last applied the user. */
+  readonly password?: { readonly fingerprint: string | null; readonly since: Millis };
   /** Fingerprint of the applied user; `UNCONFIRMED` until a reply confirms it. */
   readonly hash: string;
 }

@@ -21,6 +21,7 @@ import { directoryOf, emptyDirectory, nextEpoch, usableEpoch } from './memberDat
 import { hasPrimaries, isUnreachable, keptMember, returnTarget } from './members.ts';
 import { endExclusion, finish, withHold } from './outcome.ts';
 import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
+import { replacedPasswords } from './replacedPasswords.ts';
 import { beginStops } from './separation.ts';
 import { configSettings, reportedConcerns } from './settings.ts';
 import { withActive, withRestore } from './state.ts';
@@ -74,6 +75,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
     return {
       ...emptyDirectory(state, member, epoch),
       discard,
+      ...replacedPasswords(input, restore, member.role === 'shardServer'),
       ...(known && { directory: known.directory, existing: known.hasData }),
       ...(source && !source.snapshot && /^\d+\.\d+$/.test(source.fcv) && { fcv: source.fcv }),
     };

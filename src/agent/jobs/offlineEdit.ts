@@ -1,0 +1,49 @@
+/** Changes a member's data files with a temporary mongod, before the member starts on them. */
+import { existsSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import type { MongoClient } from 'mongodb';
+import { GIB, MINUTE, type Millis } from '../../base/units.ts';
+import { flattenConfig } from '../../model/mongodb/managedKeys.ts';
+import type { MemberGoalConfig } from '../../protocol/goalConfig.ts';
+import { makeFolder } from '../../system/files.ts';
+import { whileProgressing } from '../../system/progress.ts';
+import { dataPathOf, killOrphans, withMongod } from './scratchMongod.ts';
+
+const STALL_LIMIT: Millis = 5 * MINUTE;
+
+interface OfflineEdit {
+  readonly member: MemberGoalConfig;
+  readonly mongod: string;
+  readonly dataPath: string;
+  /** For the socket, configuration and log of the temporary mongod. */
+  readonly directory: string;
+  readonly altersTables?: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Does nothing if there are no data files. */
+export async function editOffline(
+  { member, mongod, dataPath, directory, altersTables = false, signal: closed }: OfflineEdit,
+  edit: (client: MongoClient) => Promise<unknown>,
+): Promise<void> {
+  if (!existsSync(join(dataPath, 'WiredTiger.turtle'))) return;
+  killOrphans([directory]);
+  makeFolder(directory);
+  rmSync(dataPathOf({ directory }), { force: true });
+  symlinkSync(dataPath, dataPathOf({ directory }));
+  const measures = new Set<() => number>();
+  const measure = (): string => [...measures].map((read) => read()).join();
+  const context = {
+    directory,
+    mongod,
+    measures,
+    version: member.version,
+    environment: {},
+    options: Object.fromEntries(flattenConfig(member.userConfig)),
+    memory: () => 2 * member.cacheGb * GIB,
+  };
+  await whileProgressing(
+    { what: 'mongod', limit: STALL_LIMIT, measure, signal: closed, grace: MINUTE },
+    ({ signal }) => withMongod({ ...context, signal }, { altersTables }, edit),
+  );
+}
