@@ -15,8 +15,8 @@ import type { Scope } from './scope.ts';
 function nodesOfPods(scope: Scope): Placement['nodeOfPod'] {
   return new Map(
     scope.related('Pod', idOf(scope.resource)).flatMap(({ metadata, spec }) => {
-      const name = spec?.['nodeName'];
-      if (typeof name !== 'string') return [];
+      const name = spec?.nodeName;
+      if (name === undefined) return [];
       const node = scope.get('Node', `/${name}`);
       return [
         [

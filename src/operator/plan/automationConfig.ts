@@ -251,7 +251,11 @@ const shardingOf = ({ name, groups }: Database, { sharding }: AutomationConfig):
 });
 
 /** Frees the project. With Belay, its users stay as long as its data; see `withDeclaredUsers`. */
-export const withoutDeployment = (current: AutomationConfig, isBelay: boolean, deleteData: boolean): Loose => ({
+export const withoutDeployment = (
+  current: AutomationConfig,
+  isBelay: boolean,
+  deleteData: boolean,
+): Loose => ({
   ...current,
   processes: [],
   replicaSets: [],

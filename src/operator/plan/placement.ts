@@ -1,18 +1,13 @@
 /** Finds the nodes and zones whose failure would cost a replica set its majority, and the pods that a dead node holds. */
-import { z } from 'zod';
 import { commandLine } from '../../base/commandLine.ts';
 import type { Risk } from '../../model/kinds/risk.ts';
 import { kubectlCreate, kubectlEvict } from '../../model/remedies/kubectl.ts';
 import { safestFirst } from '../../model/remedies/remedy.ts';
-import type { KubeObject } from './objects.ts';
 import type { Reported } from './reported.ts';
+import type { KubeNode } from './shapes.ts';
 
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const OUT_OF_SERVICE = 'node.kubernetes.io/out-of-service';
-
-const nodeSpecSchema = z.object({
-  taints: z.array(z.object({ key: z.string(), effect: z.string() })).default([]),
-});
 
 export interface ClusterNode {
   readonly name: string;
@@ -21,12 +16,10 @@ export interface ClusterNode {
   readonly taints: readonly string[];
 }
 
-export const clusterNode = ({ metadata, spec = {} }: KubeObject): ClusterNode => ({
+export const clusterNode = ({ metadata, spec }: KubeNode): ClusterNode => ({
   name: metadata.name,
   zone: metadata.labels?.[ZONE_LABEL],
-  taints: nodeSpecSchema
-    .parse(spec)
-    .taints.flatMap(({ key, effect }) => (effect === 'PreferNoSchedule' ? [] : key)),
+  taints: (spec?.taints ?? []).flatMap(({ key = '', effect }) => (effect === 'PreferNoSchedule' ? [] : key)),
 });
 
 export interface Placement {

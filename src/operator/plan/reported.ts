@@ -10,7 +10,7 @@ const conditionsSchema = z.array(
     message: z.string(),
   }),
 );
-export type ReportedCondition = z.output<typeof conditionsSchema>[number];
+type ReportedCondition = z.output<typeof conditionsSchema>[number];
 
 /** Loose, because a newer control plane may add fields. */
 const statusSchema = z.object({

@@ -25,6 +25,7 @@ export type Claim = KubeObject<
   Json<k8s.V1PersistentVolumeClaimStatus>
 >;
 export type ClaimTemplate = Json<k8s.V1PersistentVolumeClaim>;
+export type KubeNode = KubeObject<Json<k8s.V1NodeSpec>>;
 export type Lease = KubeObject<Json<k8s.V1LeaseSpec>>;
 export type KubeEvent = KubeObject & Json<Pick<k8s.CoreV1Event, 'reason' | 'message'>>;
 export type WebhookConfiguration = KubeObject & Json<{ webhooks: k8s.V1ValidatingWebhook[] }>;
@@ -63,6 +64,7 @@ export type Resource = KubeObject<Loose & Json<SpecFields>, ResourceStatus>;
 interface Shapes
   extends Record<'MongoDB' | 'MongoDBUser' | 'Backup', Resource>,
     Record<'Secret' | 'ConfigMap', Content> {
+  Node: KubeNode;
   Pod: Pod;
   StatefulSet: StatefulSet;
   PersistentVolumeClaim: Claim;
@@ -87,7 +89,10 @@ export type AutomationConfig = Loose &
     replicaSets: ReplicaSetConfig[];
     sharding: { name: string; shards: Texts<'_id'>[] }[];
     tls: Texts<'clientCertificateMode'>;
-    auth: { usersWanted: Texts<'user' | 'db'>[]; deploymentAuthMechanisms: string[] };
+    auth: {
+      usersWanted: { user: string; db: string; belayRetained: boolean }[];
+      deploymentAuthMechanisms: string[];
+    };
     roles: Texts<'role' | 'db'>[];
     belay: { name: string; keyFile: string; restored: boolean; exactVersion: boolean; spec: MongodbComSpec };
   }>;

@@ -1,5 +1,4 @@
 /** Users in the automation config, and their connection strings. */
-import { z } from 'zod';
 import { withHorizonPort } from '../../model/kinds/horizons.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { idOf, isDeleting, type StringMap } from './objects.ts';
@@ -34,8 +33,8 @@ export function acceptsUser({ metadata }: Resource, user: Resource): boolean {
   return allowed.includes('*') || allowed.includes(user.metadata.namespace);
 }
 
-const records = ({ status }: KubeObject, database: KubeObject, identity: Identity): boolean =>
-  status?.['mongodb'] === idOf(database) && sameIdentity(identityOf(status), identity);
+const records = ({ status }: Resource, database: Resource, identity: Identity): boolean =>
+  status?.mongodb === idOf(database) && sameIdentity(identityOf(status), identity);
 
 /** The resource that owns a user name: the one whose status records it, or else the oldest that asks for it. */
 export function holderOf(
@@ -69,28 +68,25 @@ export function withUser(config: AutomationConfig, identity: Identity, entry?: L
   return { ...config, auth: { ...config.auth, usersWanted } };
 }
 
-const usersSchema = z.object({
-  auth: z.looseObject({
-    usersWanted: z.array(
-      z.looseObject({ user: z.string(), db: z.string(), belayRetained: z.boolean().optional() }),
-    ),
-  }),
-});
-
 /** The entries to keep while the MongoDB is deleted. A user that is dropped and created again loses its connections. */
-export const retainedUsers = (config: Loose): readonly Loose[] =>
-  (usersSchema.safeParse(config).data?.auth.usersWanted ?? []).map((entry) => ({
+export const retainedUsers = (config: AutomationConfig): readonly Loose[] =>
+  (config.auth?.usersWanted ?? []).map((entry) => ({
     ...entry,
     belayRetained: true,
   }));
 
 /** A retained user returns with its database only if its MongoDBUser has not been deleted in the meantime. */
-export function withDeclaredUsers(config: Loose, database: KubeObject, users: readonly KubeObject[]): Loose {
-  const auth = usersSchema.safeParse(config).data?.auth;
-  if (!auth?.usersWanted.some(({ belayRetained }) => belayRetained)) return config;
+export function withDeclaredUsers(
+  config: AutomationConfig,
+  database: Resource,
+  users: readonly Resource[],
+): Loose {
+  const { auth } = config;
+  if (!auth?.usersWanted?.some(({ belayRetained }) => belayRetained)) return config;
   const declared = users.filter((user) => !isDeleting(user) && acceptsUser(database, user));
   const usersWanted = auth.usersWanted.flatMap(({ belayRetained, ...entry }) =>
-    !belayRetained || declared.some((user) => records(user, database, { username: entry.user, db: entry.db }))
+    !belayRetained ||
+    declared.some((user) => records(user, database, { username: entry.user ?? '', db: entry.db ?? '' }))
       ? [entry]
       : [],
   );
