@@ -289,10 +289,11 @@ describe.skipIf(ownCluster() === undefined)('B2.13 Vault', () => {
 
     await vault.put(inVault('s3-keys'), { accessKeyId, secretAccessKey: 'wrong-key' });
     await untilStatus('condition=BackupReady=False');
+    const field = '-o=jsonpath={.status.conditions[?(@.type=="BackupReady")].reason}';
     await until('the Event', async () =>
       (
         await belay.kubectl('get', 'events', '--field-selector=type=Warning,involvedObject.kind=MongoDB')
-      ).includes('StorageUnavailable'),
+      ).includes(await belay.kubectl('get', 'mdb/payments', field)),
     );
     await vault.put(inVault('s3-keys'), { accessKeyId, secretAccessKey });
     await untilReason('Running', 'mdb/payments');

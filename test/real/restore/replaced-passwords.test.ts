@@ -56,6 +56,8 @@ async function setPassword(password: string): Promise<void> {
 
 beforeAll(async () => {
   stack = await startWithPassword();
+  // A physical restore starts mongod several times, beside the clients.
+  stack.patience *= 2;
   const version = process.env['BELAY_TEST_VERSION'] ?? MONGODB_7;
   db = await Database.create(stack, 'orders', {
     type: 'ReplicaSet',
