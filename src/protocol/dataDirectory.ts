@@ -57,3 +57,6 @@ export const dataDirectoryCommands = {
   discardData: { epoch: z.int(), directories: list(z.int()) },
 };
 export type DiscardDataCommand = UnionOf<typeof dataDirectoryCommands>;
+
+/** The `codeName` with which `dropData` asks to be sent again. Its message says what is left. */
+export const STILL_DROPPING = 'StillDropping';

@@ -40,6 +40,8 @@ export const FEATURES = [
   'orderedReplay',
   /** Reads and writes the marker file of a storage, and does not use a filesystem without it. */
   'storageMarker',
+  /** Runs the storage command of this name. */
+  'measureOplog',
   /** Sets a database's settings after a restore, and checks the result. */
   'restoreChecks',
   /** Saves the rest of the oplog before a restore, also if PBM is not slicing. */

@@ -219,6 +219,8 @@ const pbmInventory = object({
   pitr: object({
     enabled: flag,
     running: flag,
+    /** The `host:port` of the members that save the oplog. */
+    hosts: list(text).exactOptional(),
     error: optionalText,
     ...checkedRanges,
     /** The ranges have not been split at the operations that a restore cannot cross. */
@@ -281,6 +283,8 @@ export const storageCommand = union('kind', {
     skipChecks: optionalFlag,
     ...withoutSnapshots,
   },
+  /** Estimates the disk space for replaying the saved oplog of the replica set that has the most. */
+  measureOplog: { storage, replicaSets: list(text), from: number, to: number, ...withoutSnapshots },
   /** Deletes one backup's files, also those of an unfinished one. */
   deleteBackup: { storage, snapshots, backup: name },
   /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */
@@ -305,6 +309,8 @@ const succeeded = {
   namespaces: list(text, Number.POSITIVE_INFINITY).exactOptional(),
   /** Their UUIDs in hex; empty for a view or a time series collection. */
   uuids: record(text).exactOptional(),
+  /** For `measureOplog`. */
+  replayBytes: number.exactOptional(),
   /** For `marker`. `mounted`: it is on another file system than the root directory. */
   marker: object({ present: flag, mounted: flag }).exactOptional(),
 };

@@ -10,7 +10,7 @@ import { databaseSettings } from './recordedSettings.ts';
 import { flag, list, number, object, record, secretText, text, time, type UnionOf } from './schema.ts';
 import { storage } from './storage.ts';
 
-/** The longest time for which a member stays under `fsyncLock` while writes may wait for it, or to clone its files. */
+/** The longest time for which a member stays under `fsyncLock` to clone its files. */
 export const SNAPSHOT_LOCK_LIMIT: Millis = 2 * HOUR;
 
 /** A clone of the data files is deleted when less is free. This is above the threshold of the disk space warning. */

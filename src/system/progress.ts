@@ -95,3 +95,14 @@ export function processActivity(
     return count;
   };
 }
+
+/** The same for the latest of several processes that run one after another. */
+export function childActivity(): { readonly measure: () => number; readonly onSpawn: (pid: number) => void } {
+  let activity = (): number => 0;
+  return {
+    measure: () => activity(),
+    onSpawn: (pid) => {
+      activity = processActivity(pid);
+    },
+  };
+}

@@ -1,6 +1,7 @@
 /** The configuration of a temporary mongod. */
 import { availableParallelism } from 'node:os';
 import { type Bytes, GIB, MIB } from '../../base/units.ts';
+import { distributionOf } from '../../model/mongodb/catalog.ts';
 import { nestConfig } from '../../model/mongodb/managedKeys.ts';
 import { compareSeries, compareVersions } from '../../model/mongodb/series.ts';
 import { ENGINE_CONFIG, KEY_OPTIONS, LAYOUT_OPTIONS } from '../../model/mongodb/serverOptions.ts';
@@ -78,11 +79,13 @@ export interface Mode {
   readonly confidential?: boolean;
   /** For a build that lacks a parameter of `unchangedTables`. */
   readonly altersTables?: boolean;
+  /** For a Percona Server from before `perconaTelemetry`. */
+  readonly lacksTelemetry?: boolean;
 }
 
 export function configOf(
   context: MongodContext,
-  { replicaSet, parameters, inherits, altersTables }: Mode,
+  { replicaSet, parameters, inherits, altersTables, lacksTelemetry }: Mode,
 ): unknown {
   const { options, version } = context;
   const budget = context.memory();
@@ -100,6 +103,7 @@ export function configOf(
       ...buffersOf(budget),
       ...(replicaSet === undefined && !altersTables && unchangedTables(version)),
       ...(!truncatesOplog(context) && { skipOplogSampling: true }),
+      ...(distributionOf(version) === 'percona' && !lacksTelemetry && { perconaTelemetry: false }),
       ...parameters,
     },
   };

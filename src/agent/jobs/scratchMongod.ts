@@ -22,7 +22,11 @@ import { configOf, type Mode, OWN_ADDRESS } from './scratchConfig.ts';
 
 const SETPRIV = '/usr/bin/setpriv';
 const MAX_SOCKET_PATH = 100;
-const UNKNOWN_PARAMETER = /(Unknown|Illegal) --setParameter.{1,20}(wiredTigerSkip|allowUnsafe)/;
+/** The mode that leaves out a parameter which the build does not know. */
+const FALLBACKS = [
+  ['altersTables', /(Unknown|Illegal) --setParameter.{1,20}(wiredTigerSkip|allowUnsafe)/],
+  ['lacksTelemetry', /(Unknown|Illegal) --setParameter.{1,20}perconaTelemetry/],
+] as const;
 const POLL: Millis = 25;
 
 export const dataPathOf = ({ directory }: Pick<MongodContext, 'directory'>): string =>
@@ -141,8 +145,8 @@ export async function withMongod<T>(
       await Promise.race([exited, sleep(100 * POLL)]);
     if (running) throw error;
     const text = readTail(log, MIB);
-    if (!mode.altersTables && UNKNOWN_PARAMETER.test(text))
-      return await withMongod(context, { ...mode, altersTables: true }, work);
+    const [fallback] = FALLBACKS.find(([name, error]) => !mode[name] && error.test(text)) ?? [];
+    if (fallback) return await withMongod(context, { ...mode, [fallback]: true }, work);
     throw exitFailure(text, await exited, confidential, oomKills('cgroup') > kills);
   } finally {
     context.measures.delete(activity);

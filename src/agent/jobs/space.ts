@@ -5,13 +5,6 @@ import { readSpace } from '../core/host/space.ts';
 import { RecoveryFailure } from './context.ts';
 import { SPACE_RESERVE, WORKING_SPACE } from './limits.ts';
 
-/**
- * For an oplog file of this size. Its entries are stored in the oplog, and once more as the documents that they write.
- * gzip and zstd compress about twice as well as the snappy of mongod.
- */
-export const replaySpace = (size: Bytes, suffix = ''): Bytes =>
-  size * (suffix === '.gz' || suffix === '.zst' ? 4 : 2);
-
 export class SpaceShortage extends RecoveryFailure {
   readonly replayBytes: Bytes;
 

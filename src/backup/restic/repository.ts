@@ -76,15 +76,15 @@ export async function repairRepository(
 }
 
 /** The short ids of the snapshots that cannot be restored in full. Throws if the repository is in use and looks damaged. */
-export async function damagedSnapshots(restic: Restic, signal: AbortSignal): Promise<readonly string[]> {
-  if (!(await repairRepository(restic, false, { signal, lockWait: 0 }))) return [];
+export async function damagedSnapshots(restic: Restic, run: ResticRun): Promise<readonly string[]> {
+  if (!(await repairRepository(restic, false, { ...run, lockWait: 0 }))) return [];
   const damaged: string[] = [];
   let current = '';
   const onText = (line: string): void => {
     current = /^snapshot (\w+) of /.exec(line)?.[1] ?? current;
     if (/^would (save new|delete empty) snapshot/.test(line)) damaged.push(current);
   };
-  await runRestic(restic, ['repair', 'snapshots', '--dry-run', '--no-lock'], { signal, onText });
+  await runRestic(restic, ['repair', 'snapshots', '--dry-run', '--no-lock'], { ...run, onText });
   return damaged;
 }
 
@@ -103,7 +103,7 @@ export async function prune(restic: Restic, signal: AbortSignal): Promise<void> 
   } catch (error) {
     if (!hasFailed(error, 'failed') || error.killed) throw error;
     // restic refuses while a snapshot is damaged. Deleting that one frees the space.
-    if ((await damagedSnapshots(restic, signal)).length > 0) return;
+    if ((await damagedSnapshots(restic, run)).length > 0) return;
     // A full storage has no room for repacking.
     await runUnlocked(restic, ['prune', '--max-repack-size=0'], run);
   }

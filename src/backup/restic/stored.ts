@@ -7,6 +7,7 @@ import type { ResticBuild } from '../../install/restic.ts';
 import { type PbmBackup, storageLocation } from '../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
+import { childActivity, whileProgressing } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { REPOSITORY, type Restic } from './cli.ts';
 import {
@@ -18,6 +19,7 @@ import {
 } from './metadata.ts';
 import { damagedSnapshots, forget, hasFailed, prune } from './repository.ts';
 
+/** The time without progress. */
 const CHECK_LIMIT: Millis = HOUR;
 /** A listing waits this long for a check, and then uses the result of the previous one. */
 const CHECK_WAIT: Millis = MINUTE;
@@ -95,9 +97,12 @@ export async function checkSnapshots(
 }
 
 async function verdictOf(tools: ResticTools, repository: SnapshotRepository): Promise<Verdict | null> {
+  const { measure, onSpawn } = childActivity();
   try {
     const damaged = await withRestic(tools, repository, (restic) =>
-      damagedSnapshots(restic, AbortSignal.timeout(CHECK_LIMIT)),
+      whileProgressing({ what: 'the check', limit: CHECK_LIMIT, measure }, ({ signal }) =>
+        damagedSnapshots(restic, { signal, onSpawn }),
+      ),
     );
     return (id) =>
       damaged.some((short) => id.startsWith(short))

@@ -1,9 +1,12 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { secret } from '../../base/secret.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
+import type { SnapshotMetadata } from '../../protocol/snapshot.ts';
+import { snapshotFile, writeSnapshotMetadata } from '../restic/metadata.ts';
+import { listBackups } from '../stored/backups.ts';
 import { runStorageCommand } from '../stored/run.ts';
 
 const NAME = '1970-01-01T00:00:10Z';
@@ -63,3 +66,39 @@ test.each([[DUMP], [DUMP, METADATA]])(
     });
   },
 );
+
+test('snapshots are marked, and restic checks nothing, while files of their repository are archived', async () => {
+  const [name, id] = ['snapshot-19700101T000010Z-abcdef', 'a'.repeat(64)];
+  const metadata: SnapshotMetadata = {
+    name,
+    id,
+    path: '/data',
+    replicaSet: 'rs',
+    member: 'rs-0',
+    mongodbVersion: '7.0.34',
+    fcv: '7.0',
+    source: { uid: 'u', name: 'rs', type: 'ReplicaSet', fileLayout: {} },
+    lastWrite: { seconds: 10, increment: 1, term: 1 },
+    startedAt: 0,
+    finishedAt: 0,
+    lockedMillis: 0,
+    addedBytes: 1,
+    restoredBytes: 1,
+  };
+  const packs = Array.from({ length: 1000 }, (_, index) => `restic/data/00/${index}`);
+  const keys = [snapshotFile(name), 'restic/config', `restic/snapshots/${id}`, ...packs];
+  const stored = new Map<string, Buffer>();
+  const [isArchived, check] = [vi.fn(async () => false), vi.fn(async () => () => undefined)];
+  const files = {
+    list: () => keys.map((key) => ({ key, size: 9, version: '', cold: key.includes('/data/') })),
+    read: async (key: string) => stored.get(key) ?? null,
+    write: async (key: string, text: string) => stored.set(key, Buffer.from(text)),
+    isArchived,
+  } as never;
+  await writeSnapshotMetadata(files, metadata);
+  expect((await listBackups(files, check))[0]?.backups[0]).not.toHaveProperty('problem');
+  expect(isArchived).toHaveBeenCalledTimes(8);
+  isArchived.mockResolvedValue(true);
+  expect(await listBackups(files, check)).toMatchObject([{ backups: [{ problem: ARCHIVED }] }]);
+  expect(check).toHaveBeenCalledOnce();
+});

@@ -2,6 +2,8 @@
 
 import type { StorageFiles, StoredFile } from './files.ts';
 
+const SAMPLES = 8;
+
 export const archivedText = (key: string): string =>
   `${key} is in an archive storage class; restore the objects in the bucket, and exclude backups from its lifecycle rule`;
 
@@ -14,4 +16,16 @@ export async function firstArchived(
 ): Promise<string | undefined> {
   for (const { key, cold } of listed) if (cold && (await files.isArchived?.(key))) return key;
   return undefined;
+}
+
+/** The same for a sample of the cold files, for a directory that has too many to ask for each. */
+export function sampleArchived(
+  files: StorageFiles,
+  listed: readonly StoredFile[],
+): Promise<string | undefined> {
+  const cold = listed.filter((file) => file.cold);
+  return firstArchived(
+    files,
+    cold.filter((_, index) => index % Math.ceil(cold.length / SAMPLES) === 0),
+  );
 }

@@ -15,7 +15,7 @@ import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
 import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
 import { describeSnapshot, type Verdict } from '../restic/stored.ts';
-import { archivedText } from '../storage/archive.ts';
+import { archivedText, sampleArchived } from '../storage/archive.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles, StoredFile } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from '../storage/layout.ts';
@@ -68,6 +68,7 @@ export async function listBackups(
   const sizes = sizesByKey([...listed.values()]);
   const match = (key: string): RegExpExecArray | null =>
     METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key);
+  const cold = [...listed.values()].filter((file) => file.cold);
   const found: StoredBackups[] = [];
   for (const [prefix, keys] of Map.groupBy(
     [...sizes.keys()].filter(match).sort(),
@@ -85,7 +86,14 @@ export async function listBackups(
         archivedBackup(file.key),
       ),
     );
-    const verdict = prefix === '' && snapshots.length > 0 ? await check?.(sizes) : undefined;
+    const directory = prefix && `${prefix}/`;
+    // Snapshots share their files, and restic would take an archived one for damaged.
+    const archived = await sampleArchived(
+      files,
+      cold.filter(({ key }) => key.startsWith(`${directory}${REPOSITORY}/`)),
+    );
+    const checks = prefix === '' && snapshots.length > 0;
+    const verdict = archived ? () => archivedText(archived) : checks && (await check?.(sizes));
     const backups = [...described, ...snapshots]
       .filter((backup) => backup !== null)
       .map((backup) => {
@@ -93,7 +101,6 @@ export async function listBackups(
         return problem ? { ...backup, problem } : backup;
       })
       .sort((a, b) => b.startedAt - a.startedAt);
-    const directory = prefix && `${prefix}/`;
     const chunks = parseOplogFiles(keys);
     const sharded = backups.some(({ snapshot }) => snapshot?.cluster !== undefined);
     const recorded = withChangedChunks(await readOplogCheck(files, directory), (key) =>

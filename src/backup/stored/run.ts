@@ -12,11 +12,12 @@ import {
 } from '../../protocol/pbm.ts';
 import { isSnapshotName } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
+import { savedSpace } from '../oplog/space.ts';
 import { Redactor } from '../redact.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
 import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
-import { deleteBackups, listBackups } from './backups.ts';
+import { deleteBackups, inBatches, listBackups } from './backups.ts';
 import { listingCacheOf } from './listingCache.ts';
 import { verifyBackup } from './verify.ts';
 
@@ -116,6 +117,12 @@ async function dispatch(
   const repository = password && { storage: command.storage, password };
   if (command.kind === 'marker') return runMarkerCommand(files, command);
   if (command.kind === 'verify') return verifyBackup(files, command);
+  if (command.kind === 'measureOplog') {
+    const sizes = await inBatches(command.replicaSets, (set) =>
+      savedSpace(files, set, command.from, command.to),
+    );
+    return { ok: true, found: [], replayBytes: Math.max(0, ...sizes) };
+  }
   if (command.kind === 'list')
     return {
       ok: true,

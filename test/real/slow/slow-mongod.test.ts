@@ -5,13 +5,20 @@ import { MINUTE, SECOND } from '../../../src/base/units.ts';
 import { Backups } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
-import { contents, insert, ONE_MEMBER, restoreDocument, untilRestore } from '../../support/restores.ts';
+import {
+  contents,
+  insert,
+  ONE_MEMBER,
+  restoreDocument,
+  timeBetweenMarks,
+  untilRestore,
+} from '../../support/restores.ts';
 import { hold, installSlowMongod } from '../../support/slow/mongod.ts';
-import { startWithPassword } from '../../support/snapshotRestores.ts';
+import { nextBackup, snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import { lockedMembers, SNAPSHOT } from '../../support/snapshots.ts';
 import { kill, type Stack } from '../../support/stack.ts';
 
-vi.setConfig({ testTimeout: 20 * MINUTE });
+vi.setConfig({ testTimeout: 20 * MINUTE, maxConcurrency: 6 });
 
 const MARGIN = 15 * SECOND;
 const STARTING = /is starting: .* MiB of I\/O .* so far, at "/;
@@ -24,12 +31,13 @@ beforeAll(async () => {
 });
 afterAll(() => stack?.stop());
 
-const create = (name: string): Promise<Database> =>
+const create = (name: string, spec = {}): Promise<Database> =>
   Database.create(stack, name, {
     ...ONE_MEMBER,
     version: MONGODB_7,
     maintenance: { interruption: 'Allowed' },
     backup: { storage: 'disk' },
+    ...spec,
   });
 
 /** The snapshot has the database's name, and only the first of two documents. */
@@ -61,6 +69,25 @@ test.concurrent('a restore waits for slow starts, and reports its duration and o
   expect(await contents(db)).toEqual({ 'shop.items': [1] });
   expect(outageMillis).toBeGreaterThan(5 * MINUTE);
   expect(Date.parse(finishedAt) - Date.parse(startedAt) - outageMillis).toBeGreaterThan(5 * MINUTE);
+});
+
+test.concurrent('a restore waits for a slow replay, and for an index build in it', async () => {
+  const db = await create('replay', snapshotPolicy('disk', true));
+  const backup = await nextBackup(db);
+  await insert(db, 'shop.items', [1]);
+  await db.withClient((client) => client.db('shop').collection('items').createIndex({ sku: 1 }));
+  const pointInTime = await timeBetweenMarks(db, backup);
+  const phases = [await hold(db, 'replay.start'), await hold(db, 'replay.index')];
+  await stack.apply(restoreDocument(db, 'replay', { backup, pointInTime }));
+  for (const phase of phases) {
+    await phase.lasts(4 * MINUTE);
+    expect((await untilRestore(stack, 'replay', () => true)).message).toContain('replaying the oplog');
+    phase.release();
+  }
+  expect(await untilRestore(stack, 'replay')).toMatchObject({ state: 'Succeeded' });
+  expect(await db.withClient((client) => client.db('shop').collection('items').indexExists('sku_1'))).toBe(
+    true,
+  );
 });
 
 test.concurrent('a restore is rolled back if the start hangs', async () => {

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { withCopy } from '../../../src/agent/features/rehearsal/copy.ts';
 import { prepareDirectory } from '../../../src/agent/features/snapshotRestore/dataDirectory.ts';
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
-import { OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
+import { configOf, OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
 import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
 import { runRestic } from '../../../src/backup/restic/cli.ts';
 import { directoryFiles } from '../../../src/backup/storage/files.ts';
@@ -68,10 +68,11 @@ test('work that never ends is given up when mongod dies', async () => {
 test('spare memory goes to the cache, also on a build that lacks a parameter of its series', async () => {
   const context = {
     ...contextOf(),
-    version: MONGODB_7,
+    version: `${MONGODB_7}-19`,
     mongod: `${MONGODB_DIR}/${MONGODB_6}/bin/mongod`,
     memory: () => 4 * GIB,
   };
+  expect(configOf(context, {})).toMatchObject({ setParameter: { perconaTelemetry: false } });
   const { wiredTiger } = await withMongod(context, {}, (client) =>
     client.db('admin').command({ serverStatus: 1 }),
   );

@@ -46,7 +46,7 @@ test('changed bytes are found by reading the data, and the next snapshot replace
 
   expect(await repairRepository(restic, false, run)).toBe(false);
   expect(await repairRepository(restic, true, run)).toBe(true);
-  expect(await damagedSnapshots(restic, run.signal)).toEqual([String(id).slice(0, 8)]);
+  expect(await damagedSnapshots(restic, run)).toEqual([String(id).slice(0, 8)]);
   await runRestic(restic, ['backup', '--force', data], run);
   expect(await repairRepository(restic, true, run)).toBe(false);
 

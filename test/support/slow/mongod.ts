@@ -7,8 +7,11 @@ import type { Database } from '../database.ts';
 import { MONGODB_DIR } from '../mongodb.ts';
 import type { Stack } from '../stack.ts';
 
-/** `flush` is the command `fsync`, and `lock` is `fsyncLock`. A temporary mongod prepares a snapshot. */
-type Phase = `member.${'start' | 'flush' | 'lock' | 'shutdown'}` | `temporary.${'start' | 'shutdown'}`;
+/** `flush` is the command `fsync`, and `lock` is `fsyncLock`. A temporary mongod prepares a snapshot, and one of its runs is the `replay`. */
+type Phase =
+  | `member.${'start' | 'flush' | 'lock' | 'shutdown'}`
+  | `temporary.${'start' | 'shutdown'}`
+  | `replay.${'start' | 'index'}`;
 
 interface Hold {
   /** Resolves when mongod has been in the phase for this much longer. */
@@ -30,6 +33,7 @@ export function installSlowMongod(stack: Stack, version: string): string {
   const script = `#!/bin/sh
 volume=$( (echo "$@"; cat "$2") 2>/dev/null | sed -n 's#.*/volumes/\\([^/]*\\)/.*#\\1#p' | head -1)
 case "$*" in *--dbpath*) role=temporary ;; *) role=member ;; esac
+grep -qs startupRecoveryForRestore "$2" && role=replay
 SLOW_PREFIX="${directory}/$volume.$role" LD_PRELOAD="${directory}/slowSync.so" exec "${MONGODB_DIR}/${version}/bin/mongod" "$@"
 `;
   writeFileSync(`${directory}/mongod`, script, { mode: 0o755 });

@@ -19,10 +19,11 @@ static const char *phase(void) {
   if (syscall(SYS_gettid) == getpid()) return "start";
   if (strncmp(thread, "conn", 4) == 0) return "flush";
   if (strncmp(thread, "fsyncLo", 7) == 0) return "lock";
+  if (strncmp(thread, "IndexBu", 7) == 0) return "index";
   return strcmp(thread, "SignalHandler") == 0 ? "shutdown" : "other";
 }
 
-int fdatasync(int file) {
+static void hold(void) {
   static char block[512 * 1024];
   char control[PATH_MAX], reached[PATH_MAX + 8];
   snprintf(control, sizeof control, "%s.%s", getenv("SLOW_PREFIX"), phase());
@@ -32,5 +33,15 @@ int fdatasync(int file) {
     if (status.st_size > 0) write(output, block, sizeof block);
     close(output);
   }
+}
+
+int fdatasync(int file) {
+  hold();
   return syscall(SYS_fdatasync, file);
+}
+
+/* An index build need not call fdatasync. */
+ssize_t pwrite(int file, const void *data, size_t size, off_t offset) {
+  if (strcmp(phase(), "index") == 0) hold();
+  return syscall(SYS_pwrite64, file, data, size, offset);
 }

@@ -1,7 +1,9 @@
 /** The checks of a restore drill. They can take hours, so they run in the background; after an agent restart they run again. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BSON, type Document, type MongoClient, MongoError } from 'mongodb';
 import { withoutDocuments } from '../../../backup/redact.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
 import type { DataCheck } from '../../../protocol/dataCheck.ts';
 import type { CommandOutcome, DatabaseCommand } from '../../../protocol/goalConfig.ts';
 import { type CommandContext, done } from '../../core/database/commandContext.ts';
@@ -10,6 +12,8 @@ import { type ClientPool, dropClient, endpointOf, openClient, refusal } from '..
 type Command = Extract<DatabaseCommand, { kind: 'checkData' }>;
 
 const MAX_MESSAGE_LENGTH = 1_000;
+const PROGRESS_INTERVAL: Millis = SECOND;
+const COMMENT = 'Belay restore drill';
 
 interface Job {
   readonly requestId: string;
@@ -56,7 +60,28 @@ function start({ config }: CommandContext, { as, requestId, query }: Command): J
       },
     )
     .finally(() => dropClient(client));
+  void followProgress(client, result);
   return job;
+}
+
+/** `validate` has a progress meter, and a query yields regularly while it reads. */
+async function followProgress(client: MongoClient, result: DataCheck): Promise<void> {
+  const pipeline = [
+    { $currentOp: { allUsers: true } },
+    { $match: { 'command.comment': COMMENT } },
+    { $project: { 'progress.done': 1, numYields: 1, shard: 1 } },
+    { $sort: { shard: 1 } },
+  ];
+  let last = '[]';
+  for (await sleep(PROGRESS_INTERVAL); result.state === 'running'; await sleep(PROGRESS_INTERVAL)) {
+    const seen = await client
+      .db('admin')
+      .aggregate(pipeline)
+      .toArray()
+      .then(JSON.stringify, () => last);
+    if (seen !== last) result.progress = (result.progress ?? 0) + 1;
+    last = seen;
+  }
 }
 
 async function validateAll(client: MongoClient, result: DataCheck): Promise<void> {
@@ -67,7 +92,7 @@ async function validateAll(client: MongoClient, result: DataCheck): Promise<void
     for (const { name } of await db.listCollections({ type: 'collection' }, { nameOnly: true }).toArray()) {
       if (name.startsWith('system.') && !name.startsWith('system.buckets.')) continue;
       result.message = `validating ${database.name}.${name}`;
-      result.documents += validRecords(await db.command({ validate: name }));
+      result.documents += validRecords(await db.command({ validate: name, comment: COMMENT }));
       result.collections++;
     }
   }
@@ -93,5 +118,5 @@ async function count(
   result.documents = await client
     .db(collection.slice(0, dot))
     .collection(collection.slice(dot + 1))
-    .countDocuments(BSON.EJSON.parse(filter, { relaxed: false }));
+    .countDocuments(BSON.EJSON.parse(filter, { relaxed: false }), { comment: COMMENT });
 }

@@ -1,8 +1,10 @@
 /** Commands before and after a restore. Afterwards, the member's own credentials are the only ones known to work. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db, Document } from 'mongodb';
 import { publicName, splitNamespace } from '../../../backup/oplog/operation.ts';
-import { SECOND } from '../../../base/units.ts';
+import { formatCount, type Millis, SECOND } from '../../../base/units.ts';
+import { STILL_DROPPING } from '../../../protocol/dataDirectory.ts';
 import type { CommandOutcome, Login, MemberCommand } from '../../../protocol/goalConfig.ts';
 import {
   admin,
@@ -17,7 +19,9 @@ import { reconcileUsers } from './users.ts';
 
 type Of<K extends MemberCommand['kind']> = Extract<MemberCommand, { kind: K }>;
 
-const [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND] = [26, 27];
+const [NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND, DATABASE_DROP_PENDING] = [26, 27, 215];
+/** Below the time limit of a command. The server continues a drop that it has begun. */
+const REPLY_WITHIN: Millis = 8 * SECOND;
 const MAJORITY = { writeConcern: { w: 'majority' } } as const;
 
 /** Throws once the command has timed out, so that it sends nothing after its retry has finished. */
@@ -96,14 +100,18 @@ export async function dropData(
 ): Promise<CommandOutcome> {
   const refusal = await notPrimary(context);
   if (refusal) return refusal;
-  for (const namespace of namespaces.length > 0 ? namespaces : await applicationDatabases(context, as)) {
-    const dot = namespace.indexOf('.');
-    const collection = namespace.slice(dot + 1);
+  const late = sleep(REPLY_WITHIN, null, { ref: false });
+  const all = namespaces.length > 0 ? namespaces : await applicationDatabases(context, as);
+  for (const [index, namespace] of all.entries()) {
+    const [name, collection] = splitNamespace(namespace);
+    const db = database(context, as, name);
     const drop = collection === '*' ? { dropDatabase: 1 } : { drop: collection };
-    await unless(
-      [NAMESPACE_NOT_FOUND],
-      database(context, as, namespace.slice(0, dot)).command({ ...drop, ...MAJORITY }),
-    );
+    const dropping = unless([NAMESPACE_NOT_FOUND], db.command({ ...drop, ...MAJORITY })).then(() => ({}));
+    if ((await Promise.race([unless([DATABASE_DROP_PENDING], dropping), late])) !== null) continue;
+    await late;
+    const { length } = await db.listCollections({}, { nameOnly: true }).toArray();
+    const message = `${formatCount(all.length - index, 'namespace')} left; ${name} still has ${formatCount(length, 'collection')}`;
+    return { kind: 'refused', code: null, codeName: STILL_DROPPING, message, class: 'transient' };
   }
   return done();
 }

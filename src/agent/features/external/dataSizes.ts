@@ -2,6 +2,7 @@
 import type { Db } from 'mongodb';
 import type { Clock } from '../../../base/clock.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
+import { readDataSize } from '../../../driver/dataSize.ts';
 import { pause } from '../../../system/clock.ts';
 
 const WAIT: Millis = 2 * SECOND;
@@ -26,15 +27,9 @@ export function dataSize(admin: Db, clock: Clock): Promise<Bytes | null> {
 
 function measure(admin: Db, clock: Clock): Measurement {
   const began = clock.now();
-  const bytes = admin
-    .admin()
-    .listDatabases()
-    .then(({ databases }) =>
-      databases.reduce((sum, db) => sum + (db.name === 'local' ? 0 : (db.sizeOnDisk ?? 0)), 0),
-    )
-    .finally(() => {
-      measurement.validUntil = clock.now() + REUSE_FACTOR * (clock.now() - began);
-    });
+  const bytes = readDataSize(admin).finally(() => {
+    measurement.validUntil = clock.now() + REUSE_FACTOR * (clock.now() - began);
+  });
   const measurement = { bytes, validUntil: Number.POSITIVE_INFINITY };
   return measurement;
 }

@@ -44,6 +44,7 @@ export interface SentCommand {
 interface Lock {
   readonly type: string;
   readonly replset: string;
+  readonly node: string;
   readonly opid: string;
   readonly hb: Timestamp;
   readonly stale: boolean;
@@ -392,7 +393,8 @@ export class PbmCollections {
     const ranges = rangesOf(await this.#mergedChunks(), shards.size > 0 ? undefined : base, shards);
     const locks = await this.locks();
     const enabled = main?.pitr?.enabled === true;
-    const running = locks.some(({ type, stale }) => type === 'pitr' && !stale);
+    const hosts = locks.flatMap(({ type, stale, node }) => (type === 'pitr' && !stale ? String(node) : []));
+    const running = hosts.length > 0;
     const error = enabled && !running ? await this.lastLog({ e: 'pitr', ep: main.epoch, ...ERRORS }) : null;
     return {
       ...((await this.isResharding()) && { resharding: true }),
@@ -403,7 +405,7 @@ export class PbmCollections {
         .filter(({ type }) => type !== 'pitr')
         .map(({ type, replset, stale }) => ({ type: String(type), replicaSet: String(replset), stale })),
       backups,
-      pitr: { enabled, running, ...(error === null ? {} : { error }), ranges },
+      pitr: { enabled, running, ...(running && { hosts }), ...(error === null ? {} : { error }), ranges },
     };
   }
 }

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MongoClient } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
+import { replaySpace } from '../../../backup/oplog/space.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { CONCERNS_ID } from '../../../backup/settings/cluster.ts';
 import { timeOf } from '../../../backup/storage/layout.ts';
@@ -10,7 +11,6 @@ import type { RehearsalJob } from '../../../protocol/recovery.ts';
 import { type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { OWN_ADDRESS } from '../../jobs/scratchConfig.ts';
 import { withMongod } from '../../jobs/scratchMongod.ts';
-import { replaySpace } from '../../jobs/space.ts';
 import type { LiveMember } from '../profiler/members.ts';
 import { dropSourceState, removeWriteBlock } from '../snapshotRestore/dataDirectory.ts';
 import { saved, spaceToReplay, withRecoveredData } from '../snapshotRestore/replay.ts';

@@ -15,7 +15,9 @@ import {
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../backup/restic/metadata.ts';
 import { forget, hasFailed, repairRepository, runUnlocked } from '../../../backup/restic/repository.ts';
 import { WRONG_PASSWORD } from '../../../backup/restic/stored.ts';
+import { archivedText, sampleArchived } from '../../../backup/storage/archive.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { listFiles } from '../../../backup/storage/layout.ts';
 import { openStorage } from '../../../backup/stored/run.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { type Bytes, formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
@@ -202,6 +204,7 @@ class Snapshot {
   async #prepare(restic: Restic): Promise<void> {
     if (this.#job.part === 'later') return;
     this.#report('checking the repository');
+    if (this.#job.readData) await this.#refuseArchived();
     try {
       await repairRepository(restic, this.#job.readData, this.#waitingRun);
     } catch (error) {
@@ -209,6 +212,16 @@ class Snapshot {
       await this.#removeUnfinishedRepository();
       await runRestic(restic, ['init'], this.#waitingRun);
     }
+  }
+
+  /** The new snapshot would depend on the archived files, or a repair would drop them from the index. */
+  async #refuseArchived(): Promise<void> {
+    const files = await openStorage(this.#job.repository.storage, this.#signal);
+    if (files.isArchived === undefined) return;
+    const archived = await listFiles(files, `${REPOSITORY}/`)
+      .then((listed) => sampleArchived(files, listed))
+      .finally(() => files.close?.());
+    if (archived !== undefined) throw new Error(archivedText(archived));
   }
 
   /** An interrupted `restic init` leaves a key without a config, which makes the next one fail. */

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asBelayError } from '../../../base/error.ts';
 import { formatDuration, type Millis, SECOND } from '../../../base/units.ts';
-import { SNAPSHOT_LOCK_LIMIT, type SnapshotMetadata } from '../../../protocol/snapshot.ts';
+import type { SnapshotMetadata } from '../../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { CloneFailure } from './clone.ts';
 import type { SnapshotMember } from './context.ts';
@@ -59,7 +59,7 @@ export async function underLock<T>(
     // The work may take a while to stop, and the member must not wait for that.
     signal.addEventListener('abort', () => void member.lock.release());
     const [lastWrite, versions] = await Promise.all([server.lastWrite(), server.versions()]);
-    void watch(new LockWatch(server, interrupts, lastWrite.ts), interrupts, signal).then((reason) =>
+    void watch(new LockWatch(server, interrupts, lastWrite.ts), signal).then((reason) =>
       ended.abort(new Error(`given up: ${reason}`)),
     );
     const result = await work(signal);
@@ -86,9 +86,8 @@ export const unlock = ({ lock }: SnapshotMember): Promise<void> =>
   bounded(systemClock, lock.release(), SILENCE_LIMIT).catch(() => {});
 
 /** Returns why the lock must end. */
-async function watch(lockWatch: LockWatch, stallsWrites: boolean, signal: AbortSignal): Promise<string> {
-  const began = performance.now();
-  let answeredAt = began;
+async function watch(lockWatch: LockWatch, signal: AbortSignal): Promise<string> {
+  let answeredAt = performance.now();
   for (await sleep(WATCH_INTERVAL); !signal.aborted; await sleep(WATCH_INTERVAL)) {
     try {
       const reason = await lockWatch.check();
@@ -98,8 +97,6 @@ async function watch(lockWatch: LockWatch, stallsWrites: boolean, signal: AbortS
       if (performance.now() - answeredAt > SILENCE_LIMIT)
         return `the replica set cannot be observed: ${asBelayError(error).message}`;
     }
-    if (stallsWrites && performance.now() - began > SNAPSHOT_LOCK_LIMIT)
-      return `the member was locked for ${formatDuration(SNAPSHOT_LOCK_LIMIT)}`;
   }
   return 'stopped';
 }

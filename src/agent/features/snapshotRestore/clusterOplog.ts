@@ -6,10 +6,11 @@
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { clusterBreakOf } from '../../../backup/oplog/operation.ts';
 import { outcomeOf, trackPrepared } from '../../../backup/oplog/prepared.ts';
+import { timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { timeOf } from '../../../backup/storage/layout.ts';
 import { formatMoment, type Millis } from '../../../base/units.ts';
-import { cannotRestore, timestampAt } from './savedOplog.ts';
+import { cannotRestore } from './savedOplog.ts';
 
 const ABORT = RawDocument.from({ abortTransaction: 1 });
 

@@ -6,6 +6,7 @@ import { type Cursor, entriesAfter } from '../../../backup/oplog/cursor.ts';
 import { transactionUntil } from '../../../backup/oplog/live.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { outcomeOf } from '../../../backup/oplog/prepared.ts';
+import { replaySpace, savedSpace, timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { OplogSample } from '../../../backup/replay/sample.ts';
 import { type CollectionName, checkSample } from '../../../backup/replay/sampleCheck.ts';
@@ -20,10 +21,10 @@ import { readTail } from '../../../system/files.ts';
 import { measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { truncatesOplog } from '../../jobs/scratchConfig.ts';
 import { logPathOf, withMongod } from '../../jobs/scratchMongod.ts';
-import { replaySpace, withSpace } from '../../jobs/space.ts';
+import { withSpace } from '../../jobs/space.ts';
 import { clusterEntries } from './clusterOplog.ts';
 import { insertRaw } from './rawInsert.ts';
-import { savedEntries, savedSpace, timestampAt } from './savedOplog.ts';
+import { savedEntries } from './savedOplog.ts';
 import { checkFiles, inspect, restoreFiles, restoreOplog } from './snapshotFiles.ts';
 
 /** The last entry creates this collection in `admin`, which proves that recovery has applied them all. */

@@ -3,10 +3,11 @@ import { BSON, Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Scratch, scratch } from '../../../../test/support/agent/scratch.ts';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../../../backup/oplog/breaks.ts';
+import { savedSpace } from '../../../backup/oplog/space.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
 import { oplogFiles } from '../../../backup/storage/layout.ts';
 import { SECOND } from '../../../base/units.ts';
-import { savedEntries, savedSpace } from './savedOplog.ts';
+import { savedEntries } from './savedOplog.ts';
 
 /** A second, or a second and a term. */
 type Entry = number | readonly [number, number];

@@ -1,22 +1,18 @@
 /** Reads the saved oplog between a snapshot and the target time, and refuses any range that is not one complete history. */
 
-import { Timestamp } from 'mongodb';
 import { readOplogCheck } from '../../../backup/oplog/breaks.ts';
 import { type Cursor, Discontinuity, entriesAfter } from '../../../backup/oplog/cursor.ts';
 import { RESTORED, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
+import { chunksAfter, timestampAt } from '../../../backup/oplog/space.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { chunkSizes, type OplogFile, parseOplogFiles, timeOf } from '../../../backup/storage/layout.ts';
-import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import { type OplogFile, timeOf } from '../../../backup/storage/layout.ts';
+import { formatMoment, type Millis } from '../../../base/units.ts';
 import { EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
 import { pause, systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
-import { replaySpace } from '../../jobs/space.ts';
-
-/** The first timestamp of the second. */
-export const timestampAt = (time: Millis): bigint => BigInt(Math.floor(time / SECOND)) << 32n;
 
 /** Every restore raises the term to its epoch. */
 const isAnotherHistory = (from: bigint, to: bigint): boolean => to < from || to - from >= EPOCH_STEP / 2;
@@ -33,31 +29,6 @@ export const cannotRestore = (time: Millis, reason: string): RecoveryFailure =>
   new RecoveryFailure('source', `cannot restore to ${formatMoment(time)}: ${reason}`);
 
 type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
-
-/** The chunks that end after `ts`, at least until that time, with their sizes. */
-async function chunksAfter(
-  files: StorageFiles,
-  replicaSet: string,
-  ts: bigint,
-  until: Millis,
-): Promise<readonly (OplogFile & { readonly size: Bytes })[]> {
-  const sizes = await chunkSizes(files, replicaSet, new Timestamp(ts), until);
-  return parseOplogFiles(sizes.keys())
-    .filter(({ end_ts }) => end_ts.toBigInt() > ts)
-    .map((chunk) => ({ ...chunk, size: sizes.get(chunk.key) ?? 0 }));
-}
-
-/** The estimated disk space for replaying the saved oplog between two times. */
-export async function savedSpace(
-  files: StorageFiles,
-  replicaSet: string,
-  from: Millis,
-  to: Millis,
-): Promise<Bytes> {
-  return (await chunksAfter(files, replicaSet, timestampAt(from), to))
-    .filter(({ start_ts }) => start_ts.toBigInt() < timestampAt(to))
-    .reduce((sum, { size, suffix }) => sum + replaySpace(size, suffix), 0);
-}
 
 /** Refused keys end the job, because only its next attempt gets new ones. */
 function mayPass(error: unknown): boolean {

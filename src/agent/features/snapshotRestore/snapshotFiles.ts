@@ -10,7 +10,7 @@ import { MarkerMissing } from '../../../backup/storage/marker.ts';
 import type { Bytes } from '../../../base/units.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
-import { processActivity } from '../../../system/progress.ts';
+import { childActivity } from '../../../system/progress.ts';
 import { newNonce, temporaryCipher } from '../../../system/temporaryCipher.ts';
 import { MemoryShortage, measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RESTIC_RUNS } from '../../jobs/limits.ts';
@@ -44,22 +44,20 @@ async function read(
   const { restic: build, directory, signal } = context;
   const restic = { build, storage, password, workDirectory: join(directory, 'restic') };
   for (let run = 1; ; run++) {
-    let activity = (): number => 0;
+    const { measure, onSpawn } = childActivity();
     let storageFailed = false;
     const running = runRestic(restic, [...args, '--no-lock', '--no-cache'], {
       signal,
       memory: context.memory(),
       ...reader,
-      onSpawn: (pid) => {
-        activity = processActivity(pid);
-      },
+      onSpawn,
       onRetry: (error) => {
         storageFailed = true;
         context.retrying(error);
       },
     });
     try {
-      await measuring(context, () => activity(), running);
+      await measuring(context, measure, running);
       return;
     } catch (error) {
       const failure = classified(error);

@@ -1,6 +1,6 @@
 /** The stages that a restore would go through if it began now and succeeded. */
 
-import { formatDuration } from '../../../base/units.ts';
+import { type Bytes, formatDuration } from '../../../base/units.ts';
 import type { StepOf } from '../core/decisions.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { effectOf, NO_IMPACT } from '../core/stepDefinition.ts';
@@ -10,7 +10,7 @@ import { hasPrimaries } from '../protection/restore/members.ts';
 import { ALL_SHARDS, describeUndo, UNENCRYPTED } from '../protection/restore/outcome.ts';
 import { describePreparation, PREPARING } from '../protection/restore/preparation.ts';
 import { includesStage, stagesOf, unsavedOplogWarning } from '../protection/restore/procedures.ts';
-import { preparationNotes } from '../protection/restore/snapshotMethod.ts';
+import { preparationNotes, replayNotes } from '../protection/restore/snapshotMethod.ts';
 import { STAGES } from '../protection/restore/stages.ts';
 import { keptFor, withRestore } from '../protection/restore/state.ts';
 import { newRestore } from '../protection/restore/steps.ts';
@@ -25,6 +25,7 @@ export function previewRestore(
   input: PlannerInput,
   request: StepOf<'beginRestore'>['request'],
   location: string,
+  replayBytes?: Bytes,
 ): readonly PreviewStage[] {
   const outcome = { state: 'Succeeded', message: '', at: input.now } as const;
   const restore: ActiveRestore = { ...newRestore(request, input.now), location, touched: true, outcome };
@@ -43,7 +44,10 @@ export function previewRestore(
   const notes =
     source === null || before === 'nothing'
       ? []
-      : preparationNotes(input, { source, time }, before === 'check');
+      : [
+          ...preparationNotes(input, { source, time }, before === 'check'),
+          ...replayNotes(input, { source, time, replayBytes }),
+        ];
   const preparation = {
     verb: PREPARING,
     detail: [`${describePreparation(before === 'check')}: ${data}`, ...notes].join('; '),

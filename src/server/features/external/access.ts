@@ -83,7 +83,12 @@ export async function parseAccess(
 }
 
 /** `appName` identifies these connections in the member's log. */
-export const openMember = ({ tls }: Access, host: string, credentials: Credentials | null): MongoClient =>
+export const openMember = (
+  { tls }: Access,
+  host: string,
+  credentials: Credentials | null,
+  socketTimeoutMS = TIMEOUT,
+): MongoClient =>
   new MongoClient(`mongodb://${host}/`, {
     appName: 'belay-watch',
     directConnection: true,
@@ -91,7 +96,7 @@ export const openMember = ({ tls }: Access, host: string, credentials: Credentia
     heartbeatFrequencyMS: MINUTE,
     serverSelectionTimeoutMS: TIMEOUT,
     connectTimeoutMS: TIMEOUT,
-    socketTimeoutMS: TIMEOUT,
+    socketTimeoutMS,
     maxPoolSize: 2,
     retryReads: false,
     ...tls,

@@ -1,7 +1,7 @@
 /** Reads what discovery needs from an external deployment. Every command only reads. */
 import type { Document, MongoClient } from 'mongodb';
 import { readEffectiveSettings } from '../../../backup/settings/effective.ts';
-import { SECOND } from '../../../base/units.ts';
+import { type Bytes, SECOND } from '../../../base/units.ts';
 import { readConnected } from '../../../driver/clients.ts';
 import { plainConfig, readHello, readStatus } from '../../../driver/replies.ts';
 import { readOplog } from '../../../driver/statistics.ts';
@@ -23,6 +23,7 @@ import {
   describeFailure,
   openMember,
 } from './access.ts';
+import { sizeOf } from './sizes.ts';
 
 const PARAMETERS = {
   tlsMode: 1,
@@ -77,7 +78,9 @@ async function surveyServer(
     let rejected: unknown;
     for (const login of [...logins, null]) {
       try {
-        const details = await using(login, (client) => readDetails(client, watch));
+        const details = await using(login, (client) =>
+          readDetails(client, watch, () => sizeOf(access, host, login)),
+        );
         const usesKey = details.options.has('security.keyFile') && !usesX509(details);
         return { ...server, details, keyRejected: server.keyRejected && usesKey };
       } catch (error) {
@@ -101,7 +104,11 @@ function kindOf(hello: Document): SurveyedServer['kind'] {
   return state === 'ARBITER' ? 'arbiter' : 'member';
 }
 
-async function readDetails(client: MongoClient, watch: boolean): Promise<MemberDetails> {
+async function readDetails(
+  client: MongoClient,
+  watch: boolean,
+  measure: () => Promise<Bytes | null>,
+): Promise<MemberDetails> {
   const ask = (command: Document): Promise<Document> => adminCommand(client, command);
   // A member in initial sync refuses some commands, and a shard's secondary others.
   const optional = (reply: Promise<Document>): Promise<Document> => reply.catch(() => ({}));
@@ -115,10 +122,10 @@ async function readDetails(client: MongoClient, watch: boolean): Promise<MemberD
     enterprise: build['modules']?.includes('enterprise') === true,
     hasWriteConcern:
       (await optional(ask({ getDefaultRWConcern: 1 })))['defaultWriteConcernSource'] === 'global',
-    ...(await ask({ listDatabases: 1 }).then(
-      (reply) => ({ dataBytes: dataBytes(reply) }),
-      () => ({ dataBytes: 0, sizeUnknown: true }),
-    )),
+    ...(await measure().then((size) => ({
+      dataBytes: size ?? 0,
+      ...(size === null && { sizeUnknown: true }),
+    }))),
     settings: watch ? null : await readEffectiveSettings(client).catch(() => null),
     ...(await readOplog(client).then(
       ({ oplogSeconds }) => oplogSeconds !== null && { oplogMillis: oplogSeconds * SECOND },
@@ -131,12 +138,6 @@ async function readDetails(client: MongoClient, watch: boolean): Promise<MemberD
     users: await readUsers(client).catch(() => []),
   };
 }
-
-/** An initial sync does not copy the oplog. */
-const dataBytes = ({ databases = [] }: Document): number =>
-  (databases as readonly Document[])
-    .filter(({ name }) => name !== 'local')
-    .reduce((sum, { sizeOnDisk }) => sum + Number(sizeOnDisk), 0);
 
 /** The users that affect the document. Their credentials are not read. */
 async function readUsers(client: MongoClient): Promise<readonly SurveyedUser[]> {

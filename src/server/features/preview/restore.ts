@@ -2,7 +2,11 @@
 
 import type { PlannedSteps } from '../../../api/preview.ts';
 import { BelayError } from '../../../base/error.ts';
+import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
+import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { storageHosts } from '../../../mongodb/effects/protection/backup/storageHosts.ts';
+import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storages.ts';
 import { backupKeyOf } from '../../../mongodb/effects/protection/restore/objects.ts';
 import { disruptionsOf, views } from '../../../mongodb/plan/index.ts';
 import { canBeUndone, describeLoss, previewRestore } from '../../../mongodb/plan/preview/restore.ts';
@@ -10,11 +14,37 @@ import { waitReason } from '../../../mongodb/plan/protection/collectionRestore/p
 import { previewCollection } from '../../../mongodb/plan/protection/collectionRestore/status.ts';
 import { acceptRestore } from '../../../mongodb/plan/protection/restore/method.ts';
 import { externalObstacle } from '../../../mongodb/plan/protection/restore/queue.ts';
+import type { AcceptedRestore } from '../../../mongodb/plan/protection/restore/types.ts';
+import { supports } from '../../../protocol/features.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { getObject } from '../../objects/objects.ts';
 import { sceneOf } from '../../objects/operationDocuments.ts';
 import { requestOf, restoreTarget } from '../../objects/restores.ts';
 import { waitsForLocks } from './planLocks.ts';
+
+const MEASURE_LIMIT: Millis = 10 * SECOND;
+
+/** The disk space for the oplog that a snapshot restore would replay; undefined if no agent can tell. */
+async function measureOplog(
+  { store, secrets, agents }: ApiDeps,
+  cluster: StoredObject<'MongoDB'>,
+  { source, time }: AcceptedRestore,
+): Promise<Bytes | undefined> {
+  if (source?.snapshot === undefined || time === null) return undefined;
+  const storages = new Storages(store, new UserSecrets(secrets), agents);
+  const command = {
+    kind: 'measureOplog',
+    storage: await storages.resolve(source.namespace, source.storage, source.prefix),
+    replicaSets: source.replicaSets.map(({ name }) => name),
+    from: source.restoreTo,
+    to: time,
+  } as const;
+  const hosts = await storages.hostsFor(command, storageHosts({ users: [cluster] }));
+  const host = hosts.find((name) => supports(agents.host(name)?.facts, 'measureOplog'));
+  return host === undefined
+    ? undefined
+    : succeeded(await storages.runOn(host, command, MEASURE_LIMIT)).replayBytes;
+}
 
 export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>): Promise<PlannedSteps> {
   const { spec } = object;
@@ -40,7 +70,12 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
   return {
     destroys: describeLoss(scene, request),
     undoable: canBeUndone(scene, request),
-    steps: previewRestore(scene, request, backup?.status?.destination ?? ''),
+    steps: previewRestore(
+      scene,
+      request,
+      backup?.status?.destination ?? '',
+      await measureOplog(deps, cluster, request).catch(() => undefined),
+    ),
     refusals: [],
     waits: [
       ...(obstacle === null ? [] : [{ on: 'RestoreQueued', detail: obstacle }]),

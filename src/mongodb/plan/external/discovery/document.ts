@@ -194,8 +194,8 @@ function memberWarnings(
     [
       reference.sizeUnknown === true,
       'SizeUnknown',
-      'listDatabases failed or took too long, so the size of the data is unknown and counts as 0',
-      'set spec.storage.size yourself; the adoption measures the data before it adds a member',
+      'listDatabases failed or is still running, so the size of the data is unknown and counts as 0',
+      'repeat the discovery in a few minutes, or set spec.storage.size yourself; the adoption measures the data before it adds a member',
     ],
     [
       roomy > 0 && roomy < members,

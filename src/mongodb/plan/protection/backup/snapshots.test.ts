@@ -44,7 +44,7 @@ function report(
   f.requests = [{ id, state: 'running', startedAt: f.now, message: stage, progress }];
 }
 
-function addTaken(f: BackupFixture, name: string, index: number, spec = {}): void {
+function addTaken(f: BackupFixture, name: string, index: number, spec = {}, lockedMillis = 0): void {
   f.add(name, 'Succeeded', { ...SNAPSHOT, ...spec });
   const snapshot = {
     id: '',
@@ -52,7 +52,7 @@ function addTaken(f: BackupFixture, name: string, index: number, spec = {}): voi
     member: nameOf(f, index),
     restoredBytes: 0,
     addedBytes: 0,
-    lockedMillis: 0,
+    lockedMillis,
   };
   f.backups = f.backups.map((b) => (b.name === name ? { ...b, status: { ...b.status, snapshot } } : b));
 }
@@ -82,6 +82,17 @@ describe('the member', () => {
       addTaken(f, 'earlier', previous);
       expect(started(f).state.backup?.job?.via).toBe(nameOf(f, chosen));
     }
+  });
+
+  test.each([
+    [undefined, 2],
+    [MINUTE, 1],
+    [20 * MINUTE, 2],
+  ])('saves the oplog only if its last lock was short: %s ms', (locked, chosen) => {
+    const f = new BackupFixture();
+    if (locked !== undefined) addTaken(f, 'earlier', 1, {}, locked);
+    f.inventory = { ...f.inventory, pitr: { ...f.inventory.pitr, hosts: ['db2:27017'] } };
+    expect(started(f).state.backup?.job?.via).toBe(nameOf(f, chosen));
   });
 
   test('is a hidden one first, but never a delayed one', () => {

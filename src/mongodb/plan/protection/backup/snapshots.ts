@@ -8,9 +8,10 @@ import { viewsOfSet } from '../../core/cluster.ts';
 import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
-import { componentOf } from '../../core/topology.ts';
+import { componentOf, memberHost } from '../../core/topology.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
 import { fileLayoutOf } from './fileLayout.ts';
+import { inventoryOf } from './goals.ts';
 import { mountObstacle } from './mounts.ts';
 import { plannedLock, stallLimitOf } from './snapshotLock.ts';
 import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
@@ -86,18 +87,22 @@ export function outdatedAgent({ observed, desired, all }: PlannerInput): Obstacl
 
 /**
  * Members that writes do not need come first. The files of two members have little in common, so within a class the member
- * of the last snapshot comes first.
+ * of the last snapshot comes first. A locked member saves no oplog, which outweighs both if the last lock was long.
  */
 function candidates(input: PlannerInput, storage: string, set: string): readonly MemberView[] {
   const all = viewsOfSet(input, set);
-  const used = storedBackups(input).flatMap(({ status }) =>
-    status.storage === storage
-      ? (status.snapshot?.parts?.map(({ member }) => member) ?? status.snapshot?.member ?? [])
-      : [],
+  const taken = storedBackups(input).flatMap(
+    ({ status }) => (status.storage === storage && status.snapshot) || [],
   );
+  const used = taken.flatMap(({ parts, member }) => parts?.map((part) => part.member) ?? member);
+  const locksLong =
+    (taken.at(-1)?.lockedMillis ?? 0) > Math.max(MINUTE, input.desired.backup?.oplogSpan ?? 0);
+  const saving = inventoryOf(input)?.pitr.hosts ?? [];
+  const savesOplog = ({ member }: MemberView): number => Number(saving.includes(memberHost(member) ?? ''));
   const classOf = (view: MemberView): number => {
     const row = configRowOf(view, all);
-    return primaryOf(all) === view ? 2 : row?.hidden || row?.votes === 0 ? 0 : 1;
+    if (primaryOf(all) === view) return 3;
+    return locksLong && savesOplog(view) ? 2 : row?.hidden || row?.votes === 0 ? 0 : 1;
   };
   const priorityOf = (view: MemberView): number => configRowOf(view, all)?.priority ?? 0;
   const stalls = (view: MemberView): number => Number(plannedLock(input, view).stall !== undefined);
@@ -106,7 +111,8 @@ function candidates(input: PlannerInput, storage: string, set: string): readonly
       stalls(a) - stalls(b) ||
       classOf(a) - classOf(b) ||
       used.lastIndexOf(b.member.name) - used.lastIndexOf(a.member.name) ||
-      priorityOf(a) - priorityOf(b),
+      priorityOf(a) - priorityOf(b) ||
+      savesOplog(a) - savesOplog(b),
   );
 }
 

@@ -78,7 +78,10 @@ function runtimes(input: PlannerInput, restore: ActiveRestore): readonly Decisio
 export function describeProgress(input: PlannerInput, restore: ActiveRestore): string {
   const preparation = restore.stage === 'loadSnapshot' ? preparationOf(input.state, restore.uid) : undefined;
   const progress = preparation && preparationProgress(input, preparation);
-  const detail = (reportedJob(input, restore) ?? progress)?.message ?? stageObstacle(input, restore);
+  const detail =
+    (reportedJob(input, restore) ?? progress)?.message ??
+    stageObstacle(input, restore) ??
+    Object.values(restore.left ?? {}).join('; ');
   return `${restore.failure === undefined ? '' : 'rolling back: '}${STAGES[restore.stage].description}${detail ? ` (${detail})` : ''}`;
 }
 

@@ -7,7 +7,7 @@ import { withMember } from '../../core/state.ts';
 import { previewRestore } from '../../preview/restore.ts';
 import { acceptRestore } from './method.ts';
 import { preparedDirectory, requestIdOf } from './preparation.ts';
-import { preparationNotes } from './snapshotMethod.ts';
+import { preparationNotes, replayNotes } from './snapshotMethod.ts';
 import { restoreStatus } from './status.ts';
 import type { Preparation, RestoreRequest, RestoreSource } from './types.ts';
 
@@ -292,4 +292,14 @@ test('members that share too little memory prepare in turn, and waiting does not
   }
   expect(f.next()).toEqual(['beginRestore']);
   expect(f.scene().state.restore?.active?.warnings ?? []).toEqual([]);
+});
+
+test.each([
+  [undefined, /not known yet$/],
+  [GIB, /about 1 GiB of disk space on a member$/],
+  [60 * GIB, /orders-0 has 50 GiB free .* may not fit/],
+])('the plan counts %s bytes for the oplog to replay', (replayBytes, note) => {
+  expect(replayNotes(new Fixture().scene(), { source: SOURCE, time: 15_000, replayBytes }).join()).toMatch(
+    note,
+  );
 });

@@ -2,11 +2,13 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { seen } from '../../../../../test/support/plan/fixtures.ts';
 import { MINUTE } from '../../../../base/units.ts';
-import { withMember } from '../../core/state.ts';
+import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
+import { withFailure, withMember, withReplicaSet } from '../../core/state.ts';
 import { preview } from '../../preview/preview.ts';
 import { describeLoss } from '../../preview/restore.ts';
 import { status } from '../../status/status.ts';
 import { backupCondition } from '../backup/status.ts';
+import { restoreObstacle } from './queue.ts';
 import { withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
 
@@ -98,4 +100,28 @@ test('a restore waits one minute for a backup whose agent has gone silent', () =
       { status: { state: 'Failed', message: expect.stringContaining('restore back replaces its data') } },
     ],
   });
+});
+
+test('a restore waits for the election after a planned step-down, but not for long', () => {
+  const f = new BackupFixture();
+  f.state = withReplicaSet(f.state, 'orders', { handedOverAt: f.now });
+  f.observed = { members: seen(f.state, f.desired, ['SECONDARY', 'SECONDARY', 'SECONDARY']).members };
+  expect(restoreObstacle(f.scene(), REQUEST)).toContain('being elected');
+  f.now += MINUTE;
+  expect(restoreObstacle(f.scene(), REQUEST)).toBeNull();
+});
+
+test('dropping the data continues while less of it is left', () => {
+  const f = new BackupFixture();
+  const request = { ...REQUEST, switches: false, source: { name: 'old', replicaSets: [] } as never };
+  f.state = withRestore(f.state, {
+    active: { ...newRestore(request, f.now), stage: 'dropData', touched: true },
+  });
+  const tenMinutesLater = (left: number) => {
+    f.now += 10 * MINUTE;
+    f.state = withFailure(f.state, 'dropData', 'orders', STILL_DROPPING, `${left} left`, f.now);
+    return f.scene().state.restore;
+  };
+  for (const left of [5, 4, 3, 2, 2, 2]) expect(tenMinutesLater(left)?.active?.stage).toBe('dropData');
+  expect(tenMinutesLater(2)?.hold?.message).toContain('2 left (gave up after 15 min)');
 });

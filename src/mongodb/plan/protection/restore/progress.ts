@@ -1,10 +1,12 @@
 /** Updates `state.restore` from an observation: moves the active restore through its stages, and records results. */
 
 import { formatDuration, type Millis } from '../../../../base/units.ts';
+import { STILL_DROPPING } from '../../../../protocol/dataDirectory.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
 import { awaitsClone } from '../../core/activity/restore.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { withoutRetry } from '../../core/state.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { pbmLeader } from '../backup/goals.ts';
 import { confirmKeptData, expireKeptData, safetySource, withKeptData } from './kept.ts';
@@ -118,6 +120,7 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
     (restore.stage === 'openSnapshot' ? withoutFailedMembers(input, restore) : null) ??
     (restore.stage === 'switchData' ? forgetLostVolumes(state) : null) ??
     adoptStartedJob(input, restore) ??
+    followDrop(state, restore) ??
     (STAGES[restore.stage].job ? followJob(input, restore) : null);
   if (moved !== null) return moved;
   const obstacle = stageObstacle(input, restore);
@@ -151,6 +154,20 @@ function adoptStartedJob(input: PlannerInput, restore: ActiveRestore): State | n
   const member = input.all.find(({ facts }) => facts?.pbm?.requests.some((request) => request.id === id));
   if (member === undefined) return null;
   return withActive(input.state, { stage: 'restoreData', touched: true, job: jobOn(member, true) });
+}
+
+/** A drop that has made progress continues at once, with a new time limit. */
+function followDrop(state: State, { stage, left }: ActiveRestore): State | null {
+  const retry = state.retries.find(
+    ({ action, member, code, message }) =>
+      action === stage && code === STILL_DROPPING && message !== left?.[member],
+  );
+  if (retry === undefined) return null;
+  const { member, message } = retry;
+  return withActive(withoutRetry(state, stage, member), {
+    left: { ...left, [member]: message },
+    waitingSince: null,
+  });
 }
 
 function followJob(input: PlannerInput, restore: ActiveRestore): State | null {
@@ -267,7 +284,7 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
 const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): State =>
   withActive(
     { ...state, retries: state.retries.filter(({ action }) => action !== restore.stage) },
-    { ...restore, stage, completed: [], waitingSince: null, job: null },
+    { ...restore, stage, completed: [], left: undefined, waitingSince: null, job: null },
   );
 
 function nextStage(

@@ -34,7 +34,7 @@ const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? 
 interface Load extends Pick<RestoreRequest, 'time'> {
   readonly source: RestoreSource;
   /** Only the agents know the size of the saved oplog. They refuse a job for which it leaves no room. */
-  readonly replayBytes?: Bytes;
+  readonly replayBytes?: Bytes | undefined;
 }
 
 const memoryNeeded = ({ time }: Load): Bytes => (time === null ? JOB_MEMORY.withoutReplay : JOB_MEMORY.small);
@@ -99,6 +99,19 @@ export function preparationNotes(input: PlannerInput, load: Load, checkOnly: boo
       : [];
   });
   return checkOnly ? notes.slice(0, 1) : [...new Set(notes)];
+}
+
+/** For the plan. It refuses nothing, because each member decides when it begins. */
+export function replayNotes(input: PlannerInput, load: Load): readonly string[] {
+  if (load.time === null) return [];
+  if (load.replayBytes === undefined) return ['the disk space for replaying the oplog is not known yet'];
+  const cramped = ableMembers(input, load).find((view) => freeSpace(view) < spaceNeeded(input, view, load));
+  return [
+    `replaying the oplog needs about ${formatBytes(load.replayBytes)} of disk space on a member`,
+    ...(cramped
+      ? [`${diskShortage(input, cramped, load).problem}, so they may not fit beside its current data`]
+      : []),
+  ];
 }
 
 /** `noBackup` says why no safety backup can be taken. */

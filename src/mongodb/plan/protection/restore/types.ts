@@ -226,6 +226,8 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly completed: readonly string[];
   /** Since when this stage has been waiting or failing. Its time limit counts from then. */
   readonly waitingSince: Millis | null;
+  /** By target, what this stage last had left to drop. */
+  readonly left?: Readonly<Record<string, string>> | undefined;
   /** This stage's PBM job. It is only ever sent to this service, and never again once accepted. */
   readonly job: { readonly member: string; readonly serviceId: string; readonly accepted: boolean } | null;
   /** The restore holds every member's maintenance lock, and no other planner runs. */
