@@ -34,6 +34,15 @@ export async function openStorage(storage: PbmStorage, signal: AbortSignal): Pro
   return directoryFiles(storage.path, signal);
 }
 
+export async function withStorage<T>(
+  storage: PbmStorage,
+  signal: AbortSignal,
+  work: (files: StorageFiles) => Promise<T>,
+): Promise<T> {
+  const files = await openStorage(storage, signal);
+  return work(files).finally(() => files.close?.());
+}
+
 /** For a process that is not an agent. */
 const OWN_TOOLS: ResticTools = {
   restic: () => obtainRestic(resticInstaller({}, process.env), process.env['PATH'] ?? ''),

@@ -13,7 +13,7 @@ import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../backup/res
 import { forget } from '../../../backup/restic/repository.ts';
 import { compressed } from '../../../backup/storage/compress.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { openStorage } from '../../../backup/stored/run.ts';
+import { withStorage } from '../../../backup/stored/run.ts';
 import { formatDuration, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { compareSeries } from '../../../model/mongodb/series.ts';
 import {
@@ -82,10 +82,11 @@ async function retried<T>({ signal }: Completion, work: () => Promise<T>): Promi
 }
 
 const withFiles = <T>(context: Completion, work: (files: StorageFiles) => Promise<T>): Promise<T> =>
-  retried(context, async () => {
-    const files = await openStorage(context.job.repository.storage, context.signal);
-    return bounded(systemClock, work(files), MINUTE).finally(() => files.close?.());
-  });
+  retried(context, () =>
+    withStorage(context.job.repository.storage, context.signal, (files) =>
+      bounded(systemClock, work(files), MINUTE),
+    ),
+  );
 
 async function complete(context: Completion): Promise<SnapshotMetadata> {
   const { name, source, startedAt, balancer } = context.job;

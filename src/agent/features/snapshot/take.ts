@@ -18,7 +18,7 @@ import { WRONG_PASSWORD } from '../../../backup/restic/stored.ts';
 import { archivedText, sampleArchived } from '../../../backup/storage/archive.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { listFiles } from '../../../backup/storage/layout.ts';
-import { openStorage } from '../../../backup/stored/run.ts';
+import { withStorage } from '../../../backup/stored/run.ts';
 import { asBelayError } from '../../../base/error.ts';
 import { type Bytes, formatBytes, formatDuration, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { DatabaseSettings } from '../../../protocol/databaseSettings.ts';
@@ -216,11 +216,11 @@ class Snapshot {
 
   /** The new snapshot would depend on the archived files, or a repair would drop them from the index. */
   async #refuseArchived(): Promise<void> {
-    const files = await openStorage(this.#job.repository.storage, this.#signal);
-    if (files.isArchived === undefined) return;
-    const archived = await listFiles(files, `${REPOSITORY}/`)
-      .then((listed) => sampleArchived(files, listed))
-      .finally(() => files.close?.());
+    const { storage } = this.#job.repository;
+    if (storage.type !== 's3') return;
+    const archived = await withStorage(storage, this.#signal, async (files) =>
+      sampleArchived(files, await listFiles(files, `${REPOSITORY}/`)),
+    );
     if (archived !== undefined) throw new Error(archivedText(archived));
   }
 
@@ -460,9 +460,10 @@ class Snapshot {
     );
   }
 
-  async #withFiles<T>(work: (files: StorageFiles) => Promise<T>): Promise<T> {
-    const files = await openStorage(this.#job.repository.storage, this.#context.signal);
-    return bounded(systemClock, work(files), STORAGE_LIMIT).finally(() => files.close?.());
+  #withFiles<T>(work: (files: StorageFiles) => Promise<T>): Promise<T> {
+    return withStorage(this.#job.repository.storage, this.#context.signal, (files) =>
+      bounded(systemClock, work(files), STORAGE_LIMIT),
+    );
   }
 
   #report(message: string, change: Partial<SnapshotProgress> = {}): void {

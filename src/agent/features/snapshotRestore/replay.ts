@@ -12,7 +12,7 @@ import { OplogSample } from '../../../backup/replay/sample.ts';
 import { type CollectionName, checkSample } from '../../../backup/replay/sampleCheck.ts';
 import { liveCollections } from '../../../backup/settings/liveCatalog.ts';
 import { directoryFiles } from '../../../backup/storage/files.ts';
-import { openStorage } from '../../../backup/stored/run.ts';
+import { openStorage, withStorage } from '../../../backup/stored/run.ts';
 import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
 import { OPLOG, oplogEdge } from '../../../driver/oplog.ts';
 import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
@@ -94,8 +94,9 @@ export async function spaceToReplay(
   { source, time, skipChecks }: Target,
 ): Promise<Bytes> {
   if (time === undefined || skipChecks) return 0;
-  const files = await openStorage(source.storage, context.signal);
-  return savedSpace(files, source.replicaSet, source.restoreTo, time).finally(() => files.close?.());
+  return withStorage(source.storage, context.signal, (files) =>
+    savedSpace(files, source.replicaSet, source.restoreTo, time),
+  );
 }
 
 /** A check, whose cursor has no term, has no room for it and has read it with the files. */

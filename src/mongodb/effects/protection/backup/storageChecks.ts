@@ -219,7 +219,6 @@ export class StorageChecks implements Reconciler {
         candidates.map((backup) => (isUnfinished(backup.status ?? {}) ? now : backup.metadata.uid)),
         activity,
       ]);
-      const previous = previousListing(object, expected);
       const listing = await listings.latest(folder, {
         inputs,
         postpone: activity === IN_RESTORE,
@@ -227,23 +226,22 @@ export class StorageChecks implements Reconciler {
         list: () =>
           resolve(folder)
             .then((storage) => this.#listFolder(object, storage, expected, candidates))
-            .catch((failure: unknown) => `listing them failed: ${asBelayError(failure).message}`)
-            // The database keeps its last results, and does not stop the backups of the others.
-            .then((result) =>
-              typeof result === 'string' ? { ...previous, checked: [], failure: result } : result,
+            .catch((failure: unknown) =>
+              notListed(object, expected, `listing them failed: ${asBelayError(failure).message}`),
             ),
       });
-      results.push(resultOf(listing ?? previous, expected));
+      results.push(resultOf(listing ?? previousListing(object, expected), expected));
     }
     return results;
   }
 
   async #listFolder(
-    { metadata }: StoredObject<'BackupStorage'>,
+    object: StoredObject<'BackupStorage'>,
     storage: PbmStorage,
     expected: readonly StoredObject<'Backup'>[],
     candidates: readonly StoredObject<'Backup'>[],
-  ): Promise<Listing | typeof NO_HOST> {
+  ): Promise<Listing> {
+    const { metadata } = object;
     const { storages, backupIndex, agents } = this.#deps;
     const users = backupIndex.usersOf(metadata);
     const sought = [...expected, ...candidates];
@@ -259,7 +257,7 @@ export class StorageChecks implements Reconciler {
       !stored?.backups.length &&
       'marker' in storage &&
       lacks(agents.host(result?.host ?? '')?.facts, 'storageMarker');
-    if (stored === null || unsure) return NO_HOST;
+    if (stored === null || unsure) return notListed(object, expected, NO_HOST);
     const neighbours = backupsAmong(users).filter((user) => folderOf(user) === folderOf(sought[0]));
     return {
       checked: expected.map(uidOf),
@@ -310,6 +308,13 @@ function previousListing(
   const checked = backups.filter(({ status }) => timeOf(status?.finishedAt) < until).map(uidOf);
   return { checked: checked.filter((uid) => !unchecked.includes(uid)), missing, findings };
 }
+
+/** The database keeps its last results, and does not stop the backups of the others. */
+const notListed = (
+  storage: StoredObject<'BackupStorage'>,
+  backups: readonly StoredObject<'Backup'>[],
+  failure: string,
+): Listing => ({ ...previousListing(storage, backups), checked: [], failure });
 
 function resultOf(listing: Listing, backups: readonly StoredObject<'Backup'>[]): FolderResult {
   const [uids, checked] = [new Set(backups.map(uidOf)), new Set(listing.checked)];

@@ -188,7 +188,7 @@ export function backupCondition(input: PlannerInput): ConditionDraft {
     mountObstacles(input)[0] ??
     policyObstacle(input) ??
     failingUpload(input) ??
-    lastBackupObstacle(input) ??
+    backupObstacle(finishedBackups(input).at(-1)) ??
     pitrObstacle(input) ??
     snapshotObstacle(input) ??
     scheduleObstacle(input);
@@ -307,9 +307,6 @@ function policyObstacle(input: PlannerInput): Notice | null {
       }
     : null;
 }
-
-const lastBackupObstacle = (input: PlannerInput): Obstacle | null =>
-  backupObstacle(finishedBackups(input).at(-1));
 
 function scheduleObstacle(input: PlannerInput): Obstacle | null {
   const [run] = failedRuns(input);

@@ -19,7 +19,7 @@ import { planPbmGoals } from '../backup/goals.ts';
 import { describeSource } from './checks.ts';
 import { isUnreachable } from './members.ts';
 import { acceptRestore } from './method.ts';
-import { preparationOf, preparationProgress } from './preparation.ts';
+import { preparationProgress } from './preparation.ts';
 import { isPast } from './procedures.ts';
 import { queuedRestores, restoreObstacle } from './queue.ts';
 import { openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
@@ -76,8 +76,7 @@ function runtimes(input: PlannerInput, restore: ActiveRestore): readonly Decisio
 }
 
 export function describeProgress(input: PlannerInput, restore: ActiveRestore): string {
-  const preparation = restore.stage === 'loadSnapshot' ? preparationOf(input.state, restore.uid) : undefined;
-  const progress = preparation && preparationProgress(input, preparation);
+  const progress = restore.stage === 'loadSnapshot' ? preparationProgress(input, restore.uid) : null;
   const detail =
     (reportedJob(input, restore) ?? progress)?.message ??
     stageObstacle(input, restore) ??
@@ -117,8 +116,7 @@ export const planQueuedRestore: Planner = (input) => {
   const request = accepted.value;
   const obstacle = restoreObstacle(input, request);
   if (obstacle !== null) {
-    const preparation = preparationOf(input.state, request.uid);
-    const progress = preparation && preparationProgress(input, preparation);
+    const progress = preparationProgress(input, request.uid);
     const detail = `restore ${request.name} waits: ${obstacle}${progress ? ` (${progress.message})` : ''}`;
     return verdict([wait('RestoreQueued', soon(input), detail)], false);
   }

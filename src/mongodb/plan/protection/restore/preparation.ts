@@ -359,11 +359,9 @@ interface PreparationProgress {
 }
 
 /** The progress of the slowest member; null if none is working. */
-export function preparationProgress(
-  input: PlannerInput,
-  preparation: Preparation,
-): PreparationProgress | null {
-  if (preparation.readyAt !== undefined) return null;
+export function preparationProgress(input: PlannerInput, uid: string): PreparationProgress | null {
+  const preparation = preparationOf(input.state, uid);
+  if (preparation === undefined || preparation.readyAt !== undefined) return null;
   const rank = (report?: RecoveryReport): number =>
     report === undefined
       ? -1

@@ -57,7 +57,7 @@ export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Sta
   const reason = earlier ?? lock ?? (first && waitReason(input, first)) ?? 'about to begin';
   const preparation = preparationOf(input.state, uid);
   if (preparation === undefined) return statusOf('Waiting', reason, {});
-  const progress = input.desired.paused ? null : preparationProgress(input, preparation);
+  const progress = input.desired.paused ? null : preparationProgress(input, uid);
   const message =
     preparation.readyAt === undefined
       ? `${describePreparation(preparation.checkOnly)} (${progress?.message ?? reason})`
@@ -66,8 +66,7 @@ export function restoreStatus(uid: string, input: PlannerInput, plan: Plan): Sta
 }
 
 function progressStatus(input: PlannerInput, uid: string): Partial<Status> {
-  const preparation = preparationOf(input.state, uid);
-  const { doneBytes = 0, totalBytes = 0 } = (preparation && preparationProgress(input, preparation)) ?? {};
+  const { doneBytes = 0, totalBytes = 0 } = preparationProgress(input, uid) ?? {};
   return totalBytes === 0 ? {} : { progress: { doneBytes, totalBytes } };
 }
 
