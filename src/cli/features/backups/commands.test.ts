@@ -83,7 +83,8 @@ test('--time picks the backup, and --plan shows what is destroyed', async () => 
 
 async function addBackup(name: string, restoreTo: string, spec = {}): Promise<void> {
   const good = await stored('Backup', 'good');
-  const status = { ...good?.status, restoreTo, restorableUntil: undefined };
+  const prefix = `default/orders-${good?.status?.source?.uid.slice(0, 8)}`;
+  const status = { ...good?.status, prefix, restoreTo, restorableUntil: undefined };
   await cli.api.store.create({
     kind: 'Backup',
     namespace: 'default',
@@ -224,4 +225,36 @@ test('a clone of a database in pods is refused unless a host has joined', async 
     code: 0,
     err: '',
   });
+});
+
+test('a document without encryption at rest is refused by clone, and by apply if the storage requires it', async () => {
+  const good = await stored('Backup', 'good');
+  const sets = [
+    { name: 'orders', options: { 'security.enableEncryption': true }, settings: {}, members: [] },
+  ];
+  const settings = { replicaSets: sets, cluster: {}, users: [], authenticationMechanisms: [] };
+  const { store } = cli.api;
+  await store.create({
+    kind: 'Backup',
+    namespace: 'default',
+    name: 'secret',
+    spec: good?.spec,
+    status: { ...good?.status, settings },
+  });
+  const stdin = documentOf('MongoDB', 'copy', {
+    mongodbResourceRef: undefined,
+    type: 'ReplicaSet',
+    members: 3,
+    version: '8.0',
+    dataSource: { backup: 'secret' },
+  });
+  const refusal = { code: 4, err: expect.stringContaining('was encrypted at rest') };
+  expect(await run('restore clone orders copy --backup secret -f -', { stdin })).toMatchObject(refusal);
+  expect(await run('apply --dry-run -f -', { stdin })).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('is not encrypted at rest'),
+  });
+  const spec = { type: 'Filesystem', path: '/b', requireEncryptedClones: true };
+  await store.create({ kind: 'BackupStorage', namespace: 'default', name: 'main', spec });
+  expect(await run('apply -f -', { stdin })).toMatchObject(refusal);
 });
