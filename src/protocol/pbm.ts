@@ -186,6 +186,8 @@ const checkedRanges = {
   ranges: list(pbmRange),
   /** Present if the oplog has operations that mongod can replay onto a snapshot, and PBM cannot. */
   snapshotRanges: list(pbmRange).exactOptional(),
+  /** Present if it has operations that PBM cannot replay onto a physical backup. */
+  physicalRanges: list(pbmRange).exactOptional(),
 };
 export type CheckedRanges = ObjectOf<typeof checkedRanges>;
 

@@ -2,12 +2,12 @@
 
 import { z } from 'zod';
 import { MINUTE, SECOND } from '../../base/units.ts';
-import { type CheckedRanges, OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
+import { type CheckedRanges, OPLOG_NOT_SAVED, type PbmBackup, type PbmRange } from '../../protocol/pbm.ts';
 import { DamagedFile, MissingFile } from '../storage/documents.ts';
 import type { StorageFiles } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readParsed, timeOf } from '../storage/layout.ts';
 import { Discontinuity, entriesAfter } from './cursor.ts';
-import { RESTORED, reopensData, startsRestore, unsupportedReason } from './operation.ts';
+import { physicalReason, RESTORED, reopensData, startsRestore, unsupportedReason } from './operation.ts';
 import { trackPrepared } from './prepared.ts';
 
 export const OPLOG_CHECK_FILE = 'belay-oplog.json';
@@ -31,6 +31,8 @@ const schema = z.object({
       pbmOnly: z.boolean().optional(),
     }),
   ),
+  /** The first point after each physical backup that only its restore cannot cross. */
+  physicalBreaks: z.array(z.object({ from: z.number(), to: z.number(), reason: z.string() })).optional(),
   /** The keys and stored sizes of the latest chunks. */
   sizes: z.array(z.tuple([z.string(), z.number()])),
 });
@@ -63,11 +65,20 @@ export async function withReturnedChunks(
   return { ...check, breaks: check.breaks.filter((one) => !returned.has(one)) };
 }
 
+/** Whether the oplog at `time` may continue a physical backup. */
+const continuesPhysical = (backups: readonly PbmBackup[], breaks: readonly Break[], time: number): boolean =>
+  backups.some(({ type, state, restoreTo }) => {
+    // The time of a running backup is not known yet.
+    const since = state === 'running' ? time : restoreTo;
+    return type === 'physical' && since <= time && !breaks.some(({ from }) => since <= from && from <= time);
+  });
+
 /** The chunks of a replica set must be passed in order. */
 export async function checkChunk(
   files: StorageFiles,
   check: OplogCheck,
   chunk: OplogFile,
+  backups: readonly PbmBackup[] = [],
 ): Promise<OplogCheck> {
   const [start, end] = [chunk.start_ts.toBigInt(), chunk.end_ts.toBigInt()];
   const known = check.checked[chunk.rs];
@@ -83,6 +94,7 @@ export async function checkChunk(
   };
   if (previous < start) lose({ from: timeOf(previous), to: timeOf(start), reason: OPLOG_NOT_SAVED });
   let { sizes } = check;
+  const physicalBreaks = [...(check.physicalBreaks ?? [])];
   /** By `pbmOnly`. */
   const unsupported = new Map<boolean, Break>();
   let beforeElection = { time: whole.from, term: cursor.term };
@@ -94,9 +106,12 @@ export async function checkChunk(
       // The kept data continues its own oplog without a gap, but not the backups that were taken while it was set aside.
       if (reopensData(entry)) lose({ from: beforeElection.time, to: timeOf(cursor.ts), reason: RESTORED });
       trackPrepared(open, entry);
+      const [from, forPhysical] = [timeOf(cursor.ts), physicalReason(entry)];
+      if (forPhysical !== null && continuesPhysical(backups, physicalBreaks, from))
+        physicalBreaks.push({ from, to: from + SECOND, reason: forPhysical });
       const reason = unsupportedReason(entry);
       if (reason === null) continue;
-      const [from, forMongod] = [timeOf(cursor.ts), unsupportedReason(entry, 'mongod')];
+      const forMongod = unsupportedReason(entry, 'mongod');
       const pbmOnly = forMongod === null;
       const first = unsupported.get(pbmOnly) ?? { from, reason: forMongod ?? reason };
       unsupported.set(pbmOnly, { ...first, to: from + SECOND, ...(pbmOnly && { pbmOnly }) });
@@ -124,6 +139,7 @@ export async function checkChunk(
     },
     sizes,
     breaks: [...check.breaks, ...found, ...unsupported.values()],
+    ...(physicalBreaks.length > 0 && { physicalBreaks }),
   };
 }
 
@@ -169,11 +185,14 @@ export function splitRanges(
   });
 }
 
-/** The ranges of PBM's backups and, where they differ, those of snapshots. */
+/** The ranges of logical backups and, where they differ, those of the other types. */
 export function checkedRanges(ranges: readonly PbmRange[], check: OplogCheck): CheckedRanges {
   const breaks = check.breaks.filter(({ pbmOnly }) => !pbmOnly);
   return {
     ranges: splitRanges(ranges, check),
+    ...(check.physicalBreaks && {
+      physicalRanges: splitRanges(ranges, { ...check, breaks: [...check.breaks, ...check.physicalBreaks] }),
+    }),
     ...(breaks.length < check.breaks.length && { snapshotRanges: splitRanges(ranges, { ...check, breaks }) }),
   };
 }

@@ -138,6 +138,18 @@ export function unsupportedReason(entry: RawDocument, replayer: 'pbm' | 'mongod'
   return `PBM cannot replay the operation ${command || op} on database ${db}`;
 }
 
+/** The further limits after a physical backup, whose oplog Belay does not correct. */
+export function physicalReason(entry: RawDocument): string | null {
+  if (entry.bytes.length > MAX_PBM_ENTRY)
+    return 'an oplog entry exceeds 16 MiB, which PBM cannot replay onto a physical backup';
+  const { command, db, collection } = operationOf(entry);
+  const changesIndex =
+    INDEX_COMMANDS.has(command) || (command === 'collMod' && entry.document('o').has('index'));
+  return changesIndex && isApplicationDatabase(db)
+    ? `an index of ${db}.${collection} changed, which PBM replays only onto a logical backup`
+    : null;
+}
+
 /** PBM ends an oplog chunk before a restore, so the chunk with this entry also has the loss of the previous data. */
 export const startsRestore = (entry: RawDocument): boolean =>
   entry.text('ns') === 'admin.pbmRestores' && entry.text('op') === 'i';

@@ -195,6 +195,21 @@ test('a time series collection without buckets ends the range of a logical backu
   expect(await verify()).toMatchObject(refusal('MongoDB 9.0'));
 });
 
+test('the first index change after a physical backup ends only the range of that type', async () => {
+  await metadata('physical');
+  await chunk(15, 30, ...[18, 25, 27].map((t) => command(t, { dropIndexes: 'orders' })));
+  const [file] = await oplogFiles(files, 'pbmPitr/');
+  const check = await checkChunk(files, UNCHECKED, file!, (await listBackups(files))[0]?.backups);
+  await files.write(OPLOG_CHECK_FILE, JSON.stringify(check));
+  expect((await listBackups(files))[0]).toMatchObject({
+    ranges: [{ end: 30_000 }],
+    physicalRanges: [
+      { end: 25_000, endReason: expect.stringContaining('an index of shop.orders') },
+      { end: 30_000 },
+    ],
+  });
+});
+
 function restoreFromReadOnly() {
   vi.spyOn(transfer, 'runTransfer').mockResolvedValue({ state: 'succeeded', message: '' });
   // Shortens the minute of retries.

@@ -81,6 +81,12 @@ async function differencesAfter(
   });
 }
 
+test('a backup with a custom default write concern offers no later time', async () => {
+  const status = (await stack.object('backups', backups[0]!))?.status;
+  expect(status).toMatchObject({ rangeEndReason: expect.stringContaining('default write concern') });
+  expect(status).not.toHaveProperty('restorableUntil');
+});
+
 test('a restore to a time equals the source, and its planned exits cause no warning', async () => {
   const warnings = async (): Promise<readonly string[]> =>
     (await stack.run('events')).match(/Warning +(NotWritable|AgentFailed|.*stopped unexpectedly).*/g) ?? [];

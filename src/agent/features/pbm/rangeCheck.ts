@@ -52,7 +52,7 @@ export class RangeCheck {
     // A clone reads its source's folder without ever saving oplog there.
     this.#writable ||= enabled;
     if (last.end !== this.#checkedUntil && Date.now() >= this.#nextScan)
-      await Promise.race([this.#scan(last.end), sleep(PROMPT, undefined, { ref: false })]);
+      await Promise.race([this.#scan(last.end, inventory.backups), sleep(PROMPT, undefined, { ref: false })]);
     const withheld = this.#behindSince !== null && Date.now() - this.#behindSince < WITHHOLD_LIMIT;
     const limit = this.#stuckAt ?? (withheld ? this.#checkedUntil : null) ?? last.end;
     const shown = ranges
@@ -62,7 +62,7 @@ export class RangeCheck {
     return { ...inventory, pitr: { ...inventory.pitr, ...pitr } };
   }
 
-  async #scan(until: Millis): Promise<void> {
+  async #scan(until: Millis, backups: PbmInventory['backups']): Promise<void> {
     this.#nextScan = Number.POSITIVE_INFINITY;
     this.#behindSince ??= Date.now();
     let unread: OplogFile[] | undefined;
@@ -76,12 +76,16 @@ export class RangeCheck {
         const chunks = parseOplogFiles(await this.#collections.chunkFiles(this.#check.checked));
         unread = chunks.sort((a, b) => a.end_ts.compare(b.end_ts)).toReversed();
         for (const chunk of chunks) {
-          this.#check = await checkChunk(files, this.#check, chunk);
+          this.#check = await checkChunk(files, this.#check, chunk, backups);
           unread.pop();
         }
         // The chunks can begin before the first range, which needs the oplog of every shard.
         const oldest = await this.#collections.oplogStart();
-        this.#check = { ...this.#check, breaks: this.#check.breaks.filter(({ to }) => to >= oldest) };
+        this.#check = {
+          ...this.#check,
+          breaks: this.#check.breaks.filter(({ to }) => to >= oldest),
+          physicalBreaks: this.#check.physicalBreaks?.filter(({ to }) => to >= oldest),
+        };
         if (chunks.length > 0) await files.write(OPLOG_CHECK_FILE, JSON.stringify(this.#check));
       });
       [this.#checkedUntil, this.#behindSince, this.#stuckAt, this.#nextScan] = [until, null, null, 0];

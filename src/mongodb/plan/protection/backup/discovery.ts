@@ -7,7 +7,7 @@ import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
 import { isDnsName } from '../../../../model/schema/network.ts';
 import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
-import { rangeAfter, rangesFor } from './ranges.ts';
+import { rangeOf } from './ranges.ts';
 import { completeStatus } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
@@ -24,7 +24,6 @@ export function discoveredBackups(
   { prefix, backups, ...ranges }: StoredBackups,
 ): readonly DiscoveredBackup[] {
   return backups.flatMap(({ problem, ...backup }) => {
-    const { restoreTo } = backup;
     const type = BACKUP_TYPES.find((known) => known === backup.type);
     if (backup.state !== 'succeeded' || type === undefined) return [];
     const source = sourceOf(backup, `${storage}/${prefix}`);
@@ -39,7 +38,7 @@ export function discoveredBackups(
       destination,
       startedAt: timeText(backup.startedAt),
       finishedAt: timeText(backup.finishedAt),
-      ...rangeAfter(rangesFor(ranges, type), restoreTo),
+      ...rangeOf(ranges, backup),
       replicaSets: source.replicaSets.map(({ name }) => name),
     };
     return {

@@ -117,6 +117,7 @@ test('the new base waits until resharding has finished', () => {
 test.each([
   ['logical', MINUTE],
   ['snapshot', HOUR],
+  ['physical', MINUTE / 2],
 ] as const)('a %s backup has the range of its type', (type, length) => {
   const fixture = new BackupFixture({ pitr: true });
   fixture.add('base', 'Succeeded', { type });
@@ -124,6 +125,9 @@ test.each([
   addRange(fixture, { endReason: 'PBM cannot replay it' });
   const { inventory, now } = fixture;
   const snapshotRanges = [{ start: now, end: now + HOUR }];
-  fixture.inventory = { ...inventory, pitr: { ...inventory.pitr, snapshotRanges } };
+  fixture.inventory = {
+    ...inventory,
+    pitr: { ...inventory.pitr, snapshotRanges, physicalRanges: [{ start: now, end: now + MINUTE / 2 }] },
+  };
   expect(restorableRanges(fixture.scene())).toMatchObject([{ to: timeText(now + length) }]);
 });

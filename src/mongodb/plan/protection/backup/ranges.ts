@@ -1,9 +1,11 @@
 /** The times to which a database can be restored. */
 import type { Millis } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
+import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
 import {
   type CheckedRanges,
   OPLOG_NOT_SAVED,
+  type PbmBackup,
   type PbmInventory,
   type PbmRange,
 } from '../../../../protocol/pbm.ts';
@@ -17,16 +19,40 @@ import type { BackupRequest, BackupStatus } from './types.ts';
 type RangeEnd = Pick<BackupStatus, 'restorableUntil' | 'rangeEndReason'>;
 type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
 
-export const rangesFor = ({ ranges, snapshotRanges }: CheckedRanges, type: string): readonly PbmRange[] =>
-  (type === 'snapshot' && snapshotRanges) || ranges;
+const rangesFor = (
+  { ranges, snapshotRanges, physicalRanges }: CheckedRanges,
+  type: string,
+): readonly PbmRange[] =>
+  (type === 'snapshot' && snapshotRanges) || (type === 'physical' && physicalRanges) || ranges;
 
-export function rangeAfter(ranges: readonly PbmRange[], restoreTo: Millis): RangeEnd {
+function rangeAfter(ranges: readonly PbmRange[], restoreTo: Millis): RangeEnd {
   const range = ranges.findLast(({ start }) => start <= restoreTo);
   if (range === undefined || (range === ranges.at(-1) && range.end < restoreTo)) return {};
   return {
     ...(range.end > restoreTo && { restorableUntil: timeText(range.end) }),
     ...(range.endReason !== undefined && { rangeEndReason: range.endReason }),
   };
+}
+
+/** PBM replays the oplog onto a physical backup in a replica set of one member, with the backup's default write concern. */
+export function physicalReplayProblem(settings: PbmBackup['settings']): string | null {
+  const w = String(defaultWriteConcern(settings?.cluster)?.['w'] ?? 1);
+  return w === '1' || w === 'majority'
+    ? null
+    : `PBM cannot replay the oplog onto a physical backup whose default write concern is ${w}`;
+}
+
+export function rangeOf(
+  ranges: CheckedRanges,
+  {
+    type,
+    restoreTo,
+    settings,
+  }: Pick<PbmBackup, 'type' | 'restoreTo'> & { readonly settings?: PbmBackup['settings'] },
+): RangeEnd {
+  const range = rangeAfter(rangesFor(ranges, type), restoreTo);
+  const problem = type === 'physical' && range.restorableUntil && physicalReplayProblem(settings);
+  return problem ? { rangeEndReason: problem } : range;
 }
 
 /** Combines what is known with the last listing of the storage, which may be older but shows missing files. */
@@ -73,7 +99,11 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   const pitr = isEarlier(input, backup) ? undefined : inventoryOn(input, status.storage)?.pitr;
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
-  const reported = rangeAfter(rangesFor(pitr, spec.type), timeOf(status.restoreTo));
+  const reported = rangeOf(pitr, {
+    type: spec.type,
+    restoreTo: timeOf(status.restoreTo),
+    settings: status.settings,
+  });
   // The agent cannot tell since when a shard needs oplog once it has been removed or added again. The listing can.
   const onlyListed =
     status.snapshot?.parts !== undefined &&

@@ -4,10 +4,10 @@ import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../model/mongodb/series.ts';
-import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
 import { groupsOf } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
+import { physicalReplayProblem } from '../backup/ranges.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
 type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;
@@ -32,7 +32,7 @@ export function restoreProblems(request: Request, desired: Desired, state: State
     ['backup', versionProblem(source, desired, state)],
     [
       'pointInTime',
-      time === null || request.skipChecks ? null : (timeProblem(source, time) ?? replayProblem(source)),
+      time === null || request.skipChecks ? null : (replayProblem(source) ?? timeProblem(source, time)),
     ],
     ['namespaces', selectionProblem(request, source, desired)],
   ] as const;
@@ -114,12 +114,9 @@ function timeProblem(
   return `${formatTime(time)} is outside the range of backup ${name}, ${formatTime(restoreTo + SECOND)} to ${formatTime(restorableUntil)}; choose a time in that range, or another backup`;
 }
 
-/** PBM replays the oplog onto a physical backup in a replica set of one member, with the backup's default write concern. */
-function replayProblem({ name, physical, settings }: RestoreSource): string | null {
-  const w = String(defaultWriteConcern(settings?.cluster)?.['w'] ?? 1);
-  return !physical || w === '1' || w === 'majority'
-    ? null
-    : `PBM cannot replay the oplog onto physical backup ${name}, whose default write concern is ${w}; omit pointInTime, or choose a snapshot or a logical backup`;
+function replayProblem({ physical, settings }: RestoreSource): string | null {
+  const problem = physical ? physicalReplayProblem(settings) : null;
+  return problem && `${problem}; omit pointInTime, or choose a snapshot or a logical backup`;
 }
 
 const SYSTEM_DATABASES: ReadonlySet<string> = new Set(['admin', 'config', 'local']);
