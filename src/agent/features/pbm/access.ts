@@ -2,6 +2,7 @@
 
 import type { MongoClient } from 'mongodb';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { requireMarker } from '../../../backup/storage/marker.ts';
 import { openStorage } from '../../../backup/stored/run.ts';
 import { MINUTE } from '../../../base/units.ts';
 import { type StorageMarker, storageLocation } from '../../../protocol/pbm.ts';
@@ -38,11 +39,13 @@ export const pbmAccess = ({
       throw new Error(`PBM is configured for ${storage.path}, which is not a storage of this database`);
     const caPem = storageCaPem();
     const marker = storageMarkers()?.find(({ path }) => path === storageLocation(storage))?.file;
-    const files = await openStorage(
-      { ...storage, ...(caPem && { caPem }), ...(marker && { marker }) },
-      signal,
-    );
-    return work(files).finally(() => files.close?.());
+    const checked = { ...storage, ...(caPem && { caPem }), ...(marker && { marker }) };
+    const files = await openStorage(checked, signal);
+    return work(files).finally(() => {
+      files.close?.();
+      // The mount may have gone meanwhile, and then the files only seemed to be missing.
+      return requireMarker(checked);
+    });
   },
   async withPrimary(replicaSet, work) {
     const node = (await collections.nodes()).find(

@@ -8,7 +8,7 @@ import { type DataSource, parseDuration } from '../../../../model/index.ts';
 import { RESTORE_DEFAULTS, type Restore } from '../../../../model/kinds/backup.ts';
 import type { PlannerInput } from '../../../plan/core/planner.ts';
 import { type Observed, type Plan, views } from '../../../plan/index.ts';
-import { marksBackup } from '../../../plan/protection/backup/failedRestores.ts';
+import { adviceAfter } from '../../../plan/protection/backup/failedRestores.ts';
 import { collectionStatus } from '../../../plan/protection/collectionRestore/status.ts';
 import type { CollectionRequest } from '../../../plan/protection/collectionRestore/types.ts';
 import { sourceOf } from '../../../plan/protection/restore/source.ts';
@@ -141,9 +141,8 @@ export const restoreStatuses = (
     const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
     const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
     const next = input.observed.restores?.find((request) => request.uid === uid)?.nextBase;
-    const advised = marksBackup({ spec: object.spec, status }) && {
-      message: `${status.message}; ${next ? `restore from backup ${next} instead` : 'no other backup can replace this one'}`,
-    };
+    const advice = adviceAfter({ spec: object.spec, status }, next);
+    const advised = advice !== null && { message: `${status.message}; ${advice}` };
     return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status, ...advised } };
   }),
 ];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { timeText } from './catalog.ts';
-import { markAfter, type RestoreResult, showsBadContents } from './failedRestores.ts';
+import { adviceAfter, markAfter, type RestoreResult, showsBadContents } from './failedRestores.ts';
 
 const DUPLICATE = 'could not restore the data: E11000 duplicate key error';
 
@@ -11,6 +11,9 @@ test.each([
   [false, 'applying an entry: op: (document omitted) on shop.a at 12:00 (OutOfDiskSpace)'],
   [false, 'could not restart the members on the prepared data: shop-0 has not started'],
   [false, 'the temporary mongod ran out of memory and was killed'],
+  [false, 'could not check the safety backup: s/rs/shop.orders.s2 is missing or damaged'],
+  [false, 'the snapshot is missing or damaged: file too short; read tcp: i/o timeout'],
+  [false, 'the snapshot is missing or damaged: no such file; open: too many open files'],
   [false, 'compose: read bson: unexpected EOF'],
   [false, 'pbmPitr/rs/20260101/1.2.oplog.s2 is missing or damaged'],
   [false, `the disk is full; the rollback ${DUPLICATE}`],
@@ -36,4 +39,13 @@ test('a mark outlives its restore, until a later one gets as far', () => {
 test.each([{ skipChecks: true }, { namespaces: ['shop.*'] }])('a restore with %j changes no mark', (spec) => {
   expect(markAfter(undefined, [result(1, 'Failed', 0, spec)])).toBeUndefined();
   expect(markAfter(undefined, [result(1, 'Failed'), result(2, 'Succeeded', 0, spec)])?.failure).toBeDefined();
+});
+
+test.each([
+  [DUPLICATE, 'restore from backup b instead'],
+  ['could not restore the data: a new error', 'if it fails in this way again, restore from backup b'],
+  ['could not restore the data: no space left on device', null],
+  ['could not block user writes: a new error', null],
+])('the advice after "%s"', (message, advice) => {
+  expect(adviceAfter({ spec: { namespaces: [] }, status: { state: 'Failed', message } }, 'b')).toBe(advice);
 });

@@ -8,18 +8,26 @@ import { timeOf } from './catalog.ts';
  * full disk or a broken connection, marks no backup.
  */
 const BAD_CONTENTS = [
-  /is missing or damaged|does not match the (source|saved oplog)|deleted and inserted again/,
+  /is missing or damaged|does not match the (source|saved oplog)|deleted and inserted again|which PBM cannot load/,
   /E11000|invalid BSONSize|crc mismatch/i,
-  /\((BadValue|BSONObjectTooLarge|CannotCreateIndex|DocumentValidationFailure|DuplicateKey|ImmutableField|InvalidOptions|NamespaceExists|NamespaceNotFound|TypeMismatch|UpdateOperationFailed)\)/,
+  /\((BadValue|BSONObjectTooLarge|CannotCreateIndex|DocumentValidationFailure|DuplicateKey|ImmutableField|InvalidOptions|Location17419|NamespaceExists|NamespaceNotFound|TypeMismatch|UpdateOperationFailed)\)/,
 ];
-/** A damaged oplog chunk ends the range instead, and a backup without its metadata is Missing. */
-const OTHER_CAUSES = /pbmPitr\/\S+ is missing|\.pbm\.json is missing|another release of PBM/;
+/** These outweigh the errors above, which may be their consequence. */
+const OTHER_CAUSES = [
+  // A damaged oplog chunk ends the range instead, and a backup without its metadata is Missing.
+  /pbmPitr\/\S+ is missing|\.pbm\.json is missing|another release of PBM/,
+  /could not (take a|check the) safety backup/,
+  /no space left|quota exceeded|out of memory|cannot allocate|too many open files|input\/output error/i,
+  /timed out|i\/o timeout|deadline exceeded|connection (reset|refused)|no progress|stopped responding/i,
+];
 
-export function showsBadContents(failure = ''): boolean {
-  // A rollback reads another backup.
-  const [own = ''] = failure.split(/; (?:the rollback|warning:) /);
-  return BAD_CONTENTS.some((error) => error.test(own)) && !OTHER_CAUSES.test(own);
-}
+/** A rollback reads another backup. */
+const ownPart = (failure = ''): string => failure.split(/; (?:the rollback|warning:) /)[0] ?? '';
+const hasOtherCause = (failure?: string): boolean =>
+  OTHER_CAUSES.some((cause) => cause.test(ownPart(failure)));
+
+export const showsBadContents = (failure?: string): boolean =>
+  BAD_CONTENTS.some((error) => error.test(ownPart(failure))) && !hasOtherCause(failure);
 
 export interface RestoreResult {
   readonly name: string;
@@ -32,8 +40,24 @@ export interface RestoreResult {
 const isFullTest = ({ namespaces, skipChecks }: RestoreResult['spec']): boolean =>
   namespaces.length === 0 && !skipChecks;
 
-export const marksBackup = ({ spec, status }: Pick<RestoreResult, 'spec' | 'status'>): boolean =>
+const marksBackup = ({ spec, status }: Pick<RestoreResult, 'spec' | 'status'>): boolean =>
   isFullTest(spec) && status.state === 'Failed' && showsBadContents(status.message);
+
+/** `next` is the best other backup. An unknown error may be due to the contents too, although it marks no backup. */
+export function adviceAfter(
+  restore: Pick<RestoreResult, 'spec' | 'status'>,
+  next: string | undefined,
+): string | null {
+  if (marksBackup(restore))
+    return next ? `restore from backup ${next} instead` : 'no other backup can replace this one';
+  const { state, message } = restore.status;
+  const loading = /could not (restore the data|prepare the data|load the snapshot|check the result)/.test(
+    ownPart(message),
+  );
+  return next && state === 'Failed' && loading && !hasOtherCause(message)
+    ? `if it fails in this way again, restore from backup ${next}`
+    : null;
+}
 
 /** Kept in an annotation of the Backup, so that it outlives the Restores. */
 export interface RestoreMark {
