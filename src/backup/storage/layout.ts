@@ -11,6 +11,16 @@ import type { StorageFiles, StoredFile } from './files.ts';
 const OPLOG_FILE = /([^/]+)\/(?:\d{8}|oplog)\/(\d{14}-\d+)\.(\d{14}-\d+)(?:\.oplog)?(\.(?!tmp)\w+)?$/;
 const LISTED_BY_DAY: Millis = 100 * DAY;
 
+/** By PBM's name of the compression. */
+export const SUFFIXES: Readonly<Record<string, string>> = {
+  gzip: '.gz',
+  pgzip: '.gz',
+  lz4: '.lz4',
+  snappy: '.snappy',
+  s2: '.s2',
+  zstd: '.zst',
+};
+
 /** A chunk, or a part of a backup's own oplog. */
 export interface OplogFile extends Chunk {
   readonly key: string;

@@ -18,7 +18,14 @@ import {
 } from './context.ts';
 import { saveRestOfOplog } from './oplogEnd.ts';
 import { continuesSavedOplog, replicaSetsOf, startOplogRange } from './oplogStart.ts';
-import { hasLongHistory, presetStorage, recordAll, recordForRestore } from './records.ts';
+import {
+  hasLongHistory,
+  knowsRecordsOf,
+  presetStorage,
+  recordAll,
+  recordForRestore,
+  UnknownFormat,
+} from './records.ts';
 import { storageConfig } from './storageConfig.ts';
 
 const RESYNC = ['config', '--force-resync'];
@@ -80,12 +87,20 @@ async function configure(context: JobContext, job: Extract<PbmJob, { kind: 'conf
   const recorded = resync && (await writeRecords(context, job, config.storage));
   const resynced = await send(context, ['config', '--file'], config);
   // Newer versions skip the resync when only the keys change, but restore with the keys in each backup's record.
-  if (!resynced && resync && !recorded) await send(context, RESYNC);
+  if (!resynced && resync && !(recorded && (await readsRecords(context, job.only?.backup))))
+    await send(context, RESYNC);
   if (!paused) return;
   await slicingStopped(context);
   await startOplogRange(context, oplogOnly);
   await send(context, ['config', `--set=pitr.enabled=${enabled}`]);
 }
+
+/** Whether PBM accepts the records that Belay wrote. */
+const readsRecords = ({ process }: JobContext, backup: string | undefined): Promise<boolean> =>
+  process.cli(backup === undefined ? ['list'] : ['describe-backup', backup]).then(
+    () => true,
+    () => false,
+  );
 
 /** Does the work of a resync for a restore, and on a storage with a long history. Returns whether it did. */
 async function writeRecords(
@@ -94,6 +109,7 @@ async function writeRecords(
   store: object,
 ): Promise<boolean> {
   const { collections } = context;
+  if (!knowsRecordsOf((await context.process.build()).version)) return false;
   const limit = { what: 'reading the storage', limit: UNREADABLE_TIMEOUT, signal: context.signal };
   return whileProgressing(limit, async ({ signal, advance }) => {
     const files = await openStorage(storage, signal);
@@ -110,6 +126,9 @@ async function writeRecords(
         await (only ? recordForRestore(records, only.backup, only.time) : recordAll(records));
       });
       return true;
+    } catch (error) {
+      if (error instanceof UnknownFormat) return false;
+      throw error;
     } finally {
       files.close?.();
     }

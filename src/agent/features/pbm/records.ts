@@ -8,10 +8,16 @@ import { backupMetadata } from '../../../backup/pbmMetadata.ts';
 import { isArchiveError } from '../../../backup/storage/archive.ts';
 import { DamagedFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { chunkSizes, parseOplogFiles, readParsed, sizesOf } from '../../../backup/storage/layout.ts';
+import {
+  chunkSizes,
+  parseOplogFiles,
+  readParsed,
+  SUFFIXES,
+  sizesOf,
+} from '../../../backup/storage/layout.ts';
 import { inBatches } from '../../../backup/stored/backups.ts';
-import { SUFFIXES } from '../../../backup/stored/verify.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { compareSeries, PBM_VERSION } from '../../../model/index.ts';
 
 const BOUNDED = { timeoutMS: MINUTE };
 const MAJORITY = { ...BOUNDED, ignoreUndefined: true, writeConcern: { w: 'majority' } } as const;
@@ -19,6 +25,21 @@ const ON_MAIN_STORAGE = { 'store.profile': null };
 const CHUNKS_PER_WRITE = 5_000;
 /** Up to this number of files, PBM's resync is quick. */
 const FEW_FILES = 1_000;
+
+/** The fields of a metadata file, and of its replica sets, whose names in a record are known. */
+const KNOWN_FIELDS: ReadonlySet<string> = new Set(
+  `type opid name src_backup shardRemap nss sel_users_and_roles replsets compression store size size_uncompressed
+  mongodb_version fcv start_ts last_transition_ts first_write_ts last_write_ts hb status conditions n error pbm_version
+  balancer journal files dump_name oplog_name iscs configshard node mongod_opts mongo_version this_id`.split(
+    /\s+/,
+  ),
+);
+
+/** Only PBM's resync can write the record. */
+export class UnknownFormat extends Error {}
+
+/** The records are not a documented interface, so a later PBM may change them. */
+export const knowsRecordsOf = (pbmVersion: string): boolean => compareSeries(pbmVersion, PBM_VERSION) <= 0;
 
 export interface Records {
   readonly admin: Db;
@@ -100,10 +121,12 @@ function parseRecord(data: Buffer): Document {
 /** Null if the file is missing or damaged. */
 async function recordBackup({ admin, files, store }: Records, key: string): Promise<Document | null> {
   const record = await readParsed(files, key, parseRecord);
-  if (record !== null)
-    await admin
-      .collection('pbmBackups')
-      .replaceOne({ name: record['name'] }, { ...record, store }, { ...MAJORITY, upsert: true });
+  if (record === null) return null;
+  if (![record, ...record['replsets']].flatMap(Object.keys).every((field) => KNOWN_FIELDS.has(field)))
+    throw new UnknownFormat();
+  await admin
+    .collection('pbmBackups')
+    .replaceOne({ name: record['name'] }, { ...record, store }, { ...MAJORITY, upsert: true });
   return record;
 }
 
