@@ -26,7 +26,11 @@ export interface CountingProxy {
   close(): void;
 }
 
-export async function startCountingProxy({ endpointUrl }: TestS3): Promise<CountingProxy> {
+/** Breaks the connection of each response after `maxBytes`. */
+export async function startCountingProxy(
+  { endpointUrl }: TestS3,
+  maxBytes = Number.POSITIVE_INFINITY,
+): Promise<CountingProxy> {
   const { hostname, port } = new URL(endpointUrl);
   const agent = new Agent({ keepAlive: true });
   const requests: CountingProxy['requests'] = [];
@@ -36,9 +40,14 @@ export async function startCountingProxy({ endpointUrl }: TestS3): Promise<Count
     const line = `${method} ${decodeURIComponent(path)}`;
     requests.push({ at: Date.now(), line });
     await delay(line);
-    const forwarded = request({ hostname, port, method, path, headers, agent }, (answer) =>
-      answer.pipe(outgoing.writeHead(answer.statusCode ?? 502, answer.headers)),
-    );
+    const forwarded = request({ hostname, port, method, path, headers, agent }, (answer) => {
+      answer.pipe(outgoing.writeHead(answer.statusCode ?? 502, answer.headers));
+      let sent = 0;
+      answer.on('data', ({ length }: Buffer) => {
+        sent += length;
+        if (sent > maxBytes) for (const side of [answer, outgoing]) side.destroy();
+      });
+    });
     incoming.pipe(forwarded.on('error', () => outgoing.destroy()));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -12,6 +12,9 @@ export const idOf = (write: RawDocument): RawField | undefined =>
 /** Equal only for identical values. */
 export const exactKey = (id: RawField | undefined): string => `${id?.type} ${id?.value.toString('latin1')}`;
 
+/** `uuid` is that of the collection. */
+export const documentKey = (uuid: string, id: RawField | undefined): string => `${uuid} ${exactKey(id)}`;
+
 /** Equal for all values that an `_id` index takes for equal, and for some others: with a collation, for all strings. */
 export function looseKey(id: RawField | undefined, collated: boolean): string {
   if (id === undefined) return '';

@@ -5,10 +5,7 @@ import { readOplogCheck } from '../oplog/breaks.ts';
 import { Catalog } from '../oplog/catalog.ts';
 import { Discontinuity, entriesAfter } from '../oplog/cursor.ts';
 import {
-  INDEX_COMMANDS,
-  isApplicationDatabase,
-  MAX_PBM_ENTRY,
-  operationOf,
+  physicalReason,
   publicName,
   RESTORED,
   splitNamespace,
@@ -105,7 +102,8 @@ async function* entriesToReplay(
         if (cursor.ts > target.meta.last_write_ts.toBigInt() && startsRestore(entry))
           throw endsAt(file.start_ts.toBigInt(), RESTORED);
         if (cursor.ts > end) continue;
-        const reason = unsupportedReason(entry) ?? physicalReason(target, entry);
+        const reason =
+          unsupportedReason(entry) ?? (target.meta.type === 'logical' ? null : physicalReason(entry));
         if (reason === null) yield entry;
         else if (cursor.ts > target.meta.last_write_ts.toBigInt()) throw endsAt(cursor.ts, reason);
         else if (target.meta.type === 'logical') throw new NotRestorable(`while it was taken, ${reason}`);
@@ -124,18 +122,6 @@ export async function* ownEntries(
   set: string,
 ): AsyncGenerator<RawDocument> {
   yield* entriesToReplay(files, { meta }, (await filesToReplay(files, { meta }, set)).chain);
-}
-
-function physicalReason({ meta }: RestoreTarget, entry: RawDocument): string | null {
-  if (meta.type === 'logical') return null;
-  if (entry.bytes.length > MAX_PBM_ENTRY)
-    return 'an oplog entry exceeds 16 MiB, which PBM cannot replay onto a physical backup';
-  const { command, db, collection } = operationOf(entry);
-  const changesIndex =
-    INDEX_COMMANDS.has(command) || (command === 'collMod' && entry.document('o').has('index'));
-  return changesIndex && isApplicationDatabase(db)
-    ? `an index of ${db}.${collection} changed, which PBM replays only onto a logical backup`
-    : null;
 }
 
 interface Observers {
@@ -188,7 +174,7 @@ export async function* correctedEntries(
   const { chain, ambiguous } = await filesToReplay(files, target, set);
   const backupEnd = meta.last_write_ts.toBigInt();
   const own = chain.filter(({ key }) => key.startsWith(`${meta.name}/`));
-  await corrections?.superseded.read(() => entriesToReplay(files, { meta }, own));
+  await corrections?.superseded.read(() => entriesToReplay(files, { meta }, own), manifest?.largeDocuments);
   for await (const entry of entriesToReplay(files, target, chain)) {
     sample?.add(entry);
     for (const corrected of corrections?.correct(entry, entry.uint64('ts') <= backupEnd) ?? [])

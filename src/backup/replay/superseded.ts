@@ -4,18 +4,46 @@
  * exceed 16 MiB. So the updates of buckets and large documents lose the parts that a later write of that oplog supersedes.
  */
 import { type Bytes, MIB } from '../../base/units.ts';
-import { exactKey, idOf } from '../oplog/documentId.ts';
+import { documentKey, idOf } from '../oplog/documentId.ts';
 import { isBuckets, operationOf } from '../oplog/operation.ts';
 import { forEachCommitted } from '../oplog/transactions.ts';
 import { RawDocument, type RawField } from '../rawDocument.ts';
 
 const LARGE_WRITE: Bytes = MIB / 4;
+const DOCUMENT = 3;
+const FALSE = { type: 8, value: Buffer.alloc(1) };
 const NULL = { type: 10, value: Buffer.alloc(0) };
 
-const documentKey = (write: RawDocument): string => `${write.uuid('ui')} ${exactKey(idOf(write))}`;
+const keyOf = (write: RawDocument): string => documentKey(write.uuid('ui'), idOf(write));
 const child = (path: string, name: string): string => `${path}\0${name}`;
 
-/** A diff has the sections d (deleted), u (updated), i (inserted), and sNAME for the diff of a field. `a` marks an array's. */
+/**
+ * A document's diff has the sections d (deleted), u (updated) and i (inserted), then sNAME for the diff of a field. An array's has
+ * the mark `a`, a new length `l`, and uINDEX or sINDEX for its elements.
+ */
+interface Change extends RawField {
+  readonly kind: string;
+}
+
+const changesOf = (diff: RawDocument): readonly Change[] =>
+  [...diff.rawFields()].flatMap((section) => {
+    const [kind, name] = [section.name.slice(0, 1), section.name.slice(1)];
+    return kind === 's' || diff.has('a')
+      ? { ...section, kind, name }
+      : [...new RawDocument(section.value).rawFields()].map((field) => ({ ...field, kind }));
+  });
+
+const prefixed = (change: Change): RawField => ({ ...change, name: change.kind + change.name });
+
+function documentDiff(changes: readonly Change[]): RawDocument {
+  const byKind = Map.groupBy(changes, ({ kind }) => kind);
+  const sections = ['d', 'u', 'i'].flatMap((name) => {
+    const fields = byKind.get(name);
+    return fields ? { name, type: DOCUMENT, value: RawDocument.of(fields).bytes } : [];
+  });
+  return RawDocument.of([...sections, ...(byKind.get('s') ?? []).map(prefixed)]);
+}
+
 export class SupersededUpdates {
   /** When a collection, document or field was last removed. A replacement removes the document. */
   readonly #removedAt = new Map<string, bigint>();
@@ -23,8 +51,9 @@ export class SupersededUpdates {
   readonly #setAt = new Map<string, bigint>();
   readonly #large = new Set<string>();
 
-  /** Takes the entries that were written during the backup. */
-  async read(entries: () => AsyncIterable<RawDocument>): Promise<void> {
+  /** Takes the entries that were written during the backup, and the keys of the dump's large documents. */
+  async read(entries: () => AsyncIterable<RawDocument>, large: readonly string[] = []): Promise<void> {
+    for (const key of large) this.#large.add(key);
     await forEachCommitted(entries(), (operation, ts) => this.#add(operation, ts));
     // A document may have been written before it became large.
     if (this.#large.size > 0) await forEachCommitted(entries(), (operation, ts) => this.#add(operation, ts));
@@ -37,57 +66,45 @@ export class SupersededUpdates {
     if (command === 'renameCollection' && entry.document('o').uuid('dropTarget'))
       this.#removedAt.set(entry.document('o').uuid('dropTarget'), ts);
     if (op === 'c') return;
-    if (entry.bytes.length >= LARGE_WRITE) this.#large.add(documentKey(entry));
+    if (entry.bytes.length >= LARGE_WRITE) this.#large.add(keyOf(entry));
     if (op === 'i' || !this.#follows(entry, collection)) return;
-    if (entry.document('o').has('_id')) this.#removedAt.set(documentKey(entry), ts);
-    else if (!isBuckets(collection))
-      this.#addDiff(entry.document('o').document('diff'), documentKey(entry), ts);
+    if (entry.document('o').has('_id')) this.#removedAt.set(keyOf(entry), ts);
+    else if (!isBuckets(collection)) this.#addDiff(entry.document('o').document('diff'), keyOf(entry), ts);
   }
 
   #follows(write: RawDocument, collection: string): boolean {
-    return isBuckets(collection) || (this.#large.size > 0 && this.#large.has(documentKey(write)));
+    return isBuckets(collection) || (this.#large.size > 0 && this.#large.has(keyOf(write)));
   }
 
   #addDiff(diff: RawDocument, path: string, ts: bigint): void {
-    if (diff.has('a')) return;
-    for (const { name, value } of diff.rawFields()) {
-      const section = new RawDocument(value);
-      if (name.startsWith('s')) this.#addDiff(section, child(path, name.slice(1)), ts);
-      else if (['d', 'u', 'i'].includes(name))
-        for (const field of section.names)
-          (name === 'd' ? this.#removedAt : this.#setAt).set(child(path, field), ts);
-    }
+    for (const { kind, name, value } of changesOf(diff))
+      if (kind === 's') this.#addDiff(new RawDocument(value), child(path, name), ts);
+      else if (kind === 'd') this.#removedAt.set(child(path, name), ts);
+      else if (kind === 'u' || kind === 'i') this.#setAt.set(child(path, name), ts);
   }
 
   /** The rest of an update that was made during the backup; null if there is none. */
   rest(update: RawDocument, collection: string, ts: bigint): RawDocument | null {
     if (!this.#follows(update, collection)) return update;
-    const [key, body] = [documentKey(update), update.document('o')];
+    const [key, body] = [keyOf(update), update.document('o')];
     if ([update.uuid('ui'), key].some((path) => ts < (this.#removedAt.get(path) ?? 0n))) return null;
     if (body.has('_id') || isBuckets(collection)) return update;
     const diff = this.#restOfDiff(body.document('diff'), key, ts);
     if (diff.bytes.equals(body.document('diff').bytes)) return update;
-    return diff.names.length === 0 ? null : update.with('o', body.with('diff', diff));
+    return update.with('o', body.with('diff', diff));
   }
 
+  /** A superseded change may have made room for other fields, so its field is removed early, or is null until its last change. */
   #restOfDiff(diff: RawDocument, path: string, ts: bigint): RawDocument {
-    if (diff.has('a')) return diff;
-    const isRemoved = (name: string): boolean => ts < (this.#removedAt.get(child(path, name)) ?? 0n);
-    const isSet = (name: string): boolean => ts < (this.#setAt.get(child(path, name)) ?? 0n);
-    // A null keeps the field's place in the document.
-    const restOfValue = (field: RawField): readonly RawField[] =>
-      isRemoved(field.name) ? [] : [isSet(field.name) ? { ...field, ...NULL } : field];
-    return RawDocument.of(
-      [...diff.rawFields()].flatMap((section) => {
-        if (!/^[uis]/.test(section.name)) return section;
-        const [name, fields] = [section.name.slice(1), new RawDocument(section.value)];
-        const nested = section.name.startsWith('s');
-        if (nested && (isRemoved(name) || isSet(name))) return [];
-        const rest = nested
-          ? this.#restOfDiff(fields, child(path, name), ts)
-          : RawDocument.of([...fields.rawFields()].flatMap(restOfValue));
-        return rest.names.length === 0 ? [] : { ...section, value: rest.bytes };
-      }),
-    );
+    const changes = changesOf(diff).map((change): Change => {
+      const field = child(path, change.name);
+      if (change.kind === 'd') return change;
+      if (ts < (this.#removedAt.get(field) ?? 0n)) return { ...change, ...FALSE, kind: 'd' };
+      if (ts < (this.#setAt.get(field) ?? 0n))
+        return { ...change, ...NULL, kind: change.kind === 'i' ? 'i' : 'u' };
+      if (change.kind !== 's') return change;
+      return { ...change, value: this.#restOfDiff(new RawDocument(change.value), field, ts).bytes };
+    });
+    return diff.has('a') ? RawDocument.of(changes.map(prefixed)) : documentDiff(changes);
   }
 }

@@ -48,7 +48,15 @@ class Reader {
   }
 }
 
-async function* s2Frames(reader: Reader): AsyncGenerator<Buffer> {
+/** A part of an S2, Snappy or LZ4 file that can be decoded by itself. */
+export interface Block {
+  readonly data: Buffer;
+  /** Its header and its compressed form. */
+  readonly stored: readonly Buffer[];
+}
+type OnBlock = (block: Block) => void;
+
+async function* s2Frames(reader: Reader, onBlock?: OnBlock): AsyncGenerator<Buffer> {
   while ((await reader.peek(1)).length > 0) {
     const header = await reader.take(4);
     const type = header.readUInt8();
@@ -56,30 +64,38 @@ async function* s2Frames(reader: Reader): AsyncGenerator<Buffer> {
     if (type >= 0x80) continue;
     const data = type === 0 ? decodeS2(frame.subarray(4)) : frame.subarray(4);
     if (type > 1 || snappyChecksum(data) !== frame.readUInt32LE()) throw new RangeError('wrong checksum');
+    onBlock?.({ data, stored: [header, frame] });
     yield data;
   }
 }
 
-async function* lz4Frames(reader: Reader): AsyncGenerator<Buffer> {
+async function* lz4Frames(reader: Reader, onBlock?: OnBlock): AsyncGenerator<Buffer> {
   const header = await reader.take(6);
   if (header.readUInt32LE() !== LZ4_MAGIC) throw new RangeError('not LZ4');
   const [blockChecksums, contentSize, contentChecksum] = [16, 8, 4].map((flag) => header.readUInt8(4) & flag);
   await reader.take(contentSize ? 9 : 1);
   for (;;) {
-    const word = (await reader.take(4)).readUInt32LE();
+    const prefix = await reader.take(4);
+    const word = prefix.readUInt32LE();
     const size = word & 0x7fffffff;
     if (word === 0) break;
     if (size > MAX_BLOCK) throw new RangeError('block too large');
     const block = await reader.take(size);
     if (blockChecksums) await reader.take(4);
-    yield word === size ? decodeLz4(block) : block;
+    const data = word === size ? decodeLz4(block) : block;
+    onBlock?.({ data, stored: [prefix, block] });
+    yield data;
   }
   if (contentChecksum) await reader.take(4);
 }
 
-function decompressed(source: AsyncIterable<Buffer>, suffix: string): AsyncIterable<Buffer> {
-  if (suffix === '.s2' || suffix === '.snappy') return s2Frames(new Reader(source));
-  if (suffix === '.lz4') return lz4Frames(new Reader(source));
+function decompressed(
+  source: AsyncIterable<Buffer>,
+  suffix: string,
+  onBlock?: OnBlock,
+): AsyncIterable<Buffer> {
+  if (suffix === '.s2' || suffix === '.snappy') return s2Frames(new Reader(source), onBlock);
+  if (suffix === '.lz4') return lz4Frames(new Reader(source), onBlock);
   if (suffix !== '.gz' && suffix !== '.zst') return source;
   // Errors surface when the result is read.
   return pipeline(
@@ -89,11 +105,21 @@ function decompressed(source: AsyncIterable<Buffer>, suffix: string): AsyncItera
   );
 }
 
+/** Node and zlib report a lack of memory with the same classes of error. */
+const showsDamage = (error: NodeJS.ErrnoException): boolean =>
+  /^(RangeError|\w+ Z(STD)?_)/.test(`${error.name} ${error.code}`) &&
+  !/allocat|Z_MEM_ERROR/i.test(`${error.code} ${error.message}`);
+
 /** `suffix` names the compression. Throws DamagedFile. */
-export async function* documentsOf(files: StorageFiles, key: string, suffix: string): AsyncGenerator<Buffer> {
+export async function* documentsOf(
+  files: StorageFiles,
+  key: string,
+  suffix: string,
+  onBlock?: OnBlock,
+): AsyncGenerator<Buffer> {
   const stream = await bounded(systemClock, files.stream(key), READ_TIMEOUT);
   if (stream === null) throw new MissingFile(key);
-  const reader = new Reader(decompressed(stream, suffix));
+  const reader = new Reader(decompressed(stream, suffix, onBlock));
   try {
     for (let next = await reader.peek(4); next.length > 0; next = await reader.peek(4)) {
       const size = next.readInt32LE();
@@ -102,9 +128,7 @@ export async function* documentsOf(files: StorageFiles, key: string, suffix: str
       yield document;
     }
   } catch (error) {
-    const damaged =
-      error instanceof RangeError || /^Z(STD)?_/.test(String((error as NodeJS.ErrnoException).code));
-    throw damaged ? new DamagedFile(key) : error;
+    throw showsDamage(error as Error) ? new DamagedFile(key) : error;
   } finally {
     stream.destroy();
   }

@@ -28,8 +28,10 @@ export interface StorageFiles {
   /** Null if the file does not exist. The caller destroys the stream. */
   stream(key: string): Promise<Readable | null>;
   size(key: string): Promise<number>;
-  /** The file appears whole or not at all. A stream of over 100 GiB needs an estimate of its size. */
-  write(key: string, data: string | Buffer | AsyncIterable<Buffer>, estimatedBytes?: number): Promise<void>;
+  /** The file appears whole or not at all. A stream of over 100 GiB needs its largest possible size. */
+  write(key: string, data: string | Buffer | AsyncIterable<Buffer>, maxBytes?: number): Promise<void>;
+  /** Replaces `to` atomically. Object stores cannot. */
+  rename?(from: string, to: string): Promise<void>;
   /** Succeeds if the file does not exist. */
   remove(key: string): Promise<void>;
   /** Removes a directory and those below it, as far as they hold no files. Object stores have no directories. */
@@ -76,6 +78,7 @@ export function directoryFiles(root: string, signal: AbortSignal): StorageFiles 
         await rm(temporary, { force: true });
       }
     },
+    rename: (from, to) => rename(pathOf(from), pathOf(to)),
     remove: async (key) => {
       signal.throwIfAborted();
       await rm(pathOf(key), { force: true });

@@ -17,6 +17,8 @@ const schema = z.object({
   skipped: z.array(z.string()).default([]),
   /** No dump has a document twice. Belay did not check that before 0.4.0. */
   deduplicated: z.boolean().optional(),
+  /** The keys of dumped documents that a replayed update could take over 16 MiB. */
+  largeDocuments: z.array(z.string()).optional(),
   /** A copy from the settings record, so that a listing need not read the whole of it. */
   settings: databaseSettingsSchema.optional(),
   /** Why a full restore would not equal the source. */
@@ -30,20 +32,32 @@ export const readManifest = (files: StorageFiles, backup: string): Promise<Manif
 export const writeManifest = (files: StorageFiles, backup: string, manifest: Manifest): Promise<void> =>
   files.write(`${backup}/belay.json`, JSON.stringify(manifest));
 
-/** Runs `rewrite` without recorded sizes for these files, so that a storage check does not take them for damaged. */
-export async function withRewrittenFiles(
+/** Returns the result; null for a backup without a manifest. */
+export async function changeManifest(
   files: StorageFiles,
   backup: string,
-  keys: readonly string[],
+  change: (manifest: Manifest) => void,
+): Promise<Manifest | null> {
+  const manifest = await readManifest(files, backup);
+  if (manifest === null) return null;
+  change(manifest);
+  await writeManifest(files, backup, manifest);
+  return manifest;
+}
+
+/** Runs `rewrite` without a recorded size for the file, so that a storage check does not take it for damaged. */
+export async function withRewrittenFile(
+  files: StorageFiles,
+  backup: string,
+  key: string,
   rewrite: () => Promise<void>,
 ): Promise<void> {
-  const manifest = await readManifest(files, backup);
-  if (manifest === null) return rewrite();
-  for (const key of keys) delete manifest.sizes[key.slice(backup.length + 1)];
-  await writeManifest(files, backup, manifest);
+  const name = key.slice(backup.length + 1);
+  await changeManifest(files, backup, ({ sizes }) => delete sizes[name]);
   await rewrite();
-  for (const key of keys) manifest.sizes[key.slice(backup.length + 1)] = await files.size(key);
-  await writeManifest(files, backup, manifest);
+  const size = await files.size(key);
+  // A listing leaves out empty files.
+  if (size > 0) await changeManifest(files, backup, ({ sizes }) => Object.assign(sizes, { [name]: size }));
 }
 
 export const omittedOptions =

@@ -1,9 +1,14 @@
 /** The files below a prefix of an S3 bucket. Imported on demand, because the SDK is large. */
 
 import { posix } from 'node:path';
-import type { Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates } from 'node:tls';
-import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
+import {
+  type GetObjectCommandOutput,
+  paginateListObjectsV2,
+  S3,
+  type ServerSideEncryption,
+} from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import { isArchiveError } from './archive.ts';
@@ -53,6 +58,45 @@ export function s3Client({
   });
 }
 
+/** Continues a download after a broken connection, as long as each connection brings some data. */
+function resuming(
+  first: GetObjectCommandOutput,
+  from: (offset: number) => Promise<GetObjectCommandOutput>,
+): Readable {
+  let body = first.Body as Readable;
+  async function* chunks(): AsyncGenerator<Buffer> {
+    for (let offset = 0; ; ) {
+      const start = offset;
+      try {
+        for await (const chunk of body) {
+          offset += chunk.length;
+          yield chunk;
+        }
+        return;
+      } catch (error) {
+        if (offset === start || stream.destroyed) throw error;
+        const next = await from(offset);
+        body = next.Body as Readable;
+        if (next.ETag !== first.ETag || next.ContentRange === undefined) throw error;
+      }
+    }
+  }
+  const source = chunks();
+  // Readable.from would not close a connection that hangs.
+  const stream: Readable = new Readable({
+    read: () =>
+      void source.next().then(
+        ({ value }) => stream.push(value ?? null),
+        (error) => stream.destroy(error),
+      ),
+    destroy: (error, done) => {
+      body.destroy();
+      done(error);
+    },
+  });
+  return stream;
+}
+
 export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFiles {
   const client = s3Client(storage);
   const { bucket: Bucket, serverSideEncryption: sse } = storage;
@@ -98,11 +142,17 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
     },
     stream: (key) =>
       client.getObject({ Bucket, Key: root + key }, options).then(
-        ({ Body }) => Body as Readable,
+        (first) =>
+          resuming(first, (offset) =>
+            client.getObject(
+              { Bucket, Key: root + key, Range: `bytes=${offset}-`, IfMatch: first.ETag },
+              options,
+            ),
+          ),
         (error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error)),
       ),
     size: async (key) => (await client.headObject({ Bucket, Key: root + key }, options)).ContentLength ?? 0,
-    write: async (key, data, estimatedBytes) => {
+    write: async (key, data, maxBytes) => {
       const encryption = sse && {
         ServerSideEncryption: sse.algorithm as ServerSideEncryption,
         SSEKMSKeyId: sse.kmsKeyId,
@@ -110,7 +160,7 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
       const request = { Bucket, Key: root + key, ...encryption };
       if (typeof data === 'string' || Buffer.isBuffer(data))
         await client.putObject({ ...request, ...withChecksum(data) }, options);
-      else await uploadStream(client, request, data, abortSignal, estimatedBytes);
+      else await uploadStream(client, request, data, abortSignal, maxBytes);
     },
     remove: async (key) => {
       await client.deleteObject({ Bucket, Key: root + key }, options);

@@ -35,9 +35,9 @@ export async function uploadStream(
   request: CreateMultipartUploadRequest,
   data: AsyncIterable<Buffer>,
   abortSignal: AbortSignal,
-  estimate: Bytes = 0,
+  maxBytes: Bytes = 0,
 ): Promise<void> {
-  const partSize = Math.max(PART_SIZE, Math.ceil((2 * estimate) / MAX_PARTS));
+  const partSize = Math.max(PART_SIZE, Math.ceil(maxBytes / MAX_PARTS));
   const { Bucket, Key } = request;
   const Parts: CompletedPart[] = [];
   let UploadId: string | undefined;

@@ -1,17 +1,19 @@
-import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { BSON, Decimal128, type Document, Long, Timestamp, UUID } from 'mongodb';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { BackupMetadata } from '../pbmMetadata.ts';
-import { compressed } from '../storage/compress.ts';
+import { snappyChecksum } from '../storage/blocks.ts';
+import { filtered } from '../storage/compress.ts';
 import { Crc64 } from '../storage/crc64.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import { readDumpIndex } from '../storage/dumpIndex.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
-import { readManifest, writeManifest } from '../storage/manifest.ts';
+import { sizesOf } from '../storage/layout.ts';
+import { changedFiles, readManifest, writeManifest } from '../storage/manifest.ts';
 import { removeDuplicates } from './duplicates.ts';
 
 const DUMP = 'b/rs/shop.items';
@@ -74,10 +76,14 @@ async function backup(ids: readonly unknown[], oplog: readonly Document[]): Prom
 const repair = (storage = files): Promise<void> =>
   removeDuplicates({ files: storage, meta, set: 'rs', progress: () => {} });
 
+const changed = async (): Promise<readonly string[]> =>
+  changedFiles(await readManifest(files, 'b'), 'b', await sizesOf(files, 'b/'));
+
 async function expectDump(ids: readonly unknown[]): Promise<void> {
   expect(await files.read(DUMP)).toEqual(dumpOf(ids));
   expect((await readDumpIndex(files, 'b', 'rs')).index.namespaces).toMatchObject([checksums(dumpOf(ids))]);
-  expect((await readManifest(files, 'b'))?.sizes['rs/shop.items']).toBe(dumpOf(ids).length);
+  expect(await changed()).toEqual([]);
+  expect(await sizesOf(files, 'b/belay-repair/')).toEqual(new Map());
 }
 
 const DECIMAL = { n: new Decimal128('1.0') };
@@ -94,6 +100,7 @@ test.each<[string, unknown[], Document[], unknown[]]>([
   await backup(ids, oplog);
   await repair();
   await expectDump(kept);
+  expect((await readManifest(files, 'b'))?.sizes['rs/shop.items']).toBe(dumpOf(kept).length);
 });
 
 test('a dump is not read unless an _id was reused', async () => {
@@ -109,35 +116,101 @@ test('a damaged dump gets no new checksum', async () => {
   expect(await files.read(DUMP)).toEqual(dumpOf([1, 3, 1]));
 });
 
-test('a repair that was interrupted between the index and the dump is repeated', async () => {
-  await backup([1, 2, 1], reuse(1));
-  const interrupted: StorageFiles['write'] = async (key, data) => {
-    await files.write(key, data);
-    if (key.endsWith('metadata.json')) throw new Error('killed');
-  };
-  await expect(repair({ ...files, write: interrupted })).rejects.toThrow('killed');
-  await repair();
-  await expectDump([2]);
+describe.each([true, false])('on a storage that renames files: %s', (renames) => {
+  /** Calls `after` when a file has been written. */
+  function storage(after: (key: string) => unknown = () => {}): StorageFiles {
+    const { rename, ...rest } = files;
+    return {
+      ...rest,
+      write: (key, data) => files.write(key, data).then(async () => void (await after(key))),
+      ...(renames && { rename: (from, to) => rename!(from, to).then(() => void after(to)) }),
+    };
+  }
+  beforeEach(() => backup([1, 2, 1], reuse(1)));
+
+  test.each([1, 2, 3, 4, 5, 6, 7])(
+    'a repair that is killed after write %i is completed by the next',
+    async (last) => {
+      let writes = 0;
+      const killed = storage(() => {
+        if (++writes === last) throw new Error('killed');
+      });
+      await expect(repair(killed)).rejects.toThrow('killed');
+      expect(await changed()).toEqual([]);
+      await repair(storage());
+      await expectDump([2]);
+    },
+  );
+
+  test('the dump stays if the storage changes its replacement', async () => {
+    const faulty = storage((key) => key.includes('belay-repair') && files.write(key, dumpOf([3])));
+    await expect(repair(faulty)).rejects.toThrow('as it was written');
+    await expectDump([1, 2, 1]);
+  });
+
+  if (!renames)
+    test('the replacement stays if the storage changes its copy', async () => {
+      await expect(repair(storage((key) => key === DUMP && files.write(key, 'x')))).rejects.toThrow(
+        'as it was written',
+      );
+      await repair(storage());
+      await expectDump([2]);
+    });
+});
+
+test.each([
+  new RangeError('Array buffer allocation failed'),
+  Object.assign(new Error('zlib'), { code: 'Z_MEM_ERROR' }),
+])('a lack of memory is not damage: %s', async (error) => {
+  const stream = async (): Promise<Readable> =>
+    new Readable({
+      read() {
+        this.destroy(error);
+      },
+    });
+  await expect(documentsOf({ ...files, stream }, DUMP, '').next()).rejects.toBe(error);
 });
 
 test('the checksum has the check value of CRC-64/XZ', () => {
   expect(checksums(Buffer.from('123456789')).crc.toUnsigned().toString(16)).toBe('995dc9bbdf1939fa');
 });
 
-test.each(['', '.s2', '.snappy', '.lz4', '.gz', '.zst'])(
-  'a file with the suffix "%s" is read back',
-  async (suffix) => {
-    const documents = [...Array(300).keys(), 200_000].map((n) => ({
-      bytes: bson([
-        {
-          noise: createHash('shake128', { outputLength: n }).update(`${n}`).digest(),
-          run: 'x'.repeat(5 * n),
-        },
-      ]),
-    }));
-    await files.write('file', compressed(Readable.from(documents), suffix));
-    const read = Buffer.concat(await Readable.from(documentsOf(files, 'file', suffix)).toArray());
-    expect(read.equals(Buffer.concat(documents.map(({ bytes }) => bytes)))).toBe(true);
-    expect((await files.size('file')) < read.length / 3).toBe(suffix !== '');
-  },
-);
+/** Blocks of ten literal bytes, so that each document spans several. */
+const inBlocks =
+  (header: string, frame: (block: Buffer) => Buffer, trailer = '') =>
+  (data: Buffer): Buffer =>
+    Buffer.concat([
+      Buffer.from(header, 'hex'),
+      ...Array.from({ length: data.length / 10 }, (_, n) => frame(data.subarray(10 * n, 10 * n + 10))),
+      Buffer.from(trailer, 'hex'),
+    ]);
+const snappy = (block: Buffer): Buffer =>
+  Buffer.of(
+    0,
+    16,
+    0,
+    0,
+    ...new Uint8Array(Uint32Array.of(snappyChecksum(block)).buffer),
+    10,
+    9 << 2,
+    ...block,
+  );
+
+test.each<[string, (data: Buffer) => Buffer]>([
+  ['', (data) => data],
+  ['.gz', gzipSync],
+  ['.zst', zstdCompressSync],
+  ['.s2', inBlocks('ff06000053327354774f', snappy)],
+  ['.snappy', inBlocks('ff060000734e61507059', snappy)],
+  ['.lz4', inBlocks('04224d18607073', (block) => Buffer.of(11, 0, 0, 0, 10 << 4, ...block), '00000000')],
+])('any documents can be removed from a file with the suffix "%s"', async (suffix, encode) => {
+  const ids = [0, 1, 2, 3, 4];
+  await files.write('file', encode(dumpOf(ids)));
+  for (let mask = 0; mask < 32; mask++) {
+    const keeps = (id: number): boolean => Boolean(mask & (1 << id));
+    const stream = async (): Promise<Readable> =>
+      Readable.from(filtered(files, 'file', suffix, (bytes) => keeps(BSON.deserialize(bytes)['_id'])));
+    const read = await Readable.from(documentsOf({ ...files, stream }, '', suffix)).toArray();
+    expect(Buffer.concat(read)).toEqual(dumpOf(ids.filter(keeps)));
+  }
+});

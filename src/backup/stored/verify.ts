@@ -16,19 +16,13 @@ import {
   parseOplogFiles,
   readMetadata,
   readParsed,
+  SUFFIXES,
   sizesByKey,
 } from '../storage/layout.ts';
 import { changedFiles, readManifest } from '../storage/manifest.ts';
 import { storedBackup } from './backups.ts';
+import { replacementsOf } from './dumpRewrite.ts';
 
-export const SUFFIXES: Readonly<Record<string, string>> = {
-  gzip: '.gz',
-  pgzip: '.gz',
-  lz4: '.lz4',
-  snappy: '.snappy',
-  s2: '.s2',
-  zstd: '.zst',
-};
 /** Larger backups are only compared with their recorded sizes. PBM checks their checksums while it restores them. */
 const READ_IN_FULL: Bytes = 64 * MIB;
 
@@ -65,6 +59,8 @@ async function checkLogical(
   const changed = new Set(changedFiles(manifest, meta.name, sizes));
   const trusted =
     skipChecks ||
+    // The index is ahead of a dump if its repair was interrupted. The restore completes that repair.
+    [...sizes.keys()].some((key) => key.startsWith(replacementsOf(meta.name))) ||
     (meta.size > READ_IN_FULL && (manifest !== null || (await matchesTotal(files, target, sizes))));
   const uuids: Uuids = {};
   for (const { name: set } of meta.replsets) {
@@ -163,6 +159,8 @@ export async function verifyBackup(
     );
   const replayed = skipChecks ? {} : await checkOplog(files, target).catch(refusalText);
   if (typeof replayed === 'string') return unreachable(replayed);
+  const problem = skipChecks || namespaces?.length ? undefined : (await readManifest(files, name))?.problem;
+  if (problem !== undefined) return incomplete(problem);
   const uuids = { ...dumped, ...replayed };
   return {
     ok: true,

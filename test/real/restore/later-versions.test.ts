@@ -4,8 +4,10 @@ import { Readable } from 'node:stream';
 import { type Collection, type Document, Long, type MongoClient } from 'mongodb';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Catalog } from '../../../src/backup/oplog/catalog.ts';
+import { documentKey, idOf } from '../../../src/backup/oplog/documentId.ts';
 import { RawDocument } from '../../../src/backup/rawDocument.ts';
 import { Corrections } from '../../../src/backup/replay/corrections.ts';
+import { MIB } from '../../../src/base/units.ts';
 import { documentHashes } from '../../../src/selftest/state.ts';
 import { SEED } from '../../support/comparison/restores.ts';
 import { ExternalSet } from '../../support/external/replicaSet.ts';
@@ -15,9 +17,9 @@ import { range } from '../../support/restores.ts';
 type Write = (items: Collection<Document & { _id: string }>) => Promise<unknown>;
 
 const insert =
-  (_id: string): Write =>
+  (_id: string, padding = 300): Write =>
   (items) =>
-    items.insertOne({ _id, padding: 'p'.repeat(300) });
+    items.insertOne({ _id, padding: 'p'.repeat(padding) });
 const update =
   (change: Document): Write =>
   (items) =>
@@ -25,23 +27,28 @@ const update =
 const replace: Write = (items) => items.replaceOne({}, { n: 1 });
 const remove: Write = (items) => items.deleteOne({});
 const HALF = 'x'.repeat(8_400_000);
+const SPARE = HALF.slice(-29_000);
 
 function randomUpdates(seed: number): Write[] {
   const paths = ['a', 'b', 'c', 'a.a', 'a.b', 'b.a', 'a.a.a'];
   return range(12).map((n) => {
     const [field = 0, kind = 0] = hash('sha256', `${seed} ${n}`, 'buffer');
     const path = paths[field % paths.length]!;
+    if (kind % 7 === 0) return update({ $set: { [`rows.${field % 3}${kind % 2 ? '.a' : ''}`]: { n } } });
     if (kind % 5 === 0) return update({ $push: { [`${path}.list`]: n } });
     return update({ [kind % 5 === 1 ? '$unset' : '$set']: { [path]: { n } } });
   });
 }
 
 // biome-ignore format: one case a line
-const CASES: [string, Document, Write[]][] = [
+const CASES: [string, Document, Write[], padding?: number][] = [
   ['large values that replace each other', {}, [update({ $set: { a: HALF } }), update({ $set: { a: 1 } }), update({ $set: { b: HALF } })]],
+  ['a large value that shrinks before it is removed', {}, [update({ $set: { a: HALF } }), update({ $set: { a: 1 } }), update({ $set: { b: HALF } }), update({ $unset: { a: 1 } })]],
+  ['small values in a document that is nearly full', {}, [update({ $set: { a: SPARE } }), update({ $unset: { a: 1 } }), update({ $set: { b: SPARE } })], 16 * MIB - 30_000],
+  ['large elements that replace each other', {}, [update({ $set: { a: [1, 1] } }), update({ $set: { 'a.0': HALF } }), update({ $set: { 'a.0': 1 } }), update({ $set: { 'a.1': HALF } })]],
   ['an _id that returns in another case', { collation: { locale: 'en', strength: 1 } }, [replace, remove, insert('a'), remove, insert('A')]],
   ['an _id that returns to a capped collection', { capped: true, size: 100_000 }, [remove, insert('a'), insert('b')]],
-  ...range(6).map((n): [string, Document, Write[]] => [`random updates ${SEED + n}`, {}, [update({ $set: { c: { text: HALF.slice(-300_000) } } }), ...randomUpdates(SEED + n)]]),
+  ...range(6).map((n): [string, Document, Write[]] => [`random updates ${SEED + n}`, {}, [update({ $set: { rows: [{}, {}, {}], c: { text: HALF.slice(-300_000) } } }), ...randomUpdates(SEED + n)]]),
 ];
 
 describe.each([MONGODB_7, MONGODB_8])('MongoDB %s', (version) => {
@@ -57,10 +64,10 @@ describe.each([MONGODB_7, MONGODB_8])('MongoDB %s', (version) => {
     await set?.stop();
   });
 
-  test.each(CASES)('%s', async (name, options, writes) => {
+  test.each(CASES)('%s', async (name, options, writes, padding = 300) => {
     const items: Parameters<Write>[0] = await client.db('cases').createCollection(name, options);
     const dumps = [];
-    for (const write of [insert('a'), ...writes]) {
+    for (const write of [insert('a', padding), ...writes]) {
       await write(items);
       dumps.push(await items.find().toArray());
     }
@@ -73,7 +80,8 @@ describe.each([MONGODB_7, MONGODB_8])('MongoDB %s', (version) => {
       .toArray();
     const spec = RawDocument.from({ db: 'cases', name, uuid: first?.uuid('ui'), options, size: Long.ONE });
     const corrections = new Corrections(new Catalog([spec], () => new Map()), false);
-    await corrections.superseded.read(() => Readable.from(entries));
+    const large = padding > MIB ? [documentKey(first!.uuid('ui'), idOf(first!))] : [];
+    await corrections.superseded.read(() => Readable.from(entries), large);
     const corrected = entries.flatMap((entry) => corrections.correct(entry, true));
     for (const dump of dumps) {
       await items.deleteMany({});

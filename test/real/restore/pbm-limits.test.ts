@@ -2,6 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { directoryFiles } from '../../../src/backup/storage/files.ts';
+import { changeManifest } from '../../../src/backup/storage/manifest.ts';
+import { verifyBackup } from '../../../src/backup/stored/verify.ts';
 import { MIB } from '../../../src/base/units.ts';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
@@ -43,8 +46,6 @@ async function writeOversizedEntries(): Promise<void> {
   await shop.renameCollection('log', 'renamed');
   await shop.command({ collMod: 'renamed', validator: { never: true } });
   transactionBytes = await fullTransaction();
-  // The server adds the _id after it has checked the size.
-  await shop.command({ insert: 'beyond', documents: [largest({})] });
 }
 
 beforeAll(async () => {
@@ -58,8 +59,10 @@ beforeAll(async () => {
   base = (await backups.untilSummary(({ restorable }) => restorable.length > 0)).lastSuccessful!.name;
   await writeOversizedEntries();
   const { destination, pbmName } = await backups.take('bad');
-  const file = `${destination}/${pbmName}/source/shop.beyond.s2`;
+  const file = `${destination}/${pbmName}/source/shop.v0.s2`;
   writeFileSync(file, readFileSync(file).fill(1, 100, 110));
+  // The server adds the _id after it has checked the size.
+  await client.db('shop').command({ insert: 'beyond', documents: [largest({})] });
   moment = await new Workload(client, 0).moment();
   for (const backup of [base, 'bad']) await untilSaved(source, backup, moment.time);
 });
@@ -86,6 +89,25 @@ test('oplog entries over 16 MiB are replayed', async () => {
   expect(await restoreAndCompare(copy, { backup: base, pointInTime: moment.time }, moment.state)).toEqual(
     EQUAL,
   );
+});
+
+test('a dumped document over 16 MiB marks its backup, or else is named when a restore fails', async () => {
+  const reason = expect.stringContaining('a document of shop.beyond exceeds 16 MiB');
+  const { problem, destination, pbmName } = await backups.take('beyond');
+  expect(problem).toEqual({ reason: 'Inconsistent', message: reason });
+  const files = directoryFiles(String(destination), new AbortController().signal);
+  const storage = { type: 'filesystem', path: String(destination) } as const;
+  expect(await verifyBackup(files, { kind: 'verify', storage, backup: String(pbmName) })).toMatchObject({
+    message: reason,
+  });
+  // As in a backup that was not read when it was taken.
+  await changeManifest(files, String(pbmName), (manifest) => delete manifest.problem);
+  expect(await restoreAndCompare(copy, { backup: 'beyond' }, {})).toEqual({
+    refusal: expect.stringMatching(
+      /shop.beyond exceeds 16 MiB.*PBM reported.*restore from backup \S+ instead/,
+    ),
+    differences: [],
+  });
 });
 
 test('a backup that fails on a long collection name gives the reason and a remedy', async () => {

@@ -6,9 +6,8 @@ import { CONCERNS_ID, clusterSettingsOf } from '../../../backup/settings/cluster
 import { documentsOf, MissingFile } from '../../../backup/storage/documents.ts';
 import { readDumpIndex } from '../../../backup/storage/dumpIndex.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { readParsed } from '../../../backup/storage/layout.ts';
+import { readParsed, SUFFIXES } from '../../../backup/storage/layout.ts';
 import { readManifest, writeManifest } from '../../../backup/storage/manifest.ts';
-import { SUFFIXES } from '../../../backup/stored/verify.ts';
 import type { ClusterSettings } from '../../../protocol/databaseSettings.ts';
 import { recordSchema, type SettingsRecord } from './record.ts';
 

@@ -10,7 +10,13 @@ import { DamagedFile } from '../../../backup/storage/documents.ts';
 import { repairDumpIndex } from '../../../backup/storage/dumpIndex.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { readMetadata, sizesOf } from '../../../backup/storage/layout.ts';
-import { type Manifest, readManifest, writeManifest } from '../../../backup/storage/manifest.ts';
+import {
+  changeManifest,
+  type Manifest,
+  readManifest,
+  writeManifest,
+} from '../../../backup/storage/manifest.ts';
+import { largeDocuments } from '../../../backup/stored/dumps.ts';
 import { removeDuplicates } from '../../../backup/stored/duplicates.ts';
 import { MINUTE } from '../../../base/units.ts';
 import { codeOf } from '../../../driver/command.ts';
@@ -57,7 +63,7 @@ export async function runCheckedBackup(
     );
   let manifest = await attempt((files) => record(context, files, backup.name, job.origin));
   if (job.type === 'logical' && manifest && !manifest.problem && !manifest.deduplicated)
-    manifest = (await attempt((files) => deduplicate(context, files, backup.name))) ?? manifest;
+    manifest = (await attempt((files) => checkDumps(context, files, backup.name))) ?? manifest;
   const { problem, settings } = manifest ?? {};
   return { ...result, backup: { ...backup, ...(problem && { problem }), ...(settings && { settings }) } };
 }
@@ -99,23 +105,25 @@ async function record(
 }
 
 /** This can take as long as the dump did, so it ends when the backup is cancelled, as it is for a restore. */
-async function deduplicate(context: JobContext, files: StorageFiles, name: string): Promise<Manifest | null> {
+async function checkDumps(context: JobContext, files: StorageFiles, name: string): Promise<Manifest | null> {
   const meta = await readMetadata(files, `${name}.pbm.json`);
   if (meta === null || context.entry().cancel) return null;
   const progress = (message: string): void => {
     if (context.entry().cancel) throw new Error('cancelled');
     context.progress(message);
   };
-  let result: Partial<Manifest> = { deduplicated: true };
+  const large: string[] = [];
+  let result: Partial<Manifest> = { deduplicated: true, largeDocuments: large };
   try {
-    for (const { name: set } of meta.replsets) await removeDuplicates({ files, meta, set, progress });
+    for (const { name: set } of meta.replsets) {
+      await removeDuplicates({ files, meta, set, progress });
+      large.push(...(await largeDocuments({ files, meta, set, progress })));
+    }
   } catch (error) {
     if (!isRefusal(error)) throw error;
     result = { problem: error.message };
   }
-  const manifest = await readManifest(files, name);
-  if (manifest !== null) await writeManifest(files, name, Object.assign(manifest, result));
-  return manifest;
+  return changeManifest(files, name, (manifest) => Object.assign(manifest, result));
 }
 
 async function recordSettings(

@@ -20,9 +20,11 @@ import { DamagedFile } from '../../../backup/storage/documents.ts';
 import { repairDumpIndex } from '../../../backup/storage/dumpIndex.ts';
 import { readMetadata } from '../../../backup/storage/layout.ts';
 import { readManifest } from '../../../backup/storage/manifest.ts';
+import { dumpsOf, refuseOversized, scanDump } from '../../../backup/stored/dumps.ts';
 import { removeDuplicates } from '../../../backup/stored/duplicates.ts';
 import { asBelayError } from '../../../base/error.ts';
-import { MINUTE } from '../../../base/units.ts';
+import { MINUTE, type Millis } from '../../../base/units.ts';
+import { bounded, systemClock } from '../../../system/clock.ts';
 import { withholdWriteConcern } from '../databaseSettings/logical.ts';
 import type { TransferJob } from './cli.ts';
 import { aliasOf } from './collections.ts';
@@ -34,6 +36,9 @@ import { completeRestore } from './restoredSettings.ts';
 import { runTransfer } from './transfer.ts';
 
 type RestoreJob = Extract<TransferJob, { kind: 'restore' }>;
+
+/** The database stays down meanwhile. */
+const DIAGNOSIS_LIMIT: Millis = MINUTE;
 
 interface InspectedSet {
   readonly corrections: Corrections;
@@ -63,10 +68,38 @@ export async function runCheckedRestore(context: JobContext, job: RestoreJob): P
     const result = await withPasswordsDisabled(context, job.replacedPasswords, () =>
       runTransfer(context, transfer),
     );
+    if (result.state === 'failed')
+      return { ...result, message: await withCause(context, job, result.message) };
     return result.state === 'succeeded' && !job.skipChecks ? await repair(context, job, inspection) : result;
   } finally {
     if (!context.signal.aborted) await cleanUp(context, job, directory).catch(() => {});
   }
+}
+
+/** PBM reports a damaged dump, an oversized document and a broken connection alike, so the dumps that it names are read. */
+async function withCause(
+  { access, progress }: JobContext,
+  { backup, namespaces }: RestoreJob,
+  failure: string,
+): Promise<string> {
+  if (!/demultiplexing|corruption found in archive/.test(failure)) return failure;
+  const ended = new AbortController();
+  const reading = access.withStorage(async (files) => {
+    const meta = await readMetadata(files, `${backup}.pbm.json`);
+    if (meta === null) return;
+    for (const { name: set } of meta.replsets) {
+      const source = { files, meta, namespaces, set, progress };
+      for (const dump of await dumpsOf(source))
+        if (failure.includes(dump.namespace))
+          await scanDump(source, dump, 'looking for the cause of the failure in', (document) => {
+            ended.signal.throwIfAborted();
+            refuseOversized(dump, document);
+          });
+    }
+  });
+  const error = await bounded(systemClock, reading, DIAGNOSIS_LIMIT).catch((cause: unknown) => cause);
+  ended.abort();
+  return isRefusal(error) ? `${error.message}; PBM reported: ${failure}` : failure;
 }
 
 const usesCopy = ({ entry }: JobContext): boolean => Boolean(entry().corrected || entry().joined);
@@ -140,7 +173,7 @@ async function prepare(context: JobContext, { target, sets }: Inspection, direct
     if (isRefusal(error)) throw error;
     const fix = context.entry().joined
       ? 'cannot join the oplog files of the backup, which PBM may otherwise replay out of order; make the storage writable, with room for a copy of them'
-      : 'cannot write the corrected oplog; make the storage writable, with room for it, or create a restore with --skip-checks (spec.skipChecks), which may fail or leave documents, indexes and collection options that differ from the source';
+      : 'cannot write the corrected oplog or dump; make the storage writable, with room for it, or create a restore with --skip-checks (spec.skipChecks), which may fail or leave documents, indexes and collection options that differ from the source';
     throw new Error(`${fix}: ${asBelayError(error).message}`);
   });
 }
