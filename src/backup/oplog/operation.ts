@@ -33,6 +33,12 @@ export function operationOf(entry: RawDocument): Operation {
   };
 }
 
+/** The operations inside a batch or a transaction, or else the entry itself. */
+export const operationsOf = (entry: RawDocument): readonly RawDocument[] =>
+  entry.text('op') === 'c' && operationOf(entry).command === 'applyOps'
+    ? entry.document('o').documents('applyOps').flatMap(operationsOf)
+    : [entry];
+
 export const isApplicationDatabase = (db: string): boolean => !['', 'admin', 'config', 'local'].includes(db);
 export const isBuckets = (collection: string): boolean => collection.startsWith('system.buckets.');
 /** The name by which clients and PBM know a collection, which differs for time series. */
@@ -69,6 +75,13 @@ export const SHARD_LIST_CHANGES: ReadonlyMap<string, string> = new Map([
   ['removeShardCommit', 'a shard was being removed'],
 ]);
 
+const firstReason = (entry: RawDocument, reasonOf: (operation: Operation) => string | null): string | null =>
+  operationsOf(entry)
+    .map(operationOf)
+    .filter(({ op }) => op !== 'n')
+    .map(reasonOf)
+    .find(Boolean) ?? null;
+
 function ownClusterBreak({ entry, op, db, collection }: Operation): string | null {
   const resharded = (name: string): string =>
     `a collection of ${name} was resharded or moved, which no restore can replay`;
@@ -87,13 +100,7 @@ function ownClusterBreak({ entry, op, db, collection }: Operation): string | nul
 }
 
 /** Why not even mongod's own recovery can take a sharded cluster across this entry; null if it can. */
-export function clusterBreakOf(entry: RawDocument): string | null {
-  const operation = operationOf(entry);
-  if (operation.op === 'n') return null;
-  return operation.command === 'applyOps'
-    ? (entry.document('o').documents('applyOps').map(clusterBreakOf).find(Boolean) ?? null)
-    : ownClusterBreak(operation);
-}
+export const clusterBreakOf = (entry: RawDocument): string | null => firstReason(entry, ownClusterBreak);
 
 /** A shard of MongoDB 8.3 writes these when it gains or loses a database. */
 const SHARD_COMMANDS: ReadonlySet<string> = new Set(['createDatabaseMetadata', 'dropDatabaseMetadata']);
@@ -110,20 +117,13 @@ export const viewlessSeriesReason = (db: string, name: string, options: RawDocum
     : null;
 
 /** Why a restore across this entry would fail or differ from the source; null if it is safe. Unknown entries are unsafe. */
-export function unsupportedReason(entry: RawDocument, replayer: 'pbm' | 'mongod' = 'pbm'): string | null {
-  const operation = operationOf(entry);
-  const { op, command, db, collection } = operation;
-  if (op === 'n') return null;
-  if (command === 'applyOps')
-    return (
-      entry
-        .document('o')
-        .documents(command)
-        .map((nested) => unsupportedReason(nested, replayer))
-        .find(Boolean) ?? null
-    );
-  const reason = ownClusterBreak(operation);
-  if (reason !== null) return reason;
+export const unsupportedReason = (entry: RawDocument, replayer: 'pbm' | 'mongod' = 'pbm'): string | null =>
+  firstReason(entry, (operation) => ownClusterBreak(operation) ?? replayerLimit(operation, replayer));
+
+function replayerLimit(
+  { entry, op, command, db, collection }: Operation,
+  replayer: 'pbm' | 'mongod',
+): string | null {
   if (replayer === 'mongod' && (db === 'config' || SHARD_COMMANDS.has(command))) return null;
   const deferrable = op !== 'c' && isApplicationDatabase(db) && isDumped(collection);
   if (replayer === 'pbm' && entry.bytes.length > MAX_PBM_WRITE && !deferrable)

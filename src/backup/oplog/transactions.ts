@@ -1,7 +1,7 @@
 /** Holds back the operations of a transaction until its commit, as PBM's replay does. */
 
 import type { RawDocument } from '../rawDocument.ts';
-import { operationOf } from './operation.ts';
+import { operationsOf } from './operation.ts';
 
 /** PBM tells the other shards of this many commits. */
 const COMMITS_KEPT = 100;
@@ -27,11 +27,6 @@ export class Transactions<T> {
     return body.has('abortTransaction') ? [] : all;
   }
 }
-
-const operationsOf = (entry: RawDocument): readonly RawDocument[] =>
-  operationOf(entry).command === 'applyOps'
-    ? entry.document('o').documents('applyOps').flatMap(operationsOf)
-    : [entry];
 
 /** Calls `visit` for each operation that took effect, with the timestamp of the entry that contains it. */
 export async function forEachCommitted(

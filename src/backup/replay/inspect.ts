@@ -115,13 +115,13 @@ async function* entriesToReplay(
   }
 }
 
-/** The entries that were written during the backup. */
-export async function* ownEntries(
+/** The uncorrected entries of a restore. Without a time, those that were written during the backup. */
+export async function* storedEntries(
   files: StorageFiles,
-  meta: BackupMetadata,
+  target: RestoreTarget,
   set: string,
 ): AsyncGenerator<RawDocument> {
-  yield* entriesToReplay(files, { meta }, (await filesToReplay(files, { meta }, set)).chain);
+  yield* entriesToReplay(files, target, (await filesToReplay(files, target, set)).chain);
 }
 
 interface Observers {

@@ -103,6 +103,12 @@ export async function readParsed<T>(
 export const readMetadata = (files: StorageFiles, key: string): Promise<BackupMetadata | null> =>
   readParsed(files, key, (data) => backupMetadata.parse(JSON.parse(String(data))));
 
+export async function requireMetadata(files: StorageFiles, backup: string): Promise<BackupMetadata> {
+  const meta = await readMetadata(files, `${backup}.pbm.json`);
+  if (meta === null) throw new DamagedFile(`${backup}.pbm.json`);
+  return meta;
+}
+
 /** The collections and views of a logical backup; null if it has no such list. */
 export async function readSpecifications(
   files: StorageFiles,

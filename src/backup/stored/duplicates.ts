@@ -9,7 +9,7 @@ import { exactKey, idOf, looseKey } from '../oplog/documentId.ts';
 import { operationOf } from '../oplog/operation.ts';
 import { forEachCommitted } from '../oplog/transactions.ts';
 import { RawDocument, type RawField } from '../rawDocument.ts';
-import { NotRestorable, ownEntries } from '../replay/inspect.ts';
+import { NotRestorable, storedEntries } from '../replay/inspect.ts';
 import { rewriteDump, withRecovery } from './dumpRewrite.ts';
 import { type Dump, type DumpSource, dumpsOf, scanDump } from './dumps.ts';
 
@@ -48,7 +48,7 @@ async function findDuplicates(
   const [deleted, reused] = [new BloomFilter(), new BloomFilter()];
   const suspects = new Set<Dump>();
   const dropped = new Set<string>();
-  await forEachCommitted(ownEntries(files, meta, set), (entry) => {
+  await forEachCommitted(storedEntries(files, { meta }, set), (entry) => {
     const { op, command } = operationOf(entry);
     if (command === 'drop') dropped.add(entry.uuid('ui'));
     if (command === 'renameCollection') dropped.add(entry.document('o').uuid('dropTarget'));
@@ -76,7 +76,7 @@ async function findDuplicates(
   if (duplicates.size === 0) return duplicates;
 
   let memory = 0;
-  await forEachCommitted(ownEntries(files, meta, set), (entry) => {
+  await forEachCommitted(storedEntries(files, { meta }, set), (entry) => {
     const dump = dumps.get(entry.text('ns'));
     const keys = dump && duplicates.get(dump);
     if (!dump || !keys || entry.text('op') !== 'd' || !repeated.has(hashOf(dump, idOf(entry)))) return;

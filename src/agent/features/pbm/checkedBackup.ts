@@ -6,10 +6,9 @@ import { RawDocument } from '../../../backup/rawDocument.ts';
 import type { Corrections } from '../../../backup/replay/corrections.ts';
 import { inspectRestore, isRefusal, refuseSkipped } from '../../../backup/replay/inspect.ts';
 import { liveCollections, liveIndexes } from '../../../backup/settings/liveCatalog.ts';
-import { DamagedFile } from '../../../backup/storage/documents.ts';
 import { repairDumpIndex } from '../../../backup/storage/dumpIndex.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { readMetadata, sizesOf } from '../../../backup/storage/layout.ts';
+import { requireMetadata, sizesOf } from '../../../backup/storage/layout.ts';
 import {
   changeManifest,
   type Manifest,
@@ -76,8 +75,7 @@ async function record(
 ): Promise<Manifest> {
   const existing = await readManifest(files, name);
   if (existing !== null) return existing;
-  const meta = await readMetadata(files, `${name}.pbm.json`);
-  if (meta === null) throw new DamagedFile(`${name}.pbm.json`);
+  const meta = await requireMetadata(files, name);
   const manifest: Manifest = { origin, sizes: {}, indexOptions: {}, skipped: [] };
   manifest.settings = await recordSettings(context, files, meta);
   const sets = meta.type === 'logical' ? meta.replsets.map((set) => set.name) : [];
@@ -106,8 +104,8 @@ async function record(
 
 /** This can take as long as the dump did, so it ends when the backup is cancelled, as it is for a restore. */
 async function checkDumps(context: JobContext, files: StorageFiles, name: string): Promise<Manifest | null> {
-  const meta = await readMetadata(files, `${name}.pbm.json`);
-  if (meta === null || context.entry().cancel) return null;
+  if (context.entry().cancel) return null;
+  const meta = await requireMetadata(files, name);
   const progress = (message: string): void => {
     if (context.entry().cancel) throw new Error('cancelled');
     context.progress(message);

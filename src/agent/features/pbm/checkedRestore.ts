@@ -16,9 +16,8 @@ import {
 } from '../../../backup/replay/inspect.ts';
 import { OplogSample } from '../../../backup/replay/sample.ts';
 import { checkSample } from '../../../backup/replay/sampleCheck.ts';
-import { DamagedFile } from '../../../backup/storage/documents.ts';
 import { repairDumpIndex } from '../../../backup/storage/dumpIndex.ts';
-import { readMetadata } from '../../../backup/storage/layout.ts';
+import { requireMetadata } from '../../../backup/storage/layout.ts';
 import { readManifest } from '../../../backup/storage/manifest.ts';
 import { dumpsOf, refuseOversized, scanDump } from '../../../backup/stored/dumps.ts';
 import { removeDuplicates } from '../../../backup/stored/duplicates.ts';
@@ -85,8 +84,7 @@ async function withCause(
   if (!/demultiplexing|corruption found in archive/.test(failure)) return failure;
   const ended = new AbortController();
   const reading = access.withStorage(async (files) => {
-    const meta = await readMetadata(files, `${backup}.pbm.json`);
-    if (meta === null) return;
+    const meta = await requireMetadata(files, backup);
     for (const { name: set } of meta.replsets) {
       const source = { files, meta, namespaces, set, progress };
       for (const dump of await dumpsOf(source))
@@ -124,8 +122,7 @@ const inspect = (
   retrying(context, () =>
     context.access.withStorage(async (files) => {
       context.progress('reading the oplog');
-      const meta = await readMetadata(files, `${backup}.pbm.json`);
-      if (meta === null) throw new DamagedFile(`${backup}.pbm.json`);
+      const meta = await requireMetadata(files, backup);
       const target = { meta, time, namespaces };
       const sets = new Map<string, InspectedSet>();
       for (const { name } of skipChecks ? [] : meta.replsets) {
@@ -186,8 +183,8 @@ async function cleanUp(
   if (usesCopy(context)) await context.collections.removeAliases();
   await context.access.withStorage(async (files) => {
     if (usesCopy(context)) await removeCopy(files, directory);
-    const meta = skipChecks || namespaces?.length ? null : await readMetadata(files, `${backup}.pbm.json`);
-    if (meta !== null) await withholdWriteConcern(files, meta, false);
+    if (!skipChecks && !namespaces?.length)
+      await withholdWriteConcern(files, await requireMetadata(files, backup), false);
   });
 }
 

@@ -1,13 +1,12 @@
 /** Follows a physical restore. mongod is down, so its progress is read from the storage. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { entriesAfter } from '../../../backup/oplog/cursor.ts';
 import { operationOf } from '../../../backup/oplog/operation.ts';
-import { type BackupMetadata, stateOf } from '../../../backup/pbmMetadata.ts';
-import type { RawDocument } from '../../../backup/rawDocument.ts';
-import { endOf } from '../../../backup/replay/inspect.ts';
+import { forEachCommitted } from '../../../backup/oplog/transactions.ts';
+import { stateOf } from '../../../backup/pbmMetadata.ts';
+import { endOf, storedEntries } from '../../../backup/replay/inspect.ts';
 import { SettingsChanges } from '../../../backup/settings/changes.ts';
-import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
-import { chunkSizes, parseOplogFiles, readMetadata } from '../../../backup/storage/layout.ts';
+import { requireMetadata } from '../../../backup/storage/layout.ts';
+import { openStorage } from '../../../backup/stored/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { PbmJob, PbmStorage } from '../../../protocol/pbm.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
@@ -29,42 +28,17 @@ export async function recordTargetSettings(
   if (time === undefined || skipChecks) return;
   context.progress('reading the oplog');
   await context.access.withStorage(async (files) => {
-    const [meta, record] = [
-      await readMetadata(files, `${backup}.pbm.json`),
-      await readStoredRecord(files, backup),
-    ];
-    if (meta === null || record === null) return;
-    const changes = await settingsChanges(files, meta, time);
+    const record = await readStoredRecord(files, backup);
+    if (record === null) return;
+    const meta = await requireMetadata(files, backup);
+    const changes = new SettingsChanges();
+    await forEachCommitted(storedEntries(files, { meta, time }, setsOf(meta)[0] ?? ''), (entry, ts) => {
+      if (ts > endOf({ meta }) && entry.text('op') !== 'n') changes.add(operationOf(entry), false);
+    });
     context.save({
       request: { ...context.entry().request, settings: await settingsAfter(files, meta, record, changes) },
     });
   });
-}
-
-/** The oplog was verified before the restore began. */
-async function settingsChanges(
-  files: StorageFiles,
-  meta: BackupMetadata,
-  time: Millis,
-): Promise<SettingsChanges> {
-  const changes = new SettingsChanges();
-  const add = (entry: RawDocument): void => {
-    const operation = operationOf(entry);
-    if (operation.command === 'applyOps') entry.document('o').documents('applyOps').forEach(add);
-    else if (operation.op !== 'n') changes.add(operation, false);
-  };
-  const [from, to] = [endOf({ meta }), endOf({ meta, time })];
-  const sizes = await chunkSizes(files, setsOf(meta)[0] ?? '', meta.last_write_ts, time);
-  const chunks = parseOplogFiles(sizes.keys()).filter(
-    ({ start_ts, end_ts }) => end_ts.toBigInt() > from && start_ts.toBigInt() < to,
-  );
-  const cursor = { ts: 0n, term: 0n };
-  for (const chunk of chunks)
-    for await (const entry of entriesAfter(files, chunk, cursor)) {
-      if (cursor.ts > to) return changes;
-      if (cursor.ts > from) add(entry);
-    }
-  return changes;
 }
 
 interface Description {
@@ -119,10 +93,7 @@ export function physicalRestoreCheck(
 }
 
 async function readHeartbeat(storage: PbmStorage, name: string, signal: AbortSignal): Promise<string> {
-  const files =
-    storage.type === 's3'
-      ? (await import('../../../backup/storage/s3.ts')).s3Files(storage, signal)
-      : directoryFiles(storage.path, signal);
+  const files = await bounded(systemClock, openStorage(storage, signal), MINUTE);
   try {
     return String(await bounded(systemClock, files.read(`.pbm.restore/${name}/cluster.hb`), MINUTE));
   } finally {
