@@ -134,6 +134,14 @@ export class Corrections {
     const { op, command, db, collection: name } = operation;
     if (command === 'applyOps') return [this.#batch(entry, origin)];
     if (command === 'dbCheck' || this.settings.add(operation, origin.duringBackup)) return [];
+    // PBM leaves out the routing entry of the sessions collection, but replays its updates as upserts.
+    if (
+      db === 'config' &&
+      name === 'collections' &&
+      entry.document('o2').text('_id') === 'config.system.sessions' &&
+      entry.document('o').has('diff')
+    )
+      return [];
     // PBM removes these UUIDs itself, except inside a transaction such as that of dropRole.
     if (db === 'admin' && (name === 'system.users' || name === 'system.roles')) return [entry.without('ui')];
     if (op === 'n' || command === 'dropDatabase' || !isApplicationDatabase(db)) return [entry];

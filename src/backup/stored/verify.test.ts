@@ -6,9 +6,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { runCheckedRestore } from '../../agent/features/pbm/checkedRestore.ts';
 import * as transfer from '../../agent/features/pbm/transfer.ts';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../oplog/breaks.ts';
+import { correctedEntries } from '../replay/inspect.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import { directoryFiles, type StorageFiles } from '../storage/files.ts';
-import { oplogFiles } from '../storage/layout.ts';
+import { oplogFiles, requireMetadata } from '../storage/layout.ts';
 import { listBackups } from './backups.ts';
 import { verifyBackup } from './verify.ts';
 
@@ -102,6 +103,24 @@ test('a dump that lost whole documents is refused, but other collections can be 
   await files.write(`${NAME}/rs/shop.orders`, bson({ _id: 1 }));
   expect(await verify()).toMatchObject(refusal('shop.orders is missing or damaged'));
   expect(await verify({ namespaces: ['crm.*'] })).toMatchObject({ ok: true });
+});
+
+test('a dump whose repair was interrupted is not taken for damaged', async () => {
+  await backup();
+  await files.write(`${NAME}/rs/shop.orders`, bson({ _id: 1 }, { _id: 2 }, { _id: 3 }));
+  await files.write(`${NAME}/belay-repair/rs/replacement`, bson({ _id: 1 }, { _id: 2 }));
+  expect(await verify()).toMatchObject({ ok: true });
+});
+
+test('updates of routing entries are replayed, except that of the sessions collection', async () => {
+  const updates = ['config.system.sessions', 'shop.orders'].map((_id, n) =>
+    entry(11 + n, { op: 'u', ns: 'config.collections', o: { diff: {} }, o2: { _id } }),
+  );
+  await backup(undefined, ...updates);
+  const ids: string[] = [];
+  for await (const one of correctedEntries(files, { meta: await requireMetadata(files, NAME) }, 'rs'))
+    if (one.has('o2')) ids.push(one.document('o2').text('_id'));
+  expect(ids).toEqual(['shop.orders']);
 });
 
 test('the files of a physical backup must have their recorded sizes', async () => {

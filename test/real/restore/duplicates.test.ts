@@ -22,7 +22,7 @@ import { range } from '../../support/restores.ts';
 import { startS3, type TestS3 } from '../../support/s3.ts';
 import { BELAY, Stack, terminate } from '../../support/stack.ts';
 
-const [SMALL, LARGE] = [4_000, 34];
+const [SMALL, LARGE] = [4_000, 18];
 /** The first `_id` of each shard. */
 const FIRST = [0, 10_000];
 const DOCUMENTS = FIRST.length * (SMALL + LARGE);
@@ -115,7 +115,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([stack?.stop(), s3?.close()]));
 
 test('a dump is read to its end although the connections break', async () => {
-  const proxy = await startCountingProxy(s3, 12 * MIB);
+  const proxy = await startCountingProxy(s3, 8 * MIB);
   expect(await dumped(released, '.s2', proxy.endpointUrl).finally(proxy.close)).toBe(
     await dumped(released, '.s2'),
   );

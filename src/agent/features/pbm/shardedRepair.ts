@@ -78,16 +78,19 @@ async function resetSessions(
   config: MongoClient,
   shards: readonly string[],
 ): Promise<void> {
-  const collections = config.db('config').collection<{ _id: string; uuid: Document }>('collections');
+  const collections = config.db('config').collection<{ _id: string; uuid?: Document }>('collections');
   const entry = await collections.findOne({ _id: SESSIONS }, LOCAL);
   if (entry === null) return;
   const uuids = await Promise.all(shards.map((shard) => withPrimary(shard, sessionsUuid)));
-  const recorded = entry.uuid['toString']('hex');
+  const recorded = entry.uuid?.['toString']('hex') ?? '';
   if (uuids.includes(recorded) && uuids.every((uuid) => (uuid ?? recorded) === recorded)) return;
   // The entry goes last, so that a repetition finds it, and the config servers do not create the collection meanwhile.
   for (const shard of shards)
     await withPrimary(shard, (client) => client.db('config').dropCollection('system.sessions', MAJORITY));
-  await config.db('config').collection('chunks').deleteMany({ uuid: entry.uuid }, MAJORITY);
+  await config
+    .db('config')
+    .collection('chunks')
+    .deleteMany({ uuid: entry.uuid ?? null }, MAJORITY);
   await collections.deleteOne({ _id: SESSIONS }, MAJORITY);
   const flush = (client: MongoClient): Promise<unknown> =>
     client.db('admin').command({ flushRouterConfig: SESSIONS });
