@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BSON, type Document, Long, Timestamp, UUID } from 'mongodb';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import * as settings from '../../agent/features/databaseSettings/logical.ts';
 import { runCheckedRestore } from '../../agent/features/pbm/checkedRestore.ts';
+import { recordTargetSettings } from '../../agent/features/pbm/physicalRestore.ts';
 import * as transfer from '../../agent/features/pbm/transfer.ts';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../oplog/breaks.ts';
 import { correctedEntries } from '../replay/inspect.ts';
@@ -227,6 +229,26 @@ test('the first index change after a physical backup ends only the range of that
       { end: 30_000 },
     ],
   });
+});
+
+test('a physical restore reports the settings that changed between the backup and its time', async () => {
+  await metadata('physical');
+  await chunk(
+    15,
+    30,
+    ...[18, 23, 27].map((t) => entry(t, { op: 'i', ns: 'config.clusterParameters', o: { _id: `p${t}`, t } })),
+  );
+  const documents = JSON.stringify({ settings: [], shards: [], clusterParameters: [] });
+  const record = vi.spyOn(settings, 'readStoredRecord').mockResolvedValue({ documents } as never);
+  onTestFinished(() => record.mockRestore());
+  const save = vi.fn();
+  const access = { withStorage: (work: (storage: StorageFiles) => unknown) => work(files) };
+  await recordTargetSettings({ access, save, progress: () => {}, entry: () => ({}) } as never, {
+    kind: 'restore',
+    backup: NAME,
+    time: 25_000,
+  });
+  expect(Object.keys(save.mock.lastCall?.[0].request.settings)).toEqual(['clusterParameter.p23']);
 });
 
 function restoreFromReadOnly() {

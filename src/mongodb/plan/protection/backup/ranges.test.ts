@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { DAY, HOUR, MINUTE } from '../../../../base/units.ts';
 import type { PbmBackup, PbmRange } from '../../../../protocol/pbm.ts';
 import { backupsOf, timeText } from './catalog.ts';
-import { restorableRanges } from './ranges.ts';
+import { rangeOf, restorableRanges } from './ranges.ts';
 import { selectBackup } from './selection.ts';
 import { withBackup } from './state.ts';
 import { backupCondition, backupWarnings } from './status.ts';
@@ -130,4 +130,14 @@ test.each([
     pitr: { ...inventory.pitr, snapshotRanges, physicalRanges: [{ start: now, end: now + MINUTE / 2 }] },
   };
   expect(restorableRanges(fixture.scene())).toMatchObject([{ to: timeText(now + length) }]);
+});
+
+test.each([
+  ['majority', { restorableUntil: timeText(HOUR) }],
+  [2, { rangeEndReason: expect.stringContaining('default write concern is 2') }],
+])('the range of a physical backup whose default write concern is %s', (w, expected) => {
+  const settings = { cluster: { defaultWriteConcern: JSON.stringify({ w }) } } as never;
+  expect(
+    rangeOf({ ranges: [{ start: 0, end: HOUR }] }, { type: 'physical', restoreTo: MINUTE, settings }),
+  ).toEqual(expected);
 });
