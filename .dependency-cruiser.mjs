@@ -3,16 +3,29 @@ import { readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 
 const source = stripTypeScriptTypes(readFileSync(new URL('./scripts/layers.ts', import.meta.url), 'utf8'));
-const { MODULES, PLANNER_LAYERS, PLANNER_UNIONS, PURE_FOLDERS } = await import(
+const { LAYERS, MODULES, PLANNER_UNIONS, PURE_FOLDERS } = await import(
   `data:text/javascript,${encodeURIComponent(source)}`
 );
 
 const product = (path, ...except) => ({ path, pathNot: ['\\.test\\.ts$', ...except] });
 const pure = `^(${PURE_FOLDERS.join('|')})/`;
 const planner = '^src/mongodb/plan/';
-const layers = PLANNER_LAYERS.map(([path]) => planner + path);
 const unions = PLANNER_UNIONS.map((path) => planner + path);
-const core = layers[0];
+const core = `${planner}core/`;
+
+function orderRules([module, parts]) {
+  const root = `^src/${module}/`;
+  const layers = parts.map(([path]) => root + path);
+  return [
+    ...parts.map(([name], i) => ({
+      name: `order:${name}`,
+      from: product(layers[i], ...unions),
+      to: { path: root, pathNot: layers.slice(0, i + 1) },
+    })),
+    { name: 'order:not-in-layers.ts', from: product(root, ...layers), to: {} },
+  ];
+}
+
 const forbidden = [
   ...MODULES.map(({ name, imports, interfaces = [] }) => ({
     name: `module:${name}`,
@@ -25,11 +38,7 @@ const forbidden = [
       ],
     },
   })),
-  ...PLANNER_LAYERS.map(([name], i) => ({
-    name: `planner:${name}`,
-    from: product(layers[i], ...unions),
-    to: { path: planner, pathNot: layers.slice(0, i + 1) },
-  })),
+  ...Object.entries(LAYERS).flatMap(orderRules),
   {
     name: 'planner:unions-import-types-files',
     from: { path: unions },
@@ -40,7 +49,6 @@ const forbidden = [
     from: { path: unions },
     to: { path: planner, pathNot: core, dependencyTypesNot: ['type-only'] },
   },
-  { name: 'planner:not-in-layers.ts', from: product(planner, ...layers), to: {} },
   // Includes type-only imports, because of tsPreCompilationDeps.
   { name: 'no-cycles', from: { path: '^src/' }, to: { circular: true } },
   {

@@ -3,9 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { PLANNER_LAYERS } from './layers.ts';
-
-const PLANNER = 'src/mongodb/plan/';
+import { LAYERS } from './layers.ts';
 
 interface Report {
   readonly summary: {
@@ -13,13 +11,13 @@ interface Report {
   };
 }
 
-/** Runs the import check of `npm run check` on a planner that consists of these files. */
-function violations(files: Readonly<Record<string, string>>): readonly string[] {
+/** Runs the import check of `npm run check` on a module that consists of these files. */
+function violations(module: string, files: Readonly<Record<string, string>>): readonly string[] {
   const root = mkdtempSync(path.join(tmpdir(), 'belay-layers-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   writeFileSync(path.join(root, 'tsconfig.json'), '{}');
   for (const [name, imports] of Object.entries(files)) {
-    const file = path.join(root, PLANNER, name);
+    const file = path.join(root, module, name);
     mkdirSync(path.dirname(file), { recursive: true });
     writeFileSync(file, `${imports}\nexport const value = 1;\nexport type Type = number;\n`);
   }
@@ -27,7 +25,7 @@ function violations(files: Readonly<Record<string, string>>): readonly string[] 
   const options = ['--config', path.resolve('.dependency-cruiser.mjs'), '--output-type', 'json'];
   const { stdout } = spawnSync(process.execPath, [tool, ...options, 'src'], { cwd: root, encoding: 'utf8' });
   const { summary } = JSON.parse(stdout) as Report;
-  return summary.violations.map(({ from, rule }) => `${from.slice(PLANNER.length)}: ${rule.name}`).sort();
+  return summary.violations.map(({ from, rule }) => `${from.slice(module.length)}: ${rule.name}`).sort();
 }
 
 const values = (from: string): string => `import { value as other } from '${from}';`;
@@ -35,7 +33,7 @@ const types = (from: string): string => `import type { Type as Other } from '${f
 
 test('the import check reports imports against the order of the planner, and no others', () => {
   expect(
-    violations({
+    violations('src/mongodb/plan/', {
       'protection/restore/types.ts': '',
       'protection/restore/state.ts': '',
       'status/status.ts': '',
@@ -49,15 +47,25 @@ test('the import check reports imports against the order of the planner, and no 
       'changes/unlisted/plan.ts': values('../../core/types.ts'),
     }),
   ).toEqual([
-    'changes/unlisted/plan.ts: planner:not-in-layers.ts',
+    'changes/unlisted/plan.ts: order:not-in-layers.ts',
     'core/decisions.ts: planner:unions-import-only-types',
     'core/decisions.ts: planner:unions-import-types-files',
-    'core/guard.ts: planner:core/',
-    'protection/backup/sameGroup.ts: planner:protection/backup/',
-    'repair/upward.ts: planner:repair/',
+    'core/guard.ts: order:core/',
+    'protection/backup/sameGroup.ts: order:protection/backup/',
+    'repair/upward.ts: order:repair/',
   ]);
 }, 60_000);
 
-test('every layer of the planner exists', () => {
-  expect(PLANNER_LAYERS.filter(([name]) => !existsSync(PLANNER + name))).toEqual([]);
+test('the HTTP layer may not import a feature, not even its types', () => {
+  expect(
+    violations('src/server/', {
+      'http/lower.ts': '',
+      'features/backups/routes.ts': values('../../http/lower.ts'),
+      'http/upward.ts': types('../features/backups/routes.ts'),
+    }),
+  ).toEqual(['http/upward.ts: order:http/']);
+});
+
+test.each(Object.entries(LAYERS))('every layer of %s exists', (module, layers) => {
+  expect(layers.filter(([name]) => !existsSync(`src/${module}/${name}`))).toEqual([]);
 });
