@@ -4,13 +4,17 @@ import path from 'node:path';
 import type { MongoClient } from 'mongodb';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { MajorityWriter } from '../../src/selftest/writer.ts';
+import { ownCluster } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb, primaryPod } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
+import { follow, resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { MONGODB_8 } from '../support/mongodb.ts';
+import { startS3, type TestS3 } from '../support/s3.ts';
 
 let belay: Installation;
 let client: MongoClient;
 let writer: MajorityWriter;
+let s3: TestS3 | undefined;
 let failed = false;
 
 beforeAll(async () => {
@@ -25,6 +29,7 @@ beforeEach(({ skip, onTestFailed }) => {
 afterAll(async () => {
   await writer?.close();
   await belay?.remove();
+  await s3?.close();
 });
 
 const owned = async (kind: string, database: string) =>
@@ -67,6 +72,34 @@ test('B1.2 B1.4 B1.5 admission refuses an invalid spec with every problem, and a
   const examples = path.resolve(import.meta.dirname, '../../examples/kubernetes');
   await belay.kubectl('apply', '--dry-run=server', '-f', examples);
 });
+
+test.skipIf(ownCluster() === undefined)(
+  'a database that returns without its volume says so, and the advice restores it',
+  async () => {
+    s3 = await startS3({ address: '10.244.0.1' });
+    const single = mongodb('single', { type: 'Standalone', backup: { storage: 'main' } });
+    await belay.apply(...snapshotStorage(s3), single);
+    await belay.phase('mdb/single', 'Running');
+    await belay.apply(
+      resource('Backup', 'saved', { mongodbResourceRef: { name: 'single' }, type: 'snapshot' }),
+    );
+    await belay.phase('backups.belay.dev/saved', 'Succeeded');
+    await belay.kubectl(
+      'delete',
+      'backups.belay.dev/saved',
+      'mdb/single',
+      'pvc/data-single-0',
+      '--timeout=5m',
+    );
+    await belay.apply(single);
+    await belay.kubectl('wait', 'mdb/single', '--for=condition=DataMissing', '--timeout=5m');
+    await follow(belay, 'single', 'RestoreBackup');
+    await belay.phase('mdb/single', 'Running');
+    const restored = await belay.connect(await belay.addUser('single'));
+    expect(await restored.db('shop').collection('items').findOne()).toMatchObject({ name: 'rope' });
+    await restored.close();
+  },
+);
 
 test('B2.10 deleting a MongoDB keeps its volume', async () => {
   await belay.kubectl('delete', 'mdbu/single-app', 'mdb/single', '--timeout=5m');

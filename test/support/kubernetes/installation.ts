@@ -165,14 +165,14 @@ export class Installation {
   }
 
   /** Creates the user `app` with the root role. Returns the name of its connection Secret. */
-  async addUser(database: string): Promise<string> {
+  async addUser(database: string, password = `p@ss:/%+ ${randomBytes(8).toString('hex')}`): Promise<string> {
     const name = `${database}-app`;
     await this.apply(
       {
         apiVersion: 'v1',
         kind: 'Secret',
         metadata: { name: `${name}-password` },
-        stringData: { password: `p@ss:/%+ ${randomBytes(8).toString('hex')}` },
+        stringData: { password },
       },
       {
         apiVersion: 'mongodb.com/v1',

@@ -41,6 +41,18 @@ export const s3Storage = ({ bucket, endpointUrl }: TestS3, fields: object = {}):
     ...fields,
   });
 
+/** The storage `main` with its keys and a password for snapshots. */
+export const snapshotStorage = (s3: TestS3): readonly object[] => [
+  s3Keys(s3),
+  {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { name: 'snapshots' },
+    stringData: { password: 'correct horse battery staple' },
+  },
+  s3Storage(s3, { encryption: { passwordSecretKeyRef: { name: 'snapshots' } } }),
+];
+
 /** Runs a command as pasted into a POSIX shell. */
 export const paste = (command: string, cwd?: string): Promise<string> =>
   run('env', [`KUBECONFIG=${setting('BELAY_TEST_KUBECONFIG')}`, 'sh', '-c', command], cwd ? { cwd } : {});
