@@ -3,7 +3,7 @@ import { BackupFixture } from '../../../../test/support/plan/backups.ts';
 import { DAY, MINUTE } from '../../../base/units.ts';
 import { applyOutcome } from '../index.ts';
 import { timeText } from '../protection/backup/catalog.ts';
-import { historyWarnings, withNewHistory } from '../protection/backup/histories.ts';
+import { historyWarnings, isDeletedWithDatabase, withNewHistory } from '../protection/backup/histories.ts';
 import { missingDataConditions, searchWarnings } from '../protection/backup/missingData.ts';
 import { backupCondition, backupSummary } from '../protection/backup/status.ts';
 import { finish } from '../protection/restore/outcome.ts';
@@ -124,7 +124,9 @@ test('missing data is reported, and none of it expires, until it is restored', (
     { reason: 'StartedEmpty', remedies: [{ backup: 'old' }, { action: 'AcceptDataLoss' }] },
   ]);
   expect(f.expired()).toEqual([]);
+  expect(isDeletedWithDatabase(f.state, directory)).toBe(false);
   restore(f, { source: { prefix: directory } });
+  expect(isDeletedWithDatabase(f.state, directory)).toBe(true);
   expect(missingDataConditions(f.scene())).toEqual([]);
   expect(f.expired()).toEqual(['old']);
 });

@@ -6,6 +6,7 @@ import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../plan/index.ts';
 import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
+import { isDeletedWithDatabase } from '../../../plan/protection/backup/histories.ts';
 import { backupState } from '../../../plan/protection/backup/state.ts';
 import type { BackupStep, PbmTask } from '../../../plan/protection/backup/types.ts';
 import { command } from '../../core/commands.ts';
@@ -180,7 +181,8 @@ async function purgeBackups(work: Work, { storage: name }: StepOf<'purgeBackups'
   const { storages, desired, state, object, backupIndex } = work;
   const own = backupIndex
     .backupsNaming(desired)
-    .filter((backup) => isBackupOf(backup, object) && (backup.status?.storage ?? name) === name);
+    .filter((backup) => isBackupOf(backup, object) && (backup.status?.storage ?? name) === name)
+    .filter(({ status }) => isDeletedWithDatabase(state, status?.prefix));
   const folders = [...new Set([state.backupPrefix, ...own.flatMap(({ status }) => status?.prefix ?? [])])];
   try {
     for (const folder of folders) {

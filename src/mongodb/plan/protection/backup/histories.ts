@@ -1,7 +1,7 @@
 /** Moves the backups to a new directory when a database continues with other data. Retention works within one directory. */
 import { formatBytes, formatCount, type Millis } from '../../../../base/units.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
-import { type HistoryKind, nextDirectory } from '../../core/backupDirectory.ts';
+import { type HistoryKind, nextDirectory, parseDirectory } from '../../core/backupDirectory.ts';
 import type { StatusWarning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
@@ -27,6 +27,10 @@ export function leaveMixedDirectory(input: PlannerInput): State {
   );
   return mixed ? withNewHistory(state, 'continued', now) : state;
 }
+
+/** Earlier backups go with the database only if a user has replaced their data. They may be the only copy of lost data. */
+export const isDeletedWithDatabase = ({ backupPrefix }: State, directory = backupPrefix): boolean =>
+  directory === backupPrefix || parseDirectory(backupPrefix).kind === 'continued';
 
 export function historyWarnings(input: PlannerInput): readonly StatusWarning[] {
   const earlier = allStoredBackups(input).filter((backup) => isEarlier(input, backup));

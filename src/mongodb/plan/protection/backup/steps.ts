@@ -23,6 +23,7 @@ import type { State } from '../../core/types.ts';
 import { allStoredBackups, backupsOf, storageOf } from './catalog.ts';
 import { CLAIM_TARGET, claimSteps, withPbmClaim } from './existingPbm.ts';
 import { inventoryOf } from './goals.ts';
+import { isDeletedWithDatabase } from './histories.ts';
 import { withSearchResult } from './missingData.ts';
 import { policyOf } from './policy.ts';
 import { withRenewal } from './renewal.ts';
@@ -148,7 +149,9 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
       withBackup(state, { used: backupState(state).used.filter((name) => name !== storage) }),
     describe: ({ storage }, cluster) => {
       const names = allStoredBackups(sceneOf({ ...cluster, now: cluster.observed.at }))
-        .filter(({ status }) => status.storage === storage)
+        .filter(
+          ({ status }) => status.storage === storage && isDeletedWithDatabase(cluster.state, status.prefix),
+        )
         .map(({ name }) => name);
       return {
         ...IRREVERSIBLE,
