@@ -8,7 +8,7 @@ describe.skipIf(ownCluster() === undefined)('a MongoDB that is deleted with its 
   testLostVolumes(site, (databases) => Promise.all(databases.map((one) => one.delete({ claims: true }))));
 
   test('the deletions by retention have events', async () => {
-    expect(await site.release.cli('events', '-n', site.team.namespace)).toMatch(
+    expect(await site.release.cli('events', '--limit=500', '-n', site.team.namespace)).toMatch(
       /BackupExpired.*retention deletes backup \w+-(often|base)/,
     );
   });

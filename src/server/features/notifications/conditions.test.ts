@@ -59,6 +59,7 @@ test.each([
   ['BackupReady', 'False', 'Starting', ['BackupFailing 30']],
   ['BackupReady', 'False', 'NotConfigured', []],
   ['BackupReady', 'False', 'Restoring', []],
+  ['DataMissing', 'True', 'StartedEmpty', ['DataMissing 0']],
   ['DiskSpace', 'False', 'Low', ['DiskSpaceLow 1']],
   ['TLSCertificate', 'False', 'ExpiresSoon', ['CertificateExpiring 60']],
   ['TLSCertificate', 'False', 'Expired', ['CertificateExpiring 1']],

@@ -17,8 +17,9 @@ const MAX_OFFERED = 4;
 
 export async function findEarlierData(work: Work, { storages }: StepOf<'findEarlierData'>): Promise<Effect> {
   const listed = await Promise.all(storages.map((name) => earlierBackups(work, name)));
+  const kept = listed.flat().filter(({ existing }) => !existing?.metadata.deletionTimestamp);
   const source = work.state.earlierData?.source?.directory;
-  const histories = latestHistories(listed.flat().map(candidateOf), work.desired.namespace);
+  const histories = latestHistories(kept.map(candidateOf), work.desired.namespace);
   if (histories.some(({ directory }) => directory === source)) return done({});
   const recoveryPoints: RecoveryPoint[] = [];
   for (const { directory, backups } of histories.slice(0, MAX_OFFERED)) {

@@ -54,7 +54,7 @@ export function missingDataConditions({
       action: 'RestoreBackup',
       backup: point.backup,
       ...(point.replaysOplog && { time: formatMoment(point.time) }),
-      description: `replace the current data by that in ${describeHistory(point)}`,
+      description: `replace the current data with the data in ${describeHistory(point)}`,
     }),
   );
   return [
