@@ -9,7 +9,7 @@ import { contents, insert, ONE_MEMBER, restore, timeBetweenMarks } from '../../s
 import { startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const SPEC = { ...ONE_MEMBER, version: MONGODB_7 };
+const SPEC = { ...ONE_MEMBER, version: MONGODB_7, maintenance: { interruption: 'Allowed' } };
 const SCHEDULE = { name: 'yearly', cron: '0 0 1 1 *', type: 'snapshot', keep: 1 };
 let stack: Stack;
 let db: Database;
