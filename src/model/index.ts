@@ -18,7 +18,6 @@ export type {
   BackupPolicy,
   DataAccess,
   DataSource,
-  Exposure,
   Maintenance,
   MaintenanceWindow,
   Placement,

@@ -267,7 +267,6 @@ export const mongodbSchema = envelope('MongoDB', mongodbSpecSchema, mongodbStatu
 export type MongoDB = DeepReadonly<z.output<typeof mongodbSchema>>;
 export type MongoDBSpec = MongoDB['spec'];
 export type ReplicaSetSpec = DeepReadonly<z.output<typeof replicaSetSpecSchema>>;
-export type StandaloneSpec = DeepReadonly<z.output<typeof standaloneSpecSchema>>;
 export type ShardedClusterSpec = DeepReadonly<z.output<typeof shardedClusterSpecSchema>>;
 export type MemberConfig = DeepReadonly<z.output<typeof memberConfigSchema>>;
 export type Resources = DeepReadonly<z.output<typeof resourcesSchema>>;

@@ -34,7 +34,6 @@ export const exposureSchema = z.strictObject({
     .default([])
     .describe('CIDR ranges that may connect, such as "203.0.113.0/24"; at least one is required.'),
 });
-export type Exposure = DeepReadonly<z.output<typeof exposureSchema>>;
 
 /** Which hosts may carry members (A15). */
 export const placementSchema = z.strictObject({

@@ -179,7 +179,6 @@ export const OPERATION_STATES = [
   'Cancelled',
   'Superseded',
 ] as const;
-export type OperationState = (typeof OPERATION_STATES)[number];
 
 /** Whether an operation is over, by how it stands. */
 export const isOperationOver = (state: unknown): boolean =>

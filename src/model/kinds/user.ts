@@ -66,7 +66,6 @@ const userStatusSchema = z.strictObject({
 /** A user of a database. */
 export const mongodbUserSchema = envelope('MongoDBUser', userSpecSchema, userStatusSchema);
 export type MongoDBUser = DeepReadonly<z.output<typeof mongodbUserSchema>>;
-export type MongoDBUserStatus = DeepReadonly<z.output<typeof userStatusSchema>>;
 
 /** The five users the control plane keeps in every database; documents may not define them in `admin`. */
 export const SYSTEM_USERNAMES = [

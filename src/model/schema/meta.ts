@@ -27,7 +27,6 @@ export const CONDITION_TYPES = [
   'BackupReady',
   'Exposed',
 ] as const;
-export type ConditionType = (typeof CONDITION_TYPES)[number];
 
 /** Condition types of every kind that has some. */
 export const CONDITIONS_BY_KIND: Readonly<Record<string, readonly string[]>> = {
