@@ -1,10 +1,20 @@
 /** Physical backups of MongoDB Community. PBM needs Percona Server to take one, but not to restore it. */
 import { cpSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { BSON, type MongoClient } from 'mongodb';
+import { merge } from '../../src/operator/plan/merge.ts';
 import { Backups } from './backups.ts';
 import type { Database } from './database.ts';
 
 const NOT_COPIED = /\.lock$|^diagnostic\.data|Preplog|Tmplog|^WiredTigerStat|^\.|^_tmp/;
+
+/** PBM records these defaults in a backup. Without them, it gives its temporary mongod empty compressors. */
+const STORAGE_DEFAULTS = {
+  wiredTiger: {
+    engineConfig: { journalCompressor: 'snappy' },
+    collectionConfig: { blockCompressor: 'snappy' },
+    indexConfig: { prefixCompression: true },
+  },
+};
 
 /**
  * Copies the files of a locked member beside a logical backup of the replica set, whose metadata and settings record it
@@ -36,7 +46,7 @@ export async function writePhysicalBackup(db: Database, member: MongoClient, log
     ...{ status: 'done', start_ts: ts.t, last_transition_ts: ts.t, last_write_ts: { T: ts.t, I: ts.i } },
     size: files.reduce((sum, { fileSize }) => sum + fileSize, 0),
   };
-  const replsets = [{ ...common, name: db.name, mongod_opts: { storage } }];
+  const replsets = [{ ...common, name: db.name, mongod_opts: { storage: merge(STORAGE_DEFAULTS, storage) } }];
   const meta = {
     ...read(`${pbmName}.pbm.json`),
     ...common,
