@@ -217,7 +217,7 @@ export class ControlPlaneLink {
           }),
         );
         // Until its new config version is reported, the member would count as about to restart.
-        if (ask.command.kind === 'applySettings') this.#flushMember(ask.serviceId);
+        if (['applySettings', 'reconcileUsers'].includes(ask.command.kind)) this.#flushMember(ask.serviceId);
         return outcome;
       }
       case 'startOperation':

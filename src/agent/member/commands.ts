@@ -113,6 +113,10 @@ export class MemberCommands {
       return refusedHere('MemberNotRunning', 'the member is not running', 'transient');
     const context = { config, clients, ownsPort: () => ownsPort(config) };
     const run = (): Promise<CommandOutcome> => runCommand(context, command, { ...options, clock });
-    return command.kind === 'rotateCertificates' ? certificate.rotate(command, config, run) : run();
+    if (command.kind === 'rotateCertificates') return certificate.rotate(command, config, run);
+    const outcome = await run();
+    // While the report still shows a refused login, the control plane would apply the users again.
+    if (command.kind === 'reconcileUsers' && outcome.kind === 'done') await this.#parts.observer.retryLogin();
+    return outcome;
   }
 }

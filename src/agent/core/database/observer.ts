@@ -155,6 +155,14 @@ export class Observer {
     });
   }
 
+  /** Tries to log in after the users have changed. An attempt that began before the change must end first. */
+  async retryLogin(): Promise<void> {
+    if (this.#loggedIn) return;
+    await this.observe();
+    this.poke();
+    await this.observe();
+  }
+
   #releaseWaiting(): void {
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
