@@ -21,8 +21,10 @@ let stack: Stack;
 let orders: Database;
 let sharded: Database;
 
-const setReadConcern = (level: string) =>
-  orders.command({ setDefaultRWConcern: 1, defaultReadConcern: { level } });
+const setImageExpiry = (expireAfterSeconds: number) =>
+  orders.command({
+    setClusterParameter: { changeStreamOptions: { preAndPostImages: { expireAfterSeconds } } },
+  });
 const kept = async () => ({
   pids: stack.mongods(),
   markers: globSync(`${stack.dir}/backups/.belay-storage-*`),
@@ -31,12 +33,12 @@ const kept = async () => ({
 
 async function expectRestores(backup: string, name: string): Promise<void> {
   await insert(orders, 'shop.items', [2]);
-  await setReadConcern('local');
+  await setImageExpiry(200);
   await restore(orders, name, { backup });
   expect((await contents(orders))['shop.items']).toEqual([1]);
-  expect(await orders.command({ getDefaultRWConcern: 1 })).toHaveProperty(
-    'defaultReadConcern.level',
-    'majority',
+  expect(await orders.command({ getClusterParameter: 'changeStreamOptions' })).toHaveProperty(
+    'clusterParameters.0.preAndPostImages.expireAfterSeconds',
+    100,
   );
 }
 
@@ -60,7 +62,7 @@ beforeAll(async () => {
   ]);
   await using client = await stack.connect('orders', 'orders-app');
   await fillShop(client.db('shop'));
-  await setReadConcern('majority');
+  await setImageExpiry(100);
   await Promise.all(
     [orders, sharded].map(async (db) => {
       await insert(db, 'shop.items', [1]);
