@@ -11,11 +11,9 @@ import { keyOf } from '../../engine/informer.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { API_VERSION, isDnsName } from '../../model/index.ts';
-import { timestampText } from '../../model/schema/fields.ts';
-import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { databaseKeyOf, isBackupOf } from '../../mongodb/effects/protection/backup/objects.ts';
-import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import { drillSummary } from '../../mongodb/plan/protection/drill/summary.ts';
 import { derivedId } from '../core/records.ts';
 import { ApiError, invalidRequest, notFound, parse } from '../features/projects/errors.ts';
@@ -24,7 +22,7 @@ import { presentObject } from '../objects/present.ts';
 import { applySecret } from '../objects/secretDocuments.ts';
 import { databaseOf, managerFor, ownObject, owns, sourceProblems, storageProblems } from './objects.ts';
 import { type ProjectCall, type ProjectRoute, page, route, serveInProject } from './route.ts';
-import { importNamed } from './storageContents.ts';
+import { backupForTime, importNamed } from './storageContents.ts';
 
 /** Strict, so that a misspelt option deletes no files. */
 const deletionSchema = z.strictObject({ keepFiles: z.enum(['true', 'false']).optional() });
@@ -179,34 +177,6 @@ async function applyJob(
     if (problems.length > 0) throw invalidRequest(problems);
   } else if (omitsBackup && isKind(existing, 'Restore')) spec['backup'] = existing.spec.backup;
   return apply(call, kind, { ...spec, mongodbResourceRef: { name: project.database } });
-}
-
-/** Scheduled backups have no Kubernetes resource, so the author of a Restore may not know their names. */
-async function backupForTime(
-  { deps }: ProjectCall,
-  { metadata }: StoredObject,
-  spec: unknown,
-): Promise<string> {
-  const time = textAt(spec, 'pointInTime') ?? '';
-  const path = 'spec.pointInTime';
-  if (!timestampText().safeParse(time).success)
-    throw invalidRequest([
-      { path, message: 'must be a time such as 2026-11-29T10:00:00Z, or set spec.backup' },
-    ]);
-  const backups = await listAll(deps.store, 'Backup', { namespace: metadata.namespace });
-  const chosen = selectorFor({
-    namespaces: listAt(spec, 'namespaces'),
-    restoreAs: textAt(spec, 'restoreAs'),
-  })(
-    backups.map((backup) => ({
-      name: backup.metadata.name,
-      type: backup.spec.type,
-      status: backup.status ?? {},
-    })),
-    { database: metadata.name, uid: metadata.uid, time: Date.parse(time) },
-  );
-  if (!chosen.ok) throw invalidRequest([{ path, message: chosen.error }]);
-  return chosen.value.name;
 }
 
 async function remove(call: ProjectCall, kind: string): Promise<ApiObject | undefined> {

@@ -6,12 +6,16 @@ import { BelayError } from '../../base/error.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
+import { timestampText } from '../../model/schema/fields.ts';
+import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import {
   candidateOf,
   importBackup,
   type ListedBackup,
 } from '../../mongodb/effects/protection/backup/imports.ts';
+import type { Candidate } from '../../mongodb/plan/protection/backup/selection.ts';
 import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
+import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listStorage, withExisting } from '../features/backups/service.ts';
 import { ApiError, invalidRequest, notFound } from '../features/projects/errors.ts';
@@ -141,14 +145,50 @@ export async function resolveDataSource(
   return { dataSource: { backup: backup.name, pointInTime, pauseExpiry: wanted.pauseExpiry } };
 }
 
+/** Yields the backups of each of the project's storages. */
+async function* storageContents({ deps, project }: ProjectCall): AsyncGenerator<readonly ListedBackup[]> {
+  for (const storage of await listAll(deps.store, 'BackupStorage', { namespace: project.namespace }))
+    if (owns(project, storage) && storage.status?.phase === 'Ready')
+      yield await contentsOf(deps, storage, RESTORED_FOR, '');
+}
+
 /** Imports a backup that so far is only listed in one of the project's storages. */
-export async function importNamed({ deps, project }: ProjectCall, name: string | undefined): Promise<void> {
-  const { namespace } = project;
-  if (name === undefined || (await deps.store.get({ kind: 'Backup', namespace, name })) !== null) return;
-  for (const storage of await listAll(deps.store, 'BackupStorage', { namespace })) {
-    if (!owns(project, storage) || storage.status?.phase !== 'Ready') continue;
-    const entries = await contentsOf(deps, storage, RESTORED_FOR, '');
+export async function importNamed(call: ProjectCall, name: string | undefined): Promise<void> {
+  const [{ store }, { namespace }] = [call.deps, call.project];
+  if (name === undefined || (await store.get({ kind: 'Backup', namespace, name })) !== null) return;
+  for await (const entries of storageContents(call)) {
     const entry = entries.find((one) => one.name === name);
-    if (entry !== undefined) return void (await importBackup(deps.store, entry));
+    if (entry !== undefined) return void (await importBackup(store, entry));
   }
+}
+
+/** Scheduled backups have no Kubernetes resource, so the author of a Restore may not know their names. */
+export async function backupForTime(
+  call: ProjectCall,
+  { metadata }: StoredObject,
+  spec: Loose,
+): Promise<string> {
+  const { name: database, namespace, uid } = metadata;
+  const invalid = (message: string): Error => invalidRequest([{ path: 'spec.pointInTime', message }]);
+  const text = timestampText().safeParse(spec['pointInTime']);
+  if (!text.success) throw invalid('must be a time such as 2026-11-29T10:00:00Z, or set spec.backup');
+  const wanted = { database, uid, time: Date.parse(text.data) };
+  const select = selectorFor({
+    namespaces: listAt(spec, 'namespaces'),
+    restoreAs: textAt(spec, 'restoreAs'),
+  });
+  const candidates: (Candidate & { readonly listed?: ListedBackup })[] = (
+    await listAll(call.deps.store, 'Backup', { namespace })
+  ).map((backup) => ({ name: backup.metadata.name, type: backup.spec.type, status: backup.status ?? {} }));
+  // After the loss of a control plane, only the storages know the backups of the earlier database.
+  if (!select(candidates, wanted).ok && wanted.time < Date.parse(metadata.creationTimestamp))
+    for await (const entries of storageContents(call))
+      for (const entry of entries)
+        if (entry.existing === undefined && entry.status.prefix?.startsWith(`${namespace}/`))
+          candidates.push({ ...candidateOf(entry), type: entry.spec.type });
+  const chosen = select(candidates, wanted);
+  if (!chosen.ok) throw invalid(chosen.error);
+  const listed = candidates.find((candidate) => candidate === chosen.value)?.listed;
+  if (listed !== undefined) await importBackup(call.deps.store, listed);
+  return chosen.value.name;
 }
