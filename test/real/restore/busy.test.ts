@@ -26,15 +26,16 @@ type Point = readonly [restore: Fields, expected: RecordedState];
 let stack: Stack;
 let client: MongoClient;
 let backups: Backups;
+let source: Database;
 let copies: readonly Database[];
 
 beforeAll(async () => {
   stack = await startWithPassword();
-  const [source, ...others] = await Promise.all([
+  [source, ...copies] = await Promise.all([
     Database.create(stack, 'source', { ...SPEC, ...snapshotPolicy('disk', true) }),
     ...TYPES.map((type) => Database.create(stack, type, SPEC)),
   ]);
-  [backups, copies, client] = [new Backups(source), others, await stack.connect('source', 'backup')];
+  [backups, client] = [new Backups(source), await stack.connect('source', 'backup')];
   await backups.untilSummary(({ restorable }) => restorable.length > 0);
 });
 afterAll(async () => {
@@ -73,23 +74,26 @@ async function pointsOf(workload: BusyWorkload, backup: string, status: BackupSt
   return points;
 }
 
-describe.each(SEEDS)('seed %i', (seed) => {
-  const points = {} as Record<(typeof TYPES)[number], readonly Point[]>;
+const points = new Map<string, readonly Point[]>();
 
-  beforeAll(async () => {
-    const workload = await BusyWorkload.create(client, seed);
-    for (const type of TYPES) {
-      const status = await workload.during(backUp(type, seed));
-      expect(status.problem ?? status.rangeEndReason).toBeUndefined();
-      points[type] = await pointsOf(workload, `${type}-${seed}`, status);
-    }
-  });
+test.for(SEEDS)('seed %i: both backups succeed and offer a range', async (seed) => {
+  const workload = await BusyWorkload.create(client, seed);
+  for (const type of TYPES) {
+    const status = await workload.during(backUp(type, seed));
+    expect(status.problem ?? status.rangeEndReason).toBeUndefined();
+    points.set(`${type}-${seed}`, await pointsOf(workload, `${type}-${seed}`, status));
+  }
+});
+
+describe.each(SEEDS)('seed %i', (seed) => {
+  // With large entries in the oplog, a slice every three seconds costs half a core even without writes.
+  beforeAll(() => source.change(snapshotPolicy('disk', true, '1h')));
 
   test.concurrent.for(TYPES)(
     'a %s backup, and the first, a random and the last time of its range, equal the source',
     async (type, { expect }) => {
       const copy = copies.find(({ name }) => name === type)!;
-      for (const [spec, expected] of points[type])
+      for (const [spec, expected] of points.get(`${type}-${seed}`)!)
         expect(
           await restoreAndCompare(copy, { ...spec, keepFor: '1s' }, expected),
           JSON.stringify(spec),
