@@ -147,7 +147,13 @@ async function unchanged(belay: Installation, vault?: TestVault): Promise<readon
   // The last write of a creation, which can follow up to two minutes later.
   const recorded = async () =>
     (await belay.kubectl('get', 'secrets')).match(/^idle\d+-recovery-record/gm)?.length === RESOURCES;
-  await Promise.all([until('all recovery records', recorded, 300_000, 5_000), sleep(45_000)]);
+  await until('all recovery records', recorded, 300_000, 5_000);
+  // The pods never start, so each status changes once more after five minutes.
+  const reasons = 'jsonpath={.items[*].status.conditions[?(@.type=="Blocked")].reason}';
+  const stalled = async () =>
+    (await belay.kubectl('get', 'mdb', '-o', reasons)).match(/Stalled/g)?.length === RESOURCES;
+  await until('all resources to be Stalled', stalled, 600_000, 15_000);
+  await sleep(45_000);
 
   const [before, firstPeak] = [writes().length, await peakMebibytes()];
   const [requested, began] = [vault?.requests().length, performance.now()];
