@@ -59,6 +59,15 @@ export function resultOf({ status = '', error, replsets }: Description, time: Mi
   };
 }
 
+/**
+ * PBM tries to connect to a mongod that has exited for 5 to 25 minutes, and may then report only a timeout. It is not
+ * interrupted, because the other members can still succeed.
+ */
+const withMongodFailure = (message: string, failure: string | null): string =>
+  failure === null
+    ? message
+    : `PBM's temporary mongod failed (${failure}), which PBM notices within 25 minutes; PBM reported: ${message}`;
+
 /** `describe-restore` keeps reporting the last stage of a restore whose agents have died. */
 export function physicalRestoreCheck(
   context: JobContext,
@@ -81,14 +90,17 @@ export function physicalRestoreCheck(
     const { status } = description;
     if (!status) throw new Error('the storage has no record of the restore');
     const value = resultOf(description, time);
+    const explained = (message: string): string => withMongodFailure(message, context.process.mongodFailure);
+    if (value.state === 'failed') return { value: { ...value, message: explained(value.message) } };
     if (value.state !== 'running') return { value };
-    if (!context.process.alive) return { waiting: `pbm-agent ended at stage ${status}`, limit: EXIT_GRACE };
+    if (!context.process.alive)
+      return { waiting: explained(`pbm-agent ended at stage ${status}`), limit: EXIT_GRACE };
     const previous = lastBeat;
     lastBeat = await readHeartbeat(storage, name, context.signal);
     // A wait without a limit restarts the timer.
     return lastBeat === previous
-      ? { waiting: `at stage ${status} since PBM's last heartbeat`, limit: HEARTBEAT_LIMIT }
-      : { waiting: status };
+      ? { waiting: explained(`at stage ${status} since PBM's last heartbeat`), limit: HEARTBEAT_LIMIT }
+      : { waiting: explained(status) };
   };
 }
 

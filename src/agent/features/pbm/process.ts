@@ -48,7 +48,10 @@ const MAX_LOG = 16 * MIB;
 /** pbm-agent ignores the commands queued before it prints this. */
 const LISTENING = 'listening for the commands';
 const PLANNED_EXIT = '<nil>';
+const MONGOD_FAILED = /mongod process: ((?:exit status|signal:) .*?)[, ]*$/m;
 const IDLE_MEMORY: Bytes = 64 * MIB;
+
+export const mongodFailureIn = (log: string): string | null => MONGOD_FAILED.exec(log)?.[1] ?? null;
 
 /** The files that the inherited variables name. A token file is replaced when it is renewed, so its directory is needed. */
 const credentialFiles = (): readonly string[] => [
@@ -96,6 +99,8 @@ export class PbmProcess {
   status: Pick<PbmFacts, 'agent' | 'message'> = { agent: 'starting', message: '' };
   /** The last time that the process was killed for lack of memory. */
   shortage: { readonly at: Millis; readonly message: string } | null = null;
+  /** How the mongod that this process ran for a physical restore has failed. */
+  mongodFailure: string | null = null;
   #oomKills = 0;
   #stopWatch = (): void => {};
   readonly #options: PbmProcessOptions;
@@ -277,6 +282,7 @@ export class PbmProcess {
     derivedWrite(this.#path('storage-ca.pem'), storageCaPem);
     writeJson(this.#path('pbm-agent.yaml'), { 'mongodb-uri': uri }, PRIVATE, 'file');
     this.#oomKills = oomKills('cgroup');
+    this.mongodFailure = null;
     this.#record({
       hash,
       build,
@@ -323,6 +329,7 @@ export class PbmProcess {
   #drain(): string {
     const text = this.#redactor.log(readTail(this.#path('output'), MIB));
     if (text === '') return text;
+    this.mongodFailure ??= mongodFailureIn(text);
     const log = this.#path('pbm-agent.log');
     try {
       truncateSync(this.#path('output'));
