@@ -42,7 +42,13 @@ import { done, type EffectTable, member, ref, type StepEffect, type Work } from 
 import { storageHosts } from '../backup/storageHosts.ts';
 import { DATA_EFFECTS, reopen, resetSystemUsers, setUsers } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
-import { CHECK_FAILED, checkResult, restoreConfig, restoreSettings } from './settingsEffects.ts';
+import {
+  CHECK_FAILED,
+  checkResult,
+  refreshSettings,
+  restoreConfig,
+  restoreSettings,
+} from './settingsEffects.ts';
 
 type StageEffect = (work: Work, via: string, restore: ActiveRestore) => Promise<Effect>;
 
@@ -304,6 +310,7 @@ async function verifyBackup(work: Work, via: string, restore: ActiveRestore): Pr
   if (absent.length > 0 && (failure ?? undo) === undefined)
     throw new BelayError(NOT_RESTORABLE, `backup ${source.name} does not contain ${absent.join(', ')}`);
   if (failure === undefined) await checkSelection(work, via, restore, source, result.uuids ?? {});
+  if (failure === undefined && namespaces.length === 0) await refreshSettings(work, inputOf(work));
   const found = {
     location: storageLocation(await storageOf(work, source)),
     dropOnly: absent.length > 0 && absent.length === namespaces.length,

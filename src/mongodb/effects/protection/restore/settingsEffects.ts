@@ -21,7 +21,7 @@ import { jobId } from '../../../plan/protection/restore/stages.ts';
 import type { ActiveRestore, RestoreSource } from '../../../plan/protection/restore/types.ts';
 import { command, outcomeOf, run, runAs } from '../../core/commands.ts';
 import type { Effect } from '../../core/effect.ts';
-import { done, member, type Work } from '../../core/work.ts';
+import { done, member, ref, type Work } from '../../core/work.ts';
 import { setUsers } from './dataEffects.ts';
 
 export const CHECK_FAILED = 'RestoreCheckFailed';
@@ -39,6 +39,15 @@ const runOn = (
   member(work, via).role === 'router'
     ? runAs(work, via, 'backup', (as) => ({ ...what, as }))
     : run(work, via, what);
+
+/**
+ * The settings that a restore keeps come from the primaries' reports, which can be ten seconds old. An agent sends a new report
+ * before it replies. A primary that does not reply must not prevent the restore.
+ */
+export async function refreshSettings({ agents }: Work, { all }: PlannerInput): Promise<void> {
+  const primaries = all.filter((view) => stateOf(view) === 'PRIMARY');
+  await Promise.allSettled(primaries.map((view) => agents.observe(ref(view.member))));
+}
 
 export function restoreConfig(
   work: Work,

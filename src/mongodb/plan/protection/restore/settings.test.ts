@@ -4,7 +4,7 @@ import { seen } from '../../../../../test/support/plan/fixtures.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { specForBackup } from './cloneSpec.ts';
 import { newConfig } from './members.ts';
-import { foreignSystemUsers, plannedSettingsNotes, wantedConfig } from './settings.ts';
+import { foreignSystemUsers, plannedSettingsNotes, reportedConcerns, wantedConfig } from './settings.ts';
 import { withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
 import type { RestoreSource } from './types.ts';
@@ -200,4 +200,15 @@ test('a snapshot that cannot be checked after the switch fails, and is not rolle
     },
   ]);
   expect([ended?.[0]?.rolledBack, hold, after?.[0]?.expired]).toEqual([undefined, undefined, undefined]);
+});
+
+test("a secondary's report does not bring back a default concern that the primary has unset", () => {
+  const scene = sceneWith();
+  const defaultConcerns = { defaultReadConcern: { level: 'majority' } };
+  const all = scene.all.map((view, index) => ({
+    ...view,
+    database: view.database && { ...view.database, replication: index === 0 ? {} : { defaultConcerns } },
+  }));
+  expect(reportedConcerns({ ...scene, all })).toBeUndefined();
+  expect(reportedConcerns({ ...scene, all: all.slice(1) })).toEqual(defaultConcerns);
 });

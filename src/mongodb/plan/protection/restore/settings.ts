@@ -42,8 +42,12 @@ export const configSettings = ({ all }: SettingsInput): Readonly<Record<string, 
 
 /** A primary's report is preferred, because a secondary may lag. */
 export function reportedConcerns({ all }: SettingsInput): ActiveRestore['defaultConcerns'] {
-  const reporting = all.filter(({ database }) => database?.replication?.defaultConcerns !== undefined);
-  const view = reporting.find((each) => stateOf(each) === 'PRIMARY') ?? reporting[0];
+  const reporting = all.filter(
+    ({ member, database }) => member.role !== 'shardServer' && database?.replication,
+  );
+  const view =
+    reporting.find((each) => stateOf(each) === 'PRIMARY') ??
+    reporting.find(({ database }) => database?.replication?.defaultConcerns);
   return view?.database?.replication?.defaultConcerns;
 }
 
