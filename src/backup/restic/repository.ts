@@ -96,8 +96,8 @@ export const forget = (restic: Restic, tags: readonly string[], signal: AbortSig
   });
 
 /** Deletes the data that no snapshot uses. */
-export async function prune(restic: Restic, signal: AbortSignal): Promise<void> {
-  const run = { signal, lockWait: 0 };
+export async function prune(restic: Restic, options: ResticRun): Promise<void> {
+  const run = { ...options, lockWait: 0 };
   try {
     await runUnlocked(restic, ['prune'], run);
   } catch (error) {

@@ -9,7 +9,7 @@ import type { SnapshotRepository } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
 import type { StorageFiles } from '../storage/files.ts';
-import { REPOSITORY, type Restic } from './cli.ts';
+import { REPOSITORY, type Restic, type ResticRun } from './cli.ts';
 import {
   readSnapshotMetadata,
   resticIdsOf,
@@ -119,7 +119,7 @@ export async function deleteSnapshot(
   files: StorageFiles,
   repository: SnapshotRepository | null,
   name: string,
-  signal: AbortSignal,
+  run: ResticRun,
 ): Promise<void> {
   await files.remove(snapshotFile(name));
   if ((await files.read(`${REPOSITORY}/config`)) === null) return;
@@ -127,8 +127,8 @@ export async function deleteSnapshot(
     throw new Error('its data cannot be freed without the password in spec.encryption of the BackupStorage');
   try {
     await withRestic(tools, repository, async (restic) => {
-      await forget(restic, [name], signal);
-      await prune(restic, signal);
+      await forget(restic, [name], run.signal);
+      await prune(restic, run);
     });
   } catch (error) {
     if (hasFailed(error, 'locked'))

@@ -94,3 +94,17 @@ export function directoryFiles(root: string, signal: AbortSignal): StorageFiles 
     },
   };
 }
+
+/** Calls `advance` whenever the storage returns something. */
+export const withReadProgress = (files: StorageFiles, advance: () => void): StorageFiles => ({
+  ...files,
+  async *list(directory, options) {
+    for await (const file of files.list(directory, options)) {
+      advance();
+      yield file;
+    }
+  },
+  read: (key) => files.read(key).finally(advance),
+  // A listener would start a stream that is not paused, before its reader is there.
+  stream: async (key) => (await files.stream(key))?.pause().on('data', advance) ?? null,
+});

@@ -12,10 +12,12 @@ import {
 } from '../../protocol/pbm.ts';
 import { isSnapshotName } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
+import { childActivity, whileProgressing } from '../../system/progress.ts';
 import { savedSpace } from '../oplog/space.ts';
 import { Redactor } from '../redact.ts';
+import type { ResticRun } from '../restic/cli.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
-import { directoryFiles, type StorageFiles } from '../storage/files.ts';
+import { directoryFiles, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { deleteBackups, inBatches, listBackups } from './backups.ts';
 import { listingCacheOf } from './listingCache.ts';
@@ -23,7 +25,8 @@ import { verifyBackup } from './verify.ts';
 
 const DENIED: readonly unknown[] = [401, 403, 'EACCES', 'EPERM', 'EROFS'];
 
-const BACKGROUND_LIMIT: Millis = 12 * HOUR;
+/** The time without progress of a command in the background. */
+const STALL_LIMIT: Millis = HOUR;
 /** How long a finished check waits to be collected. */
 const RESULT_KEPT: Millis = 10 * MINUTE;
 const background = new Map<string, Promise<StorageResult>>();
@@ -64,8 +67,7 @@ export async function runStorageCommand(
   const key = JSON.stringify(command);
   const forget = (): unknown => background.get(key) === running && background.delete(key);
   const running: Promise<StorageResult> =
-    background.get(key) ??
-    run(command, tools, BACKGROUND_LIMIT).finally(() => setTimeout(forget, RESULT_KEPT).unref());
+    background.get(key) ?? run(command, tools, null).finally(() => setTimeout(forget, RESULT_KEPT).unref());
   background.set(key, running);
   const result = await bounded(systemClock, running, timeoutMillis * 0.8).catch(() => null);
   if (result !== null) forget();
@@ -79,10 +81,11 @@ export async function runStorageCommand(
   );
 }
 
+/** Without a timeout, the command continues while it makes progress. */
 async function run(
   command: StorageCommand,
   tools: ResticTools,
-  timeoutMillis: Millis,
+  timeoutMillis: Millis | null,
   fenced?: AbortSignal,
 ): Promise<StorageResult> {
   const { storage } = command;
@@ -90,13 +93,17 @@ async function run(
   const signal = AbortSignal.any([ended.signal, ...(fenced ? [fenced] : [])]);
   let files: StorageFiles | undefined;
   try {
-    const work = async (): Promise<StorageResult> => {
+    const { measure, onSpawn } = childActivity();
+    const work = async (advance?: () => void): Promise<StorageResult> => {
       files = await openStorage(storage, signal);
+      if (advance) files = withReadProgress(files, advance);
       // The mount may have gone meanwhile, and then the files only seemed to be absent.
-      return dispatch(files, command, tools, signal).finally(() => requireMarker(storage));
+      return dispatch(files, command, tools, { signal, onSpawn }).finally(() => requireMarker(storage));
     };
     // A call to an unresponsive network mount cannot be aborted.
-    return await bounded(systemClock, work(), timeoutMillis);
+    if (timeoutMillis !== null) return await bounded(systemClock, work(), timeoutMillis);
+    const what = command.kind === 'verify' ? 'reading the backup' : 'pruning';
+    return await whileProgressing({ what, limit: STALL_LIMIT, measure }, ({ advance }) => work(advance));
   } catch (error) {
     if (error instanceof MarkerMissing)
       return { ok: false, code: 'StorageNotMounted', message: error.message };
@@ -120,7 +127,7 @@ async function dispatch(
   files: StorageFiles,
   command: StorageCommand,
   tools: ResticTools,
-  signal: AbortSignal,
+  resticRun: ResticRun,
 ): Promise<StorageResult> {
   const password = command.snapshots?.password;
   const repository = password && { storage: command.storage, password };
@@ -144,7 +151,7 @@ async function dispatch(
     };
   if (command.kind === 'check') await check(files);
   else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))
-    await deleteSnapshot(tools, files, repository ?? null, command.backup, signal);
+    await deleteSnapshot(tools, files, repository ?? null, command.backup, resticRun);
   else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);
   return { ok: true, found: [] };
 }

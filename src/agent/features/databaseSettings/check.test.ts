@@ -1,5 +1,6 @@
+import { type MongoClient, MongoOperationTimeoutError } from 'mongodb';
 import { expect, test } from 'vitest';
-import { shardDifferences } from './check.ts';
+import { checkMetadata, shardDifferences } from './check.ts';
 
 const WANTED = [{ name: 'copy-s0', hosts: ['DB1:27017', 'db2:27017'] }];
 
@@ -13,4 +14,18 @@ test.each([
   expect(shardDifferences(WANTED, [{ _id, host }])).toEqual(
     expected.map((text) => expect.stringContaining(text)),
   );
+});
+
+test('a metadata check that runs out of time warns, and keeps what it has found', async () => {
+  const results = async (db: string) => {
+    if (db === 'large') throw new MongoOperationTimeoutError('Timed out');
+    return [{ type: 'MisplacedCollection' }];
+  };
+  const client = { db: (db: string) => ({ runCursorCommand: () => ({ toArray: () => results(db) }) }) };
+  expect(
+    await checkMetadata(client as unknown as MongoClient, { namespaces: ['small.*', 'large.*'] }),
+  ).toEqual({
+    differences: ['checkMetadataConsistency reports MisplacedCollection'],
+    warnings: [expect.stringContaining('did not finish')],
+  });
 });

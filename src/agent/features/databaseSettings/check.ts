@@ -1,6 +1,6 @@
 /** Reads the result of a restore back from a primary or a router. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Document, MongoClient } from 'mongodb';
+import { type Document, type MongoClient, MongoOperationTimeoutError } from 'mongodb';
 import { DDL_COORDINATORS } from '../../../backup/oplog/operation.ts';
 import {
   clusterSettingsOf,
@@ -23,6 +23,7 @@ const REPLY_WITHIN: Millis = 10 * SECOND;
 const WRITE_LIMIT: Millis = 20 * SECOND;
 /** Members that have not joined will not acknowledge a write, so a longer wait would only delay the result. */
 const SHORT_WRITE_LIMIT: Millis = 3 * SECOND;
+/** MongoDB reports no progress of `checkMetadataConsistency`. */
 const METADATA_LIMIT: Millis = HOUR;
 const [COMMAND_NOT_FOUND, WRITE_CONCERN_FAILED, UNKNOWN_WRITE_CONCERN, UNSATISFIABLE] = [59, 64, 79, 100];
 const RESUME_LIMIT: Millis = 10 * MINUTE;
@@ -68,8 +69,13 @@ async function checkWrite(client: MongoClient, role: MemberRole, command: Comman
   }
 }
 
-async function checkMetadata(client: MongoClient, { namespaces, resumes }: Command): Promise<RestoreCheck> {
+export async function checkMetadata(
+  client: MongoClient,
+  { namespaces, resumes }: Pick<Command, 'namespaces' | 'resumes'>,
+): Promise<RestoreCheck> {
   const found: Document[] = [];
+  const unfinished: string[] = [];
+  const deadline = performance.now() + METADATA_LIMIT;
   for (const namespace of namespaces.length === 0 ? ['admin.*'] : namespaces) {
     const [db, collection] = namespace.split(/\.(.*)/s);
     const command = {
@@ -77,9 +83,17 @@ async function checkMetadata(client: MongoClient, { namespaces, resumes }: Comma
       ...(resumes && { checkIndexes: true }),
       cursor: {},
     };
+    const timeoutMS = Math.max(1, Math.round(deadline - performance.now()));
     try {
-      found.push(...(await client.db(db).runCursorCommand(command, { timeoutMS: METADATA_LIMIT }).toArray()));
+      found.push(...(await client.db(db).runCursorCommand(command, { timeoutMS }).toArray()));
     } catch (error) {
+      // After an error, the restore would repeat the check forever, with writes blocked.
+      if (error instanceof MongoOperationTimeoutError) {
+        unfinished.push(
+          `checkMetadataConsistency did not finish within ${formatDuration(METADATA_LIMIT)}; run it through a router`,
+        );
+        break;
+      }
       // MongoDB 6.0 lacks the command, and a restored database may have no collections.
       if (![COMMAND_NOT_FOUND, 26].includes(codeOf(error) ?? 0)) throw error;
     }
@@ -97,7 +111,10 @@ async function checkMetadata(client: MongoClient, { namespaces, resumes }: Comma
   const remedy = found.some(({ type }) => type === 'InconsistentIndex')
     ? '; create or drop the index again through a router'
     : '';
-  return { differences: describe(false), warnings: describe(true).map((text) => text + remedy) };
+  return {
+    differences: describe(false),
+    warnings: [...describe(true).map((text) => text + remedy), ...unfinished],
+  };
 }
 
 /** `listed` is the reply of `listShards`, in which a host is `SET/HOST,HOST`. */

@@ -1,0 +1,60 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { BSON } from 'mongodb';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { DAY, HOUR, MINUTE } from '../../base/units.ts';
+import { documentsOf } from '../storage/documents.ts';
+import { directoryFiles, type StorageFiles, withReadProgress } from '../storage/files.ts';
+import { runStorageCommand } from './run.ts';
+import * as verify from './verify.ts';
+
+let path: string;
+
+beforeEach(() => {
+  path = mkdtempSync(join(tmpdir(), 'belay-storage-'));
+});
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+  rmSync(path, { recursive: true });
+});
+
+test('the check of a backup continues while the storage answers, and ends an hour after that', async () => {
+  vi.useFakeTimers();
+  const opened = new Promise<StorageFiles>((resolve) =>
+    vi.spyOn(verify, 'verifyBackup').mockImplementation((files) => new Promise(() => resolve(files))),
+  );
+  const ended = vi.fn();
+  const result = runStorageCommand(
+    { kind: 'verify', storage: { type: 'filesystem', path }, backup: 'b' },
+    DAY,
+  ).finally(ended);
+  const files = await opened;
+  for (let time = 0; time < 13 * HOUR; time += 50 * MINUTE) {
+    vi.advanceTimersByTime(50 * MINUTE);
+    await files.read('file');
+  }
+  expect(ended).not.toHaveBeenCalled();
+  vi.advanceTimersByTime(HOUR + MINUTE);
+  expect(await result).toMatchObject({
+    code: 'StorageUnavailable',
+    message: expect.stringContaining('reading the backup made no progress'),
+  });
+});
+
+test.each(['', '.gz'])(
+  'reading the stream of dump%s counts as progress, and loses no document',
+  async (suffix) => {
+    const advance = vi.fn();
+    const files = withReadProgress(directoryFiles(path, new AbortController().signal), advance);
+    const data = Buffer.concat([1, 2, 3].map((_id) => BSON.serialize({ _id, text: 'a'.repeat(1e6) })));
+    await files.write('dump', suffix ? gzipSync(data, { level: 0 }) : data);
+    const ids: unknown[] = [];
+    for await (const document of documentsOf(files, 'dump', suffix))
+      ids.push(BSON.deserialize(document)['_id']);
+    expect(ids).toEqual([1, 2, 3]);
+    expect(advance.mock.calls.length).toBeGreaterThan(1);
+  },
+);
