@@ -4,7 +4,6 @@
  */
 
 import { checkGoalConfig, runOf } from '../../src/agent/core/config/rules.ts';
-import type { ServiceRecord } from '../../src/agent/core/host/inventory.ts';
 import { STATUS_CAP, STATUS_FIRST } from '../../src/agent/core/limits.ts';
 import { type Goal, Supervisor } from '../../src/agent/core/process/supervisor.ts';
 import { isRepairCommand, runRepair } from '../../src/agent/features/commands/repair.ts';
@@ -33,13 +32,15 @@ import { isPbmCommand, type PbmCommand } from '../../src/protocol/pbm.ts';
 import { OBSERVE_TIMEOUT } from '../../src/system/clock.ts';
 import { quiet as log } from '../support/channel/facts.ts';
 import { runExternal } from './adoption/inspection.ts';
+import type { AgentHooks } from './agentHooks.ts';
 import { noServer, runCommand } from './commands.ts';
 import { dataFacts, mustSwitch, switchDirectory } from './dataDirectories.ts';
 import { applySettings } from './extended/settings.ts';
 import { MemberBackups } from './extended/snapshots.ts';
+import { foreignVolume, servicesOn } from './inventory.ts';
 import type { Machine, Run, Volume } from './machine.ts';
 import { inDoubt, isQuiet, type Lags, readDatabase } from './observer.ts';
-import { type OperationFaults, simulatedHost } from './operations.ts';
+import { simulatedHost } from './operations.ts';
 import { certificateOf, type Startup, simulatedProcess } from './process.ts';
 import { isRouterQuiet, readRouter, runRouterCommand } from './routerCommands.ts';
 
@@ -54,44 +55,6 @@ export const EXTENDED_FEATURES = [
 const SILENT: DatabaseFacts = { kind: 'unreachable', message: 'no answer within 4000 ms' };
 /** Changes within this time share a report. */
 const REPORT_DELAY: Millis = 10;
-
-/** The agent's connections to the rest of the simulation. */
-export interface AgentHooks {
-  readonly faults: (machine: Machine, operation: HostOperation) => OperationFaults;
-  readonly startMillis: () => Millis;
-  /** The duration of one observation. A long one makes reports stale. */
-  readonly observeMillis: (machine: Machine) => Millis;
-  readonly newSetId: () => string;
-  readonly started: (machine: Machine) => void;
-  readonly died: (machine: Machine) => void;
-  /** The facts of these members have changed. */
-  readonly report: (machine: Machine, serviceIds: readonly string[]) => void;
-  readonly operationChanged: (machine: Machine, operation: HostOperation, facts: OperationFacts) => void;
-  /** Tells the checkers of an effect when it happens. */
-  readonly onEffect: (machine: Machine, effect: AgentEffect) => void;
-}
-
-/** An effect that an agent carried out. */
-export type AgentEffect =
-  | {
-      readonly kind: 'publish';
-      readonly serviceId: string;
-      readonly goalConfig: MemberGoalConfig;
-      readonly fence: Fence;
-    }
-  | {
-      readonly kind: 'run';
-      readonly serviceId: string;
-      readonly command: MemberCommand;
-      readonly stepId: string;
-      readonly fence: Fence;
-    }
-  | { readonly kind: 'operate'; readonly operation: HostOperation; readonly fence: Fence }
-  | { readonly kind: 'stop'; readonly run: Run; readonly record: ServiceRecord | null; readonly why: string }
-  | {
-      readonly kind: 'deleteVolume';
-      readonly operation: Extract<HostOperation, { kind: 'deleteVolume' }>;
-    };
 
 /** A member's facts with the cluster they belong to. */
 export interface MemberItem {
@@ -252,7 +215,7 @@ export class Agent {
       return { kind: 'nothing' };
     const { configVersion } = goalConfig;
     if (goalConfig.run === 'stopped') return { kind: 'stopped', configVersion };
-    const foreign = member.foreign ?? this.#foreignVolume(record);
+    const foreign = member.foreign ?? foreignVolume(this.#machine, record);
     if (foreign !== null && !mustSwitch(this.#machine, record.id))
       return { kind: 'refused', code: 'ForeignData', message: foreign, configVersion };
     const prepare = async (): Promise<string> => {
@@ -265,14 +228,6 @@ export class Agent {
       return goalConfig.product;
     };
     return { kind: 'run', plan: { ...runOf(goalConfig, record.version), environment: {}, prepare } };
-  }
-
-  #foreignVolume(record: ServiceRecord): string | null {
-    const volume = this.#machine.disk.volumes.get(record.volumeId);
-    if (volume === undefined) return null;
-    const { owner } = volume;
-    if (owner?.clusterUid === record.owner?.clusterUid && owner?.member === record.owner?.member) return null;
-    return 'the data folder belongs to another cluster';
   }
 
   async #stopService(serviceId: string): Promise<void> {
@@ -613,34 +568,7 @@ export class Agent {
   }
 
   services(): readonly ServiceFacts[] {
-    const { disk, name } = this.#machine;
-    const common = { host: name, sizeBytes: null, masked: false };
-    const runtimes = [...disk.services.values()].map(
-      (record): ServiceFacts => ({
-        ...common,
-        kind: 'runtime',
-        id: record.id,
-        hostname: record.hostname,
-        owner: record.owner,
-        deployed: record.version !== null,
-        port: record.port,
-        dataPath: `/volumes/${record.volumeId}`,
-      }),
-    );
-    const volumes = [...disk.volumes.values()].map(
-      (volume): ServiceFacts => ({
-        ...common,
-        kind: 'volume',
-        id: volume.id,
-        hostname: volume.owner.hostname,
-        sizeBytes: volume.sizeBytes ?? null,
-        owner: volume.owner,
-        deployed: false,
-        port: null,
-        dataPath: `/volumes/${volume.id}`,
-      }),
-    );
-    return [...runtimes, ...volumes];
+    return servicesOn(this.#machine);
   }
 
   #member(serviceId: string): Member {

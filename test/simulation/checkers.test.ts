@@ -6,7 +6,7 @@ import type { StoredObject } from '../../src/engine/store.ts';
 import { desired } from '../support/plan/fixtures.ts';
 import { Play } from '../support/plan/play.ts';
 import { memoryDisk } from '../support/store/memoryTables.ts';
-import type { AgentEffect } from './agent.ts';
+import type { AgentEffect } from './agentHooks.ts';
 import { CHECKERS } from './checkers/index.ts';
 import type { ControlPlane } from './controlPlane.ts';
 import type { Machine } from './machine.ts';

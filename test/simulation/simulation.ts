@@ -9,7 +9,7 @@ import type { RunningProvider } from '../../src/mongodb/effects/setup.ts';
 import type { Alert } from '../../src/protocol/notifications.ts';
 import { openMemoryStore } from '../support/store/memory.ts';
 import { memoryDisk } from '../support/store/memoryTables.ts';
-import type { AgentEffect, AgentHooks } from './agent.ts';
+import type { AgentEffect, AgentHooks } from './agentHooks.ts';
 import { Alerting } from './alerting.ts';
 import type { Balancer } from './balancer.ts';
 import { newCaState } from './certificateAuthority.ts';

@@ -1,5 +1,5 @@
 /** S16: Every effect has an earlier intent with a reason. */
-import type { AgentEffect } from '../agent.ts';
+import type { AgentEffect } from '../agentHooks.ts';
 import type { Checker } from '../runContext.ts';
 
 export const intents: Checker = ({ sim }) => ({

@@ -6,7 +6,7 @@
  */
 import { type Millis, SECOND } from '../../../src/base/units.ts';
 import type { State, Step } from '../../../src/mongodb/plan/index.ts';
-import type { AgentEffect } from '../agent.ts';
+import type { AgentEffect } from '../agentHooks.ts';
 import type { ControlPlane } from '../controlPlane.ts';
 import { groupOf, objectsOf, type Part, partOf, quorumOf, setsOf } from '../groundTruth.ts';
 import { type Checker, isStopAllowed, type RunContext } from '../runContext.ts';

@@ -6,7 +6,7 @@
 
 import { clusterOf } from '../../../src/agent/features/hostOperations/operations.ts';
 import { type Millis, SECOND } from '../../../src/base/units.ts';
-import type { AgentEffect } from '../agent.ts';
+import type { AgentEffect } from '../agentHooks.ts';
 import { clusterByUid, objectsOf, specOf } from '../groundTruth.ts';
 import type { Machine } from '../machine.ts';
 import type { Checker } from '../runContext.ts';
