@@ -3,7 +3,7 @@
 import type { MongoClient } from 'mongodb';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { requireMarker } from '../../../backup/storage/marker.ts';
-import { openStorage } from '../../../backup/stored/run.ts';
+import { withStorage } from '../../../backup/stored/run.ts';
 import { MINUTE } from '../../../base/units.ts';
 import { type StorageMarker, storageLocation } from '../../../protocol/pbm.ts';
 import { dropClient } from '../../core/database/mongo.ts';
@@ -40,12 +40,8 @@ export const pbmAccess = ({
     const caPem = storageCaPem();
     const marker = storageMarkers()?.find(({ path }) => path === storageLocation(storage))?.file;
     const checked = { ...storage, ...(caPem && { caPem }), ...(marker && { marker }) };
-    const files = await openStorage(checked, signal);
-    return work(files).finally(() => {
-      files.close?.();
-      // The mount may have gone meanwhile, and then the files only seemed to be missing.
-      return requireMarker(checked);
-    });
+    // The mount may have gone meanwhile, and then the files only seemed to be missing.
+    return withStorage(checked, signal, (files) => work(files).finally(() => requireMarker(checked)));
   },
   async withPrimary(replicaSet, work) {
     const node = (await collections.nodes()).find(

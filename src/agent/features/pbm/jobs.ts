@@ -1,7 +1,7 @@
 /** PBM jobs that are safe to repeat after an interruption. */
 import { mkdir } from 'node:fs/promises';
 import { requireMarker } from '../../../backup/storage/marker.ts';
-import { openStorage } from '../../../backup/stored/run.ts';
+import { withStorage } from '../../../backup/stored/run.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { profileName, RESERVED_PROFILE } from '../../../model/mongodb/pbmSupport.ts';
 import { type PbmJob, type PbmStorage, storageLocation } from '../../../protocol/pbm.ts';
@@ -111,13 +111,12 @@ async function writeRecords(
   const { collections } = context;
   if (!knowsRecordsOf((await context.process.build()).version)) return false;
   const limit = { what: 'reading the storage', limit: UNREADABLE_TIMEOUT, signal: context.signal };
-  return whileProgressing(limit, async ({ signal, advance }) => {
-    const files = await openStorage(storage, signal);
-    const progress = (message: string): void => {
-      advance();
-      context.progress(message);
-    };
-    try {
+  return whileProgressing(limit, ({ signal, advance }) =>
+    withStorage(storage, signal, async (files) => {
+      const progress = (message: string): void => {
+        advance();
+        context.progress(message);
+      };
       if (only === undefined && !(await hasLongHistory(files))) return false;
       const moved = (await collections.location()) !== storageLocation(storage);
       await collections.withPrimary(async (client) => {
@@ -126,13 +125,8 @@ async function writeRecords(
         await (only ? recordForRestore(records, only.backup, only.time) : recordAll(records));
       });
       return true;
-    } catch (error) {
-      if (error instanceof UnknownFormat) return false;
-      throw error;
-    } finally {
-      files.close?.();
-    }
-  });
+    }),
+  ).catch((error: unknown) => (error instanceof UnknownFormat ? false : Promise.reject(error)));
 }
 
 /** PBM writes world-readable files, so a new directory is made private. */
