@@ -26,6 +26,7 @@ export { stateOf, views } from './core/interpret.ts';
 export * from './core/limits.ts';
 export { taskText } from './core/maintenanceLocks.ts';
 export { migrateState } from './core/migrateState.ts';
+export type * from './core/operations/types.ts';
 export type { ReplicaSetState } from './core/replicaSetState.ts';
 export { everyMember, initialState, isInfrastructure, memberOf } from './core/state.ts';
 export type { Disruption } from './core/stepDefinition.ts';

@@ -19,8 +19,9 @@ import {
   waitOf,
 } from './core/operations/queue.ts';
 import type { OperationRule, OperationRules } from './core/operations/rule.ts';
+import type { OperationRequest, RunningOperation } from './core/operations/types.ts';
 import type { PlannerInput } from './core/planner.ts';
-import type { Desired, Observed, OperationRequest, RunningOperation, State } from './core/types.ts';
+import type { Desired, Observed, State } from './core/types.ts';
 import { ABORT_ADOPTION, FINISH_ADOPTION, RESUME_ADOPTION } from './external/adoption/operations.ts';
 import { FORCE_RECONFIG } from './lifecycle/membership/forceReconfig.ts';
 import { RESUME, SUSPEND } from './lifecycle/removal/suspension.ts';

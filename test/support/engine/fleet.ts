@@ -26,7 +26,8 @@ import type {
   OperationFacts,
   ServiceFacts,
 } from '../../../src/mongodb/plan/index.ts';
-import type { Agent, AgentHooks, MemberItem } from '../../simulation/agent.ts';
+import type { Agent, MemberItem } from '../../simulation/agent.ts';
+import type { AgentHooks } from '../../simulation/agentHooks.ts';
 import type { StoredUser } from '../../simulation/data.ts';
 import { Machine, type Volume } from '../../simulation/machine.ts';
 import type { Environment } from '../../simulation/mongod.ts';

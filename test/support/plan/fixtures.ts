@@ -2,6 +2,7 @@
 
 import { DAY } from '../../../src/base/units.ts';
 import { configFingerprint, goalOf } from '../../../src/mongodb/plan/core/configInputs.ts';
+import type { OperationRequest } from '../../../src/mongodb/plan/core/operations/types.ts';
 import { UNINITIATED } from '../../../src/mongodb/plan/core/prediction/routers.ts';
 import { initialState } from '../../../src/mongodb/plan/core/state.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/core/topology.ts';
@@ -10,7 +11,6 @@ import type {
   DesiredComponent,
   MemberState,
   Observed,
-  OperationRequest,
   State,
 } from '../../../src/mongodb/plan/core/types.ts';
 import type { Machine } from '../../../src/platforms/hosts/placement/machine.ts';

@@ -2,6 +2,7 @@
 import { expect } from 'vitest';
 import { seriesOf, type TlsMode } from '../../../src/model/index.ts';
 import type { Step } from '../../../src/mongodb/plan/core/decisions.ts';
+import type { OperationRequest } from '../../../src/mongodb/plan/core/operations/types.ts';
 import { initialConfig, memberHost } from '../../../src/mongodb/plan/core/topology.ts';
 import type {
   Desired,
@@ -9,7 +10,6 @@ import type {
   Observed,
   ObservedHost,
   ObservedMember,
-  OperationRequest,
   State,
 } from '../../../src/mongodb/plan/core/types.ts';
 import { plan } from '../../../src/mongodb/plan/plan.ts';

@@ -6,13 +6,13 @@ import type { Cluster } from './cluster.ts';
 import type { Step, StepOf, StepResult } from './decisions.ts';
 import type { GuardInput, Refusal } from './guard.ts';
 import { runningWork, withUpdatedOperation } from './operations/running.ts';
+import type { OperationWork } from './operations/types.ts';
 import type { Model } from './prediction/model.ts';
 import { memberOf, withoutPending } from './state.ts';
 import type {
   Desired,
   InfrastructureAction,
   MemberStage,
-  OperationWork,
   PendingOperation,
   State,
   StepDownRequest,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { desired, host, ref, requested } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
-import type { OperationRequest } from '../core/types.ts';
+import type { OperationRequest } from '../core/operations/types.ts';
 import { plan } from '../plan.ts';
 import { operationStatus } from './operationStatus.ts';
 

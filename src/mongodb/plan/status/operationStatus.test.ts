@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { OperationRequest } from '../core/operations/types.ts';
 import { withMember } from '../core/state.ts';
-import type { OperationRequest } from '../core/types.ts';
 import { operationRefusal } from '../operations.ts';
 import { plan } from '../plan.ts';
 import { advance } from '../updateState.ts';

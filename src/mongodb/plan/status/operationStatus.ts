@@ -2,9 +2,10 @@ import type { Operation } from '../../../model/index.ts';
 import type { Decision, Plan } from '../core/decisions.ts';
 import { views } from '../core/interpret.ts';
 import { runningOperations } from '../core/operations/running.ts';
+import type { OperationRequest, RunningOperation } from '../core/operations/types.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import { stepText } from '../core/stepNames.ts';
-import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../core/types.ts';
+import type { Desired, Observed, State } from '../core/types.ts';
 import { operationProgress, operationWait } from '../operations.ts';
 import { releasedPod } from '../repair/operations/replaceVolume.ts';
 

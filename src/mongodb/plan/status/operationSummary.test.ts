@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
-import type { OperationRequest } from '../core/types.ts';
+import type { OperationRequest } from '../core/operations/types.ts';
 import { plan } from '../plan.ts';
 import { advance } from '../updateState.ts';
 import { eventsFor } from './events.ts';

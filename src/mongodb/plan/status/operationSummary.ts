@@ -1,7 +1,8 @@
 /** Summarizes operations in the cluster's status, from which their start and end events are derived. */
 import type { MongoDBStatus } from '../../../model/kinds/mongodbStatus.ts';
 import { runningOperations } from '../core/operations/running.ts';
-import type { EndedOperation, Observed, OperationRequest, RunningOperation, State } from '../core/types.ts';
+import type { EndedOperation, OperationRequest, RunningOperation } from '../core/operations/types.ts';
+import type { Observed, State } from '../core/types.ts';
 
 type OperationSummary = NonNullable<MongoDBStatus['operations']>[number];
 

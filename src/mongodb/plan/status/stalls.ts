@@ -12,9 +12,9 @@ import type { Advice, Plan, Subject, WaitReason } from '../core/decisions.ts';
 import { isHealthy } from '../core/interpret.ts';
 import { holderOf } from '../core/maintenanceLocks.ts';
 import { workOf } from '../core/memberWork.ts';
+import type { OperationRequest } from '../core/operations/types.ts';
 import { type PlannerInput, recover, subjectOf } from '../core/planner.ts';
 import { memberOf } from '../core/state.ts';
-import type { OperationRequest } from '../core/types.ts';
 import { operationWait } from '../operations.ts';
 import { hostRecovery } from './advice/recovery.ts';
 

@@ -2,8 +2,9 @@
 import { expect, test } from 'vitest';
 import { desired, host, observed, sharded } from '../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../test/support/plan/play.ts';
+import type { OperationRequest } from '../core/operations/types.ts';
 import { initialState, withMember } from '../core/state.ts';
-import type { Observed, OperationRequest } from '../core/types.ts';
+import type { Observed } from '../core/types.ts';
 import { updateReplacements } from '../lifecycle/membership/replacements.ts';
 import { detailedPreview } from '../preview/preview.ts';
 import { startStep } from '../steps.ts';

@@ -4,8 +4,9 @@ import { desired, host, observed, running, seen, sharded } from '../../../../tes
 import { Play } from '../../../../test/support/plan/play.ts';
 import type { Step } from '../core/decisions.ts';
 import type { Refusal } from '../core/guard.ts';
+import type { OperationRequest, RunningOperation } from '../core/operations/types.ts';
 import { initialState, withMember } from '../core/state.ts';
-import type { Desired, Observed, OperationRequest, RunningOperation, State } from '../core/types.ts';
+import type { Desired, Observed, State } from '../core/types.ts';
 import { plan } from '../plan.ts';
 import { detailedPreview } from '../preview/preview.ts';
 import { guard, startStep } from '../steps.ts';

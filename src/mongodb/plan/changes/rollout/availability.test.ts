@@ -4,8 +4,9 @@ import { desired, host, observed, sharded } from '../../../../../test/support/pl
 import { Play } from '../../../../../test/support/plan/play.ts';
 import { unhealthyPeers } from '../../core/availability/peers.ts';
 import { type MemberView, views } from '../../core/interpret.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import { initialState, withMember } from '../../core/state.ts';
-import type { Desired, DesiredMember, OperationRequest } from '../../core/types.ts';
+import type { Desired, DesiredMember } from '../../core/types.ts';
 import { operationRefusal } from '../../operations.ts';
 import { detailedPreview, preview } from '../../preview/preview.ts';
 import { guard } from '../../steps.ts';

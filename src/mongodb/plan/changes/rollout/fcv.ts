@@ -2,9 +2,9 @@ import { type Millis, SECOND } from '../../../../base/units.ts';
 import { seriesOf } from '../../../../model/index.ts';
 import type { Decision } from '../../core/decisions.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
+import type { RunningOperation } from '../../core/operations/types.ts';
 import { act, backingOff, type Planner, type PlannerInput, soon, verdict, wait } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
-import type { RunningOperation } from '../../core/types.ts';
 import { fcvOf } from '../../core/versions.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 

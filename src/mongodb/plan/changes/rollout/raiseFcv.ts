@@ -1,8 +1,8 @@
 import { seriesOf } from '../../../../model/index.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
+import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import type { OperationRequest, RunningOperation } from '../../core/types.ts';
 import { fcvOf } from '../../core/versions.ts';
 import { awaitsReport, notOfSeries } from './fcv.ts';
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import type { ReplSetConfig } from '../../../../protocol/facts.ts';
-import type { OperationRequest } from '../../core/types.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import { operationRefusal } from '../../operations.ts';
 
 const asked = (

@@ -1,9 +1,10 @@
 import { restartToken } from '../../core/configInputs.ts';
 import { unsettled } from '../../core/operations/busy.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';
-import type { OperationRequest, RunningOperation, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 import { restartBlock } from './availability.ts';
 
 /**

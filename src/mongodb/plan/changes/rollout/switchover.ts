@@ -17,6 +17,7 @@ import {
 } from '../../core/interpret.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
+import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import {
   actOn,
   backingOff,
@@ -37,7 +38,6 @@ import {
   withWork,
 } from '../../core/stepDefinition.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
-import type { OperationRequest, RunningOperation } from '../../core/types.ts';
 
 /** Each attempt may pause writes. */
 const MAX_ATTEMPTS = 2;

@@ -1,6 +1,7 @@
 /** What the other features know about a rotation of the system users' passwords. */
 
-import type { OperationWork, RunningOperation, State } from '../types.ts';
+import type { OperationWork, RunningOperation } from '../operations/types.ts';
+import type { State } from '../types.ts';
 
 /** The user that agents log in as. */
 export const MONITOR = 'clusterMonitor';

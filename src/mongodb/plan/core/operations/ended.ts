@@ -1,7 +1,8 @@
 /** Finished operations stay in the state until their documents show the result. */
 
 import type { Millis } from '../../../../base/units.ts';
-import type { EndedOperation, Observed, State } from '../types.ts';
+import type { Observed, State } from '../types.ts';
+import type { EndedOperation } from './types.ts';
 
 /** Drops finished operations from the state once their documents show the result. */
 export function pruneEnded(state: State, observed: Observed): State {

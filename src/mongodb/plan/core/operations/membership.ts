@@ -1,7 +1,8 @@
 /** Whether members may join and leave while an operation runs. */
 
 import { groupsOf } from '../topology.ts';
-import type { Desired, MemberStage, OperationWork, State } from '../types.ts';
+import type { Desired, MemberStage, State } from '../types.ts';
+import type { OperationWork } from './types.ts';
 
 const HOLDS_MEMBERSHIP: Readonly<Record<OperationWork['kind'], boolean>> = {
   Restart: true,

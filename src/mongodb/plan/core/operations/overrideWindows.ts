@@ -4,8 +4,9 @@ import { belay } from '../../../../base/commandLine.ts';
 import type { Millis } from '../../../../base/units.ts';
 import type { OperationSpec } from '../../../../model/index.ts';
 import { parseDuration } from '../../../../model/index.ts';
-import type { Desired, Observed, OperationRequest, State, WindowOverride } from '../types.ts';
+import type { Desired, Observed, State, WindowOverride } from '../types.ts';
 import { end, endedBeforeStart, isEnded } from './ended.ts';
+import type { OperationRequest } from './types.ts';
 
 /** An override applies immediately, without queueing behind other operations. */
 export function overrideWindows(state: State, desired: Desired, observed: Observed, now: Millis): State {

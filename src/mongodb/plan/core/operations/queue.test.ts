@@ -5,7 +5,8 @@ import { operationWait } from '../../operations.ts';
 import { startStep } from '../../steps.ts';
 import { advance } from '../../updateState.ts';
 import { withFailure, withMember } from '../state.ts';
-import type { MemberState, OperationRequest } from '../types.ts';
+import type { MemberState } from '../types.ts';
+import type { OperationRequest } from './types.ts';
 
 const ref = { mongodbResourceRef: { name: 'orders' } } as const;
 const asked = (spec: OperationRequest['spec'], n = 1): OperationRequest => ({

@@ -6,20 +6,14 @@ import { exclusiveRestore } from '../activity/restore.ts';
 import { views } from '../interpret.ts';
 import type { PlannerInput } from '../planner.ts';
 import { resumeText } from '../remedyScope.ts';
-import type {
-  Desired,
-  EndedOperation,
-  Observed,
-  OperationRequest,
-  RunningOperation,
-  State,
-} from '../types.ts';
+import type { Desired, Observed, State } from '../types.ts';
 import { activeOverride } from '../windows.ts';
 import { unsettled } from './busy.ts';
 import { end, endedBeforeStart, isEnded, pruneEnded } from './ended.ts';
 import { overrideWindows } from './overrideWindows.ts';
 import type { OperationRules } from './rule.ts';
 import { runningOperations, withOperations, withUpdatedOperation } from './running.ts';
+import type { EndedOperation, OperationRequest, RunningOperation } from './types.ts';
 
 const isRepair = (rules: OperationRules, input: PlannerInput, request: OperationRequest): boolean =>
   rules.forRequest(input, request)?.isRepair?.(input, request) === true;

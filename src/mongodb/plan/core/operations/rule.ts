@@ -1,5 +1,6 @@
 import type { PlannerInput } from '../planner.ts';
-import type { EndedOperation, OperationRequest, RunningOperation, State } from '../types.ts';
+import type { State } from '../types.ts';
+import type { EndedOperation, OperationRequest, RunningOperation } from './types.ts';
 
 export type Begun = Pick<RunningOperation, 'members' | 'work'>;
 

@@ -1,5 +1,6 @@
 /** A cluster runs one operation at a time, and any number of repairs beside it. */
-import type { RunningOperation, State } from '../types.ts';
+import type { State } from '../types.ts';
+import type { RunningOperation } from './types.ts';
 
 /** Oldest first. */
 export const runningOperations = ({

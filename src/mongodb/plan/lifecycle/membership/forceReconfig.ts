@@ -2,10 +2,11 @@ import { MINUTE, type Millis } from '../../../../base/units.ts';
 import { hasEnded, type MemberView, primaryOf } from '../../core/interpret.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningWork } from '../../core/operations/running.ts';
+import type { OperationWork } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { withMember } from '../../core/state.ts';
 import { memberHost } from '../../core/topology.ts';
-import type { MemberStage, OperationWork, State } from '../../core/types.ts';
+import type { MemberStage, State } from '../../core/types.ts';
 import { isReduced, type LostQuorum, lostQuorum } from './quorum.ts';
 
 type Work = Extract<OperationWork, { kind: 'ForceReconfig' }>;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { desired } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
-import type { OperationRequest } from '../../core/types.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import { operationWait } from '../../operations.ts';
 import { operationStatus } from '../../status/operationStatus.ts';
 import { advance } from '../../updateState.ts';

@@ -1,8 +1,9 @@
 import { isEnded } from '../../core/operations/ended.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { act, type Planner, verdict } from '../../core/planner.ts';
-import type { OperationRequest, RunningOperation, State } from '../../core/types.ts';
+import type { State } from '../../core/types.ts';
 
 /**
  * Suspend and Resume set `spec.suspend` and end when the cluster matches it. A later change of that field takes

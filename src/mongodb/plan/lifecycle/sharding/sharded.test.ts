@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
 import { host, observed, sharded } from '../../../../../test/support/plan/fixtures.ts';
 import type { MemberFacts, RouterFacts } from '../../../../protocol/facts.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import { initialState, memberOf, withMember } from '../../core/state.ts';
 import { connectionString, initialConfig } from '../../core/topology.ts';
-import type { Desired, MemberState, Observed, OperationRequest, State } from '../../core/types.ts';
+import type { Desired, MemberState, Observed, State } from '../../core/types.ts';
 import { firstVersion } from '../../core/versions.ts';
 import { operationRefusal } from '../../operations.ts';
 import { plan } from '../../plan.ts';

@@ -1,7 +1,7 @@
 import { findView } from '../../core/cluster.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import type { OperationRequest } from '../../core/types.ts';
 import { frozenProcess } from '../damage.ts';
 
 /** The process ids by member, if the request restarts only frozen members; otherwise null. */

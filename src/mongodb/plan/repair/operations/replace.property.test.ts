@@ -8,9 +8,10 @@ import { desired, host } from '../../../../../test/support/plan/fixtures.ts';
 import { Play } from '../../../../../test/support/plan/play.ts';
 import type { ConfigMember } from '../../../../protocol/facts.ts';
 import type { Step } from '../../core/decisions.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import { memberOf } from '../../core/state.ts';
 import { memberHost, stayingMembers } from '../../core/topology.ts';
-import type { Desired, DesiredMember, MemberState, OperationRequest } from '../../core/types.ts';
+import type { Desired, DesiredMember, MemberState } from '../../core/types.ts';
 
 const votersOf = (rows: readonly ConfigMember[]): readonly string[] =>
   rows.filter((r) => r.votes === 1).map((r) => r.host);

@@ -4,15 +4,9 @@ import { Play } from '../../../../../test/support/plan/play.ts';
 import type { ServiceFacts } from '../../../../protocol/facts.ts';
 import { configServerList } from '../../core/configInputs.ts';
 import { views } from '../../core/interpret.ts';
+import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import { withFailure, withMember } from '../../core/state.ts';
-import type {
-  Desired,
-  DesiredMember,
-  MemberState,
-  ObservedHost,
-  OperationRequest,
-  RunningOperation,
-} from '../../core/types.ts';
+import type { Desired, DesiredMember, MemberState, ObservedHost } from '../../core/types.ts';
 import { plan } from '../../plan.ts';
 import { preview } from '../../preview/preview.ts';
 import { operationStatus } from '../../status/operationStatus.ts';

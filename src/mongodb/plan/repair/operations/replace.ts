@@ -17,18 +17,13 @@ import { MAX_VOTERS } from '../../core/limits.ts';
 import { busyText } from '../../core/operations/busy.ts';
 import type { OperationRule, Progress } from '../../core/operations/rule.ts';
 import { runningOperations } from '../../core/operations/running.ts';
+import type { OperationRequest, RunningOperation } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { blockText } from '../../core/remedyScope.ts';
 import { memberOf, pendingOf, retryOf, withMember } from '../../core/state.ts';
 import { stepText } from '../../core/stepNames.ts';
 import { isBeingReplaced, isRouter, memberHost, wantedMember } from '../../core/topology.ts';
-import type {
-  MemberState,
-  OperationRequest,
-  Replacement,
-  RunningOperation,
-  State,
-} from '../../core/types.ts';
+import type { MemberState, Replacement, State } from '../../core/types.ts';
 import {
   ANY_HOST,
   abandonReplacement,

@@ -13,9 +13,9 @@ import {
   quorumOf,
 } from '../../core/interpret.ts';
 import type { OperationRule } from '../../core/operations/rule.ts';
+import type { OperationRequest } from '../../core/operations/types.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isBeingReplaced, isRouter } from '../../core/topology.ts';
-import type { OperationRequest } from '../../core/types.ts';
 import { withDamage } from '../damage.ts';
 import { removalObstacle } from './replace.ts';
 
