@@ -277,7 +277,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['packageFile.ts', "paths of the package's files"],
     ['core/version.ts', "the CLI's own version"],
     ['core/io.ts', 'streams, clock and signals'],
-    ['core/exit.ts', 'exit codes and usage errors'],
+    ['core/exit.ts', 'exit codes'],
     ['core/output.ts', 'terminal, tables and colours'],
     ['core/connection/', 'the REST client and the profile'],
     ['core/context.ts', 'what every action receives'],

@@ -129,7 +129,7 @@ function codesInSource(): readonly string[] {
     (n) => /^src\/.*\.ts$/.test(n) && !/\.test\.ts$|\/testing\//.test(n),
   );
   const codes = files.flatMap((name) =>
-    [...read(name).matchAll(/new BelayError\(\s*'(\w+)'/g)].map((m) => m[1] as string),
+    [...read(name).matchAll(/(?:new BelayError|permanent)\(\s*'(\w+)'/g)].map((m) => m[1] as string),
   );
   return [...new Set(codes)].sort();
 }

@@ -39,6 +39,15 @@ export class BelayError extends Error {
   }
 }
 
+/** A failure that repeating the same call cannot cure. */
+export const permanent = (code: string, message: string, fix?: string): BelayError =>
+  new BelayError(code, message, { retry: 'never', fix });
+
+export const refused = (message: string, fix?: string): BelayError => permanent('Refused', message, fix);
+export const usage = (message: string, fix?: string): BelayError => permanent('Usage', message, fix);
+export const notFound = (message: string, fix?: string): BelayError => permanent('NotFound', message, fix);
+export const malformed = (message: string, fix?: string): BelayError => permanent('Malformed', message, fix);
+
 /** The given failure as a BelayError; anything unknown becomes `Internal` and may be tried later. */
 export function asBelayError(failure: unknown): BelayError {
   if (failure instanceof BelayError) return failure;

@@ -1,5 +1,5 @@
 /** Fencing: an effect of an older epoch never completes after one of a newer epoch. */
-import { BelayError } from '../base/error.ts';
+import { type BelayError, permanent } from '../base/error.ts';
 import type { Fence } from '../engine/store.ts';
 
 /** Stores the highest epochs; `save` returns when they are durable. */
@@ -74,7 +74,5 @@ export class FenceGate {
 }
 
 function stale(lease: string, epoch: number, seen: number): BelayError {
-  return new BelayError('StaleEpoch', `lease ${lease}: epoch ${epoch} is older than ${seen}`, {
-    retry: 'never',
-  });
+  return permanent('StaleEpoch', `lease ${lease}: epoch ${epoch} is older than ${seen}`);
 }

@@ -4,7 +4,7 @@
  */
 
 import { createHash, X509Certificate } from 'node:crypto';
-import { asBelayError, BelayError } from '../base/error.ts';
+import { asBelayError, BelayError, permanent, usage } from '../base/error.ts';
 import type { Secret } from '../base/secret.ts';
 import { requestText } from '../net/request.ts';
 import { list, object, text } from '../protocol/schema.ts';
@@ -47,10 +47,11 @@ export function createJoinHandler(options: JoinOptions): (body: unknown) => Prom
   return async (body) => {
     const { token, hostName, csrPem } = decode<JoinRequest>(joinRequest, body, 'join');
     if (!HOST_NAME.test(hostName)) {
-      throw new BelayError('Invalid', `"${hostName.slice(0, 80)}" is not a host name`, {
-        retry: 'never',
-        fix: 'Use --name with up to 63 lower-case letters, digits, dots and dashes.',
-      });
+      throw permanent(
+        'Invalid',
+        `"${hostName.slice(0, 80)}" is not a host name`,
+        'Use --name with up to 63 lower-case letters, digits, dots and dashes.',
+      );
     }
     if (!csrPem.includes('-----BEGIN CERTIFICATE REQUEST-----'))
       throw protocolError('join.csrPem is not a certificate request');
@@ -92,10 +93,11 @@ async function fetchCa(url: string, fingerprint: string): Promise<string> {
   const pems = String(answer).match(/-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g) ?? [];
   const pinned = pems.find((pem) => caFingerprint(pem) === normalise(fingerprint));
   if (pinned !== undefined) return `${pinned}\n`;
-  throw new BelayError('CaMismatch', `the CA of ${new URL(url).host} does not match the fingerprint`, {
-    retry: 'never',
-    fix: 'Check --ca-fingerprint against the output of `belay host token`; the connection may be intercepted.',
-  });
+  throw permanent(
+    'CaMismatch',
+    `the CA of ${new URL(url).host} does not match the fingerprint`,
+    'Check --ca-fingerprint against the output of `belay host token`; the connection may be intercepted.',
+  );
 }
 
 /** `sha256:<hex>` of a certificate, as printed with a join token. */
@@ -119,7 +121,7 @@ interface CallOptions {
 
 export async function call(url: URL, options: CallOptions): Promise<unknown> {
   if (url.protocol !== 'https:' && !(url.protocol === 'http:' && options.allowHttp))
-    throw new BelayError('Usage', `${url.origin} is not an https URL`, { retry: 'never' });
+    throw usage(`${url.origin} is not an https URL`);
   const body = options.body === undefined ? undefined : JSON.stringify(options.body);
   const request = {
     method: body === undefined ? 'GET' : 'POST',
@@ -143,9 +145,7 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (failure) {
-    throw new BelayError('ProtocolError', `the response is not JSON: ${asBelayError(failure).message}`, {
-      retry: 'never',
-    });
+    throw permanent('ProtocolError', `the response is not JSON: ${asBelayError(failure).message}`);
   }
 }
 

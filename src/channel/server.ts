@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { type WebSocket, WebSocketServer } from 'ws';
 import type { Clock } from '../base/clock.ts';
-import { asBelayError, BelayError } from '../base/error.ts';
+import { asBelayError, permanent } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
@@ -354,10 +354,7 @@ class ChannelServer implements AgentServer {
       entry: () => this.#current(host, link),
       changed: (changes) => this.#emit(changes),
       renew: (csrPem) => {
-        if (!renew)
-          throw new BelayError('Unsupported', 'this control plane cannot renew certificates', {
-            retry: 'never',
-          });
+        if (!renew) throw permanent('Unsupported', 'this control plane cannot renew certificates');
         return renew(host, csrPem, peer);
       },
       closed: () => this.#leave(host, link),

@@ -1,14 +1,15 @@
 /** Encoding and decoding of channel messages. */
 import { z } from 'zod';
-import { BelayError } from '../base/error.ts';
+import { type BelayError, permanent } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 
 /** The message must not quote a received value, which may be a secret. */
 export function protocolError(message: string): BelayError {
-  return new BelayError('ProtocolError', message, {
-    retry: 'never',
-    fix: 'Run the same release of Belay on the control plane and on all hosts.',
-  });
+  return permanent(
+    'ProtocolError',
+    message,
+    'Run the same release of Belay on the control plane and on all hosts.',
+  );
 }
 
 /** Stops at the first error, so that a large invalid message costs no more than a valid one. */

@@ -8,7 +8,7 @@
 import { backoff } from '../base/backoff.ts';
 import type { Clock } from '../base/clock.ts';
 import { equalValues } from '../base/equal.ts';
-import { asBelayError, BelayError } from '../base/error.ts';
+import { asBelayError, BelayError, permanent } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Outcome } from '../base/result.ts';
 import { hash } from '../base/rng.ts';
@@ -436,7 +436,7 @@ export class Executor<Desired, State, Observed, Step extends AnyStep, Result> im
     const { provider, leases, clock, log, metrics } = this.#options;
     const current = leases.fence(run.uid);
     if (current?.epoch !== run.fence.epoch) {
-      throw new BelayError('LeaseLost', `the lease for ${run.uid} was lost`, { retry: 'never' });
+      throw permanent('LeaseLost', `the lease for ${run.uid} was lost`);
     }
     const startedAt = clock.now();
     const effect = await provider

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { BelayError } from '../base/error.ts';
+import { usage } from '../base/error.ts';
 import { SECOND } from '../base/units.ts';
 import { installArchive, readChecksums } from './archive.ts';
 import type { Source } from './source.ts';
@@ -14,13 +14,9 @@ type VersionOf = (file: string) => string | undefined;
 export function mirrorSource(location: string, versionOf: VersionOf): Source {
   const base = location.includes('://') ? URL.parse(location) : pathToFileURL(location);
   if (base === null || !['http:', 'https:', 'file:'].includes(base.protocol) || base.search !== '')
-    throw new BelayError(
-      'Usage',
+    throw usage(
       'the install mirror must be a directory, or an HTTP or HTTPS URL without a query',
-      {
-        retry: 'never',
-        fix: 'correct --install-mirror or BELAY_INSTALL_MIRROR',
-      },
+      'correct --install-mirror or BELAY_INSTALL_MIRROR',
     );
   if (!base.pathname.endsWith('/')) base.pathname += '/';
   const index = new URL('SHA256SUMS', base);

@@ -1,7 +1,7 @@
 /** The flags and environment variables that all installers share. */
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
-import { BelayError } from '../base/error.ts';
+import { usage } from '../base/error.ts';
 import { archiveSource, mirrorSource } from './mirror.ts';
 import type { Source } from './source.ts';
 
@@ -39,16 +39,16 @@ export function chooseSources(
   if (list === 'none') return [];
   const mirror = flags.installMirror ?? env['BELAY_INSTALL_MIRROR'];
   if (list === 'mirror' && !mirror)
-    throw new BelayError('Usage', 'the only install source is a mirror, but none is configured', {
-      retry: 'never',
-      fix: 'set --install-mirror or BELAY_INSTALL_MIRROR',
-    });
+    throw usage(
+      'the only install source is a mirror, but none is configured',
+      'set --install-mirror or BELAY_INSTALL_MIRROR',
+    );
   return [...new Set(list.split(',').map((name) => name.trim()))].flatMap((name) => {
     if (name === 'mirror') return mirror ? mirrorSource(mirror, versionOf) : [];
     if (name === 'conda' || name === 'vendor' || name === 'go' || name === 'npm') return named[name] ?? [];
-    throw new BelayError('Usage', `"${name}" is not an install source`, {
-      retry: 'never',
-      fix: 'set --install-sources or BELAY_INSTALL_SOURCES to a comma-separated list of mirror, conda, vendor, go and npm, or to none',
-    });
+    throw usage(
+      `"${name}" is not an install source`,
+      'set --install-sources or BELAY_INSTALL_SOURCES to a comma-separated list of mirror, conda, vendor, go and npm, or to none',
+    );
   });
 }

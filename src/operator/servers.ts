@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import Fastify, { type RouteHandlerMethod } from 'fastify';
-import { BelayError } from '../base/error.ts';
+import { usage } from '../base/error.ts';
 import { MIB, SECOND } from '../base/units.ts';
 import { mapAt, textAt } from '../model/schema/paths.ts';
 import type { Context } from './controllers/reader.ts';
@@ -46,10 +46,8 @@ export interface WebhookCredentials {
 export async function readWebhookCredentials(directory: string): Promise<WebhookCredentials> {
   const read = (name: string): Promise<string> =>
     readFile(join(directory, name), 'utf8').catch((error) => {
-      throw new BelayError(
-        'Usage',
+      throw usage(
         `--webhook-cert-dir must contain tls.crt, tls.key and ${TOKEN_HASH_FILE}: ${messageOf(error)}`,
-        { retry: 'never' },
       );
     });
   const tokenHash = (await read(TOKEN_HASH_FILE)).slice(0, 64);

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/clock.ts';
-import { BelayError } from '../base/error.ts';
+import { type BelayError, permanent } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Agents, HostOperation, Precondition } from '../channel/agents.ts';
@@ -98,7 +98,8 @@ function serviceSpec(spec: MemberSpec, placement: Placement): ServiceSpec {
 }
 
 const noHost = (subject: string): BelayError =>
-  new BelayError('NoHost', `${subject} is not scheduled on a host`, {
-    retry: 'never',
-    fix: 'list hosts in spec.placement.hosts, or join an agent',
-  });
+  permanent(
+    'NoHost',
+    `${subject} is not scheduled on a host`,
+    'list hosts in spec.placement.hosts, or join an agent',
+  );

@@ -5,7 +5,7 @@
  * service created with the member. The agent need not exist before `createMember` or after `deleteRuntime`.
  */
 
-import { BelayError } from '../base/error.ts';
+import { permanent } from '../base/error.ts';
 import type { Bytes } from '../base/units.ts';
 import type { Precondition } from '../channel/agents.ts';
 import type { Fence } from '../engine/store.ts';
@@ -123,8 +123,9 @@ export type Platforms = { readonly [Name in Desired['platform']]?: Platform };
 export function platformOf(platforms: Platforms, { platform: name }: Desired): Platform {
   const platform = platforms[name];
   if (platform !== undefined) return platform;
-  throw new BelayError('Unsupported', `platform ${name} is not configured on this control plane`, {
-    retry: 'never',
-    fix: 'Run a control plane that supports this platform.',
-  });
+  throw permanent(
+    'Unsupported',
+    `platform ${name} is not configured on this control plane`,
+    'Run a control plane that supports this platform.',
+  );
 }

@@ -4,7 +4,7 @@ import { createHash, randomBytes, webcrypto, X509Certificate } from 'node:crypto
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import type { Clock } from '../base/clock.ts';
-import { BelayError } from '../base/error.ts';
+import { type BelayError, permanent } from '../base/error.ts';
 import { secret } from '../base/secret.ts';
 import { DAY, HOUR, MINUTE, type Millis } from '../base/units.ts';
 import type { CaInfo } from '../protocol/trust.ts';
@@ -229,13 +229,10 @@ async function publicKeyOf(csrPem: string): Promise<Key> {
   } catch {
     // said below
   }
-  throw new BelayError(
+  throw permanent(
     'InvalidRequest',
     'the certificate signing request is malformed or has an invalid signature',
-    {
-      retry: 'never',
-      fix: 'Send a PKCS#10 request as PEM text.',
-    },
+    'Send a PKCS#10 request as PEM text.',
   );
 }
 
@@ -301,10 +298,11 @@ async function readCa(
 }
 
 const damaged = (name: string): BelayError =>
-  new BelayError('CertificateAuthorityDamaged', `secret ${name} does not contain a key and a certificate`, {
-    retry: 'never',
-    fix: 'Restore the store from a backup.',
-  });
+  permanent(
+    'CertificateAuthorityDamaged',
+    `secret ${name} does not contain a key and a certificate`,
+    'Restore the store from a backup.',
+  );
 
 async function issue(
   ca: x509.X509Certificate,
@@ -378,17 +376,19 @@ function alternativeName(name: string): { type: 'dns' | 'ip'; value: string } {
   ) {
     return { type: 'dns', value: name };
   }
-  throw new BelayError('InvalidCertificateName', `'${name}' is neither a DNS name nor an IP address`, {
-    retry: 'never',
-    fix: 'Use the name or address that clients connect to, without a port.',
-  });
+  throw permanent(
+    'InvalidCertificateName',
+    `'${name}' is neither a DNS name nor an IP address`,
+    'Use the name or address that clients connect to, without a port.',
+  );
 }
 
 const caEnds = (ca: x509.X509Certificate): BelayError =>
-  new BelayError('CertificateAuthorityExpires', `the CA expires on ${ca.notAfter.toISOString()}`, {
-    retry: 'never',
-    fix: 'Rotate the CA; certificates cannot outlive it.',
-  });
+  permanent(
+    'CertificateAuthorityExpires',
+    `the CA expires on ${ca.notAfter.toISOString()}`,
+    'Rotate the CA; certificates cannot outlive it.',
+  );
 
 /** O, OU, CN in the order given; parts without a value are left out. */
 function nameOf(parts: Readonly<Record<string, string | undefined>>): x509.Name {
@@ -484,7 +484,4 @@ function parse(block: string): X509Certificate {
 }
 
 const invalid = (why: string): BelayError =>
-  new BelayError('InvalidCertificate', `invalid certificate: ${why}`, {
-    retry: 'never',
-    fix: 'Provide the certificate in PEM format.',
-  });
+  permanent('InvalidCertificate', `invalid certificate: ${why}`, 'Provide the certificate in PEM format.');

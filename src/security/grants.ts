@@ -2,7 +2,7 @@
 
 import { ROLES, type Role } from '../base/access.ts';
 import { tokenCommand } from '../base/commandLine.ts';
-import { BelayError } from '../base/error.ts';
+import { permanent } from '../base/error.ts';
 
 export type { Role };
 
@@ -66,10 +66,10 @@ export function requireRole(identity: Identity, needed: Role, namespace: string 
   const place = namespace === null ? ' for the whole installation' : ` in namespace ${namespace}`;
   const subject = identity.name.startsWith('oidc:') ? 'user' : 'token';
   const has = held === undefined ? 'no role' : `role ${held}`;
-  throw new BelayError(
+  throw permanent(
     'Forbidden',
     `${subject} ${identity.name} has ${has}${scoped ? place : ''}, but ${needed} is needed: ${what}`,
-    { retry: 'never', fix: accessAdvice(identity, needed, namespace) },
+    accessAdvice(identity, needed, namespace),
   );
 }
 

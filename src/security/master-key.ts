@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { link, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { BelayError } from '../base/error.ts';
+import { BelayError, permanent } from '../base/error.ts';
 import { atomicWriteFile, syncFolder } from './files.ts';
 import { generateMasterKeyText, type MasterKey, parseMasterKey } from './seal.ts';
 
@@ -46,13 +46,10 @@ export async function readKeyFile(file: string): Promise<MasterKey> {
   if (!existsSync(file)) throw missing(`${file} does not exist`);
   const mode = statSync(file).mode & 0o777;
   if ((mode & 0o077) !== 0) {
-    throw new BelayError(
+    throw permanent(
       'MasterKeyUnsafe',
       `${file} has mode ${mode.toString(8)}: other users can read the master key`,
-      {
-        retry: 'never',
-        fix: `Run: chmod 600 ${file} (and rotate the key if other users may have read it)`,
-      },
+      `Run: chmod 600 ${file} (and rotate the key if other users may have read it)`,
     );
   }
   return parseMasterKey(await readFile(file, 'utf8'));

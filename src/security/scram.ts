@@ -2,7 +2,7 @@
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto';
 import { promisify } from 'node:util';
 import saslprep from '@mongodb-js/saslprep';
-import { BelayError } from '../base/error.ts';
+import { permanent } from '../base/error.ts';
 import { SCRAM, type ScramCredentials, type ScramMechanism } from '../model/mongodb/scram.ts';
 
 /** Equal to `existing` if those verify the password, so that an unchanged password changes no document. */
@@ -41,9 +41,8 @@ export function normalize(password: string): string {
   } catch {
     // Reported below, without the library's message.
   }
-  throw new BelayError(
+  throw permanent(
     'PasswordRejected',
     'SCRAM-SHA-256 does not allow this password; use one that is not empty and has no newline, control character or emoji',
-    { retry: 'never' },
   );
 }

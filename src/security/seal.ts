@@ -15,7 +15,7 @@ import {
   type KeyObject,
   randomBytes,
 } from 'node:crypto';
-import { BelayError } from '../base/error.ts';
+import { type BelayError, permanent } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 
 /** 256 bits. Only the sealing functions look inside. */
@@ -49,10 +49,11 @@ export const generateMasterKeyText = (): Secret<string> =>
   secret(`${randomBytes(KEY_BYTES).toString('hex')}\n`);
 
 const invalidKey = (why: string): BelayError =>
-  new BelayError('MasterKeyInvalid', `the master key cannot be used: ${why}`, {
-    retry: 'never',
-    fix: 'Provide 32 random bytes as hex or base64, for example from: openssl rand -hex 32',
-  });
+  permanent(
+    'MasterKeyInvalid',
+    `the master key cannot be used: ${why}`,
+    'Provide 32 random bytes as hex or base64, for example from: openssl rand -hex 32',
+  );
 
 /** Names a key without giving it away; stored in every row's header, so a row tells which key opens it. */
 export const keyId = (key: MasterKey): string => derive(key, 'id', ID_BYTES).toString('hex');
@@ -94,20 +95,18 @@ export function unseal(key: MasterKey, name: string, sealed: Uint8Array): Secret
 }
 
 const broken = (name: string): BelayError =>
-  new BelayError('SealBroken', `encrypted secret ${name} is corrupt or was stored under another name`, {
-    retry: 'never',
-    fix: 'Restore the store from a backup; this row was modified outside Belay.',
-  });
+  permanent(
+    'SealBroken',
+    `encrypted secret ${name} is corrupt or was stored under another name`,
+    'Restore the store from a backup; this row was modified outside Belay.',
+  );
 
 /** The key at hand is not the one the store was sealed with. Nothing was written. */
 export const wrongKey = (wanted: string, given: string): BelayError =>
-  new BelayError(
+  permanent(
     'MasterKeyWrong',
     `the store is encrypted with master key ${wanted}, but key ${given} was provided`,
-    {
-      retry: 'never',
-      fix: "Provide the store's master key (file, BELAY_MASTER_KEY or systemd credential); its secrets cannot be decrypted without it.",
-    },
+    "Provide the store's master key (file, BELAY_MASTER_KEY or systemd credential); its secrets cannot be decrypted without it.",
   );
 
 /** Separate keys for separate uses: what names the key says nothing about what seals. Kept as long as the key itself is. */

@@ -1,4 +1,4 @@
-import { BelayError } from '../base/error.ts';
+import { BelayError, permanent } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 import type { SealedRow, Store } from '../engine/store.ts';
 import { keyId, type MasterKey, seal, unseal, wrongKey } from './seal.ts';
@@ -101,13 +101,10 @@ class SealedSecrets implements Secrets {
 
   async delete(prefix: string): Promise<void> {
     if (CHECK_NAME.startsWith(prefix)) {
-      throw new BelayError(
+      throw permanent(
         'PrefixTooShort',
         `deleting all secrets under '${prefix}' would also delete the master key verification record`,
-        {
-          retry: 'never',
-          fix: 'Use a more specific prefix, for example clusters/<uid>/.',
-        },
+        'Use a more specific prefix, for example clusters/<uid>/.',
       );
     }
     await this.#store.deleteSealed(prefix);

@@ -1,6 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../base/clock.ts';
-import { BelayError } from '../base/error.ts';
+import { type BelayError, permanent } from '../base/error.ts';
 import { type Secret, secret } from '../base/secret.ts';
 import type { Millis } from '../base/units.ts';
 import type { Store, TokenRow } from '../engine/store.ts';
@@ -156,10 +156,11 @@ async function join(
   if (row.usedAt !== null) throw used('join');
   if (isExpired(row, clock)) throw expired('join');
   if (row.role !== '*' && row.role !== host) {
-    throw new BelayError('TokenForOtherHost', `this join token is for host ${row.role}, not for ${host}`, {
-      retry: 'never',
-      fix: `Create a token for this host: belay host token ${host}`,
-    });
+    throw permanent(
+      'TokenForOtherHost',
+      `this join token is for host ${row.role}, not for ${host}`,
+      `Create a token for this host: belay host token ${host}`,
+    );
   }
   if (!(await store.useToken(row.id, clock.now()))) throw used('join');
   return { id: row.id };
@@ -192,16 +193,14 @@ const MAKE_NEW: Readonly<Record<TokenRow['kind'], string>> = {
 };
 
 const unknown = (kind: TokenRow['kind']): BelayError =>
-  new BelayError('TokenUnknown', 'unknown token (mistyped, revoked, or from another installation)', {
-    retry: 'never',
-    fix: MAKE_NEW[kind],
-  });
+  permanent(
+    'TokenUnknown',
+    'unknown token (mistyped, revoked, or from another installation)',
+    MAKE_NEW[kind],
+  );
 
 const expired = (kind: TokenRow['kind']): BelayError =>
-  new BelayError('TokenExpired', 'this token has expired', { retry: 'never', fix: MAKE_NEW[kind] });
+  permanent('TokenExpired', 'this token has expired', MAKE_NEW[kind]);
 
 const used = (kind: TokenRow['kind']): BelayError =>
-  new BelayError('TokenUsed', `this single-use ${kind} token has already been used`, {
-    retry: 'never',
-    fix: MAKE_NEW[kind],
-  });
+  permanent('TokenUsed', `this single-use ${kind} token has already been used`, MAKE_NEW[kind]);

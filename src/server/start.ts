@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import type { JoinInvitation } from '../api/access.ts';
-import { BelayError } from '../base/error.ts';
+import { BelayError, usage } from '../base/error.ts';
 import type { Log } from '../base/log.ts';
 import type { NodeLimit } from '../maintenance/availability/index.ts';
 import { atomicWriteFile } from '../security/files.ts';
@@ -99,10 +99,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     ['maintenance', options.maintenance],
   ] as const) {
     if (options.tls || at === undefined || isLoopback(at.host)) continue;
-    throw new BelayError('Usage', `${what} would be served without TLS on ${at.host}`, {
-      retry: 'never',
-      fix: 'add --tls, or listen on 127.0.0.1',
-    });
+    throw usage(`${what} would be served without TLS on ${at.host}`, 'add --tls, or listen on 127.0.0.1');
   }
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   const storeUrl = options.storeUrl ?? storeUrlOf(dataDir);

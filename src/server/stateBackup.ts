@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { chmod, copyFile, link, mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { sql } from 'kysely';
-import { BelayError } from '../base/error.ts';
+import { BelayError, permanent, usage } from '../base/error.ts';
 import type { Millis } from '../base/units.ts';
 import { keyOf } from '../engine/informer.ts';
 import { listAll } from '../engine/listAll.ts';
@@ -47,9 +47,7 @@ export async function withTemporaryFile<T>(parent: string, work: (file: string) 
   const directory = await mkdir(parent, { recursive: true, mode: 0o700 })
     .then(() => mkdtemp(join(parent, '.belay-state-')))
     .catch((error: Error) => {
-      throw new BelayError('FileNotWritable', `cannot write to ${parent}: ${error.message}`, {
-        retry: 'never',
-      });
+      throw permanent('FileNotWritable', `cannot write to ${parent}: ${error.message}`);
     });
   return work(join(directory, 'state.db')).finally(() => rm(directory, { recursive: true, force: true }));
 }
@@ -60,8 +58,6 @@ const copy = (from: string, to: string): Promise<void> =>
 const nameOf = ({ metadata }: StoredObject): string => `${metadata.namespace}/${metadata.name}`;
 const isUnfinished = ({ status }: StoredObject<'Restore' | 'Operation'>): boolean =>
   !/^(Succeeded|Failed|Cancelled|Unknown)$/.test(status?.state ?? '');
-const usage = (message: string, fix: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });
 
 function requireStore(storeUrl: string): void {
   const path = storeUrl.replace(/^(sqlite|file):(\/\/)?/, '');

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { asBelayError, BelayError } from '../base/error.ts';
+import { asBelayError, usage } from '../base/error.ts';
 import { Secret } from '../base/secret.ts';
 import { HOUR } from '../base/units.ts';
 import type { Informer } from '../engine/informer.ts';
@@ -52,9 +52,6 @@ export async function openZerops(options: ZeropsOptions, deps: Deps): Promise<Ze
   await platform.refresh();
   return platform;
 }
-
-/** Messages omit the value, which may be a misplaced token. */
-const usage = (message: string): BelayError => new BelayError('Usage', message, { retry: 'never' });
 
 function checkOptions({ url, project, publicName, namespaces = [], node }: ZeropsOptions): void {
   if (!isSecureUrl(url)) throw usage('--zerops-url must be an https URL without credentials');

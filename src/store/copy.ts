@@ -1,6 +1,6 @@
 /** Copies a store, within or between SQLite and PostgreSQL. */
 import { sql } from 'kysely';
-import { BelayError } from '../base/error.ts';
+import { permanent } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import { ROLLBACK_SETTING, TIMELINE_SETTING } from '../engine/store.ts';
 import type { Db, Dialect, Tx } from './dialect.ts';
@@ -45,10 +45,11 @@ export async function copyStore(source: Dialect, target: Dialect): Promise<void>
       await migrate(target, MIGRATIONS.slice(0, version));
       await target.db.transaction().execute(async (tx) => {
         if (await tx.selectFrom('sealed').select('name').limit(1).executeTakeFirst())
-          throw new BelayError('StoreNotEmpty', `${target.where} already holds an installation`, {
-            retry: 'never',
-            fix: 'restore into a new data directory or PostgreSQL schema',
-          });
+          throw permanent(
+            'StoreNotEmpty',
+            `${target.where} already holds an installation`,
+            'restore into a new data directory or PostgreSQL schema',
+          );
         await tx.deleteFrom('sequence').execute();
         for (const [table, key] of Object.entries(KEYS))
           if (version >= (ADDED_IN[table] ?? 1)) await copyTable(snapshot, tx, table as keyof Tables, key);

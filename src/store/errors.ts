@@ -1,93 +1,84 @@
-import { BelayError } from '../base/error.ts';
+import { BelayError, permanent } from '../base/error.ts';
 import type { ObjectKey } from '../engine/store.ts';
 
 /** `MongoDB prod/orders`, for messages. */
 export const describeKey = (key: ObjectKey): string => `${key.kind} ${key.namespace}/${key.name}`;
 
 export const alreadyExists = (what: string): BelayError =>
-  new BelayError('AlreadyExists', `${what} already exists`, {
-    retry: 'never',
-    fix: 'Choose another name, or update the existing object.',
-  });
+  permanent('AlreadyExists', `${what} already exists`, 'Choose another name, or update the existing object.');
 
 export const notFound = (what: string): BelayError =>
-  new BelayError('NotFound', `${what} does not exist`, {
-    retry: 'never',
-    fix: 'Check the name and the namespace.',
-  });
+  permanent('NotFound', `${what} does not exist`, 'Check the name and the namespace.');
 
 export const conflict = (what: string, expected: string, found: string): BelayError =>
-  new BelayError(
+  permanent(
     'Conflict',
     `${what} was modified concurrently: its version is ${found}, expected ${expected}`,
-    {
-      retry: 'never',
-      fix: 'Get the latest version and apply the change again.',
-    },
+    'Get the latest version and apply the change again.',
   );
 
 /** The internal state moved on since it was loaded: the caller plans again from a fresh load. */
 export const stateConflict = (uid: string, expected: number, found: number): BelayError =>
-  new BelayError('StateConflict', `state of ${uid} is at version ${found}, expected ${expected}`, {
-    retry: 'never',
-    fix: 'Reload the state and retry.',
-  });
+  permanent(
+    'StateConflict',
+    `state of ${uid} is at version ${found}, expected ${expected}`,
+    'Reload the state and retry.',
+  );
 
 /** The writer no longer holds the lease it acts under; nothing of the batch was written. */
 export const leaseLost = (lease: string, epoch: number, found: string): BelayError =>
-  new BelayError('LeaseLost', `lease ${lease} with epoch ${epoch} is no longer held (${found})`, {
-    retry: 'never',
-    fix: 'Stop reconciling this partition; the new lease holder takes over.',
-  });
+  permanent(
+    'LeaseLost',
+    `lease ${lease} with epoch ${epoch} is no longer held (${found})`,
+    'Stop reconciling this partition; the new lease holder takes over.',
+  );
 
 export const gone = (since: string, kept: number): BelayError =>
-  new BelayError('Gone', `resourceVersion ${since} is too old (changes are retained after ${kept})`, {
-    retry: 'never',
-    fix: 'List again and watch from the resourceVersion of that list.',
-  });
+  permanent(
+    'Gone',
+    `resourceVersion ${since} is too old (changes are retained after ${kept})`,
+    'List again and watch from the resourceVersion of that list.',
+  );
 
 /** A resourceVersion this store never gave: it was restored from a copy, or it is another store. */
 export const fromTheFuture = (since: string, head: number): BelayError =>
-  new BelayError('Gone', `resourceVersion ${since} is newer than the store's version ${head}`, {
-    retry: 'never',
-    fix: 'List again and watch from the resourceVersion of that list.',
-  });
+  permanent(
+    'Gone',
+    `resourceVersion ${since} is newer than the store's version ${head}`,
+    'List again and watch from the resourceVersion of that list.',
+  );
 
 export const beingDeleted = (what: string): BelayError =>
-  new BelayError('BeingDeleted', `${what} is being deleted, so finalizers cannot be added`, {
-    retry: 'never',
-    fix: 'Wait for the deletion to finish, then recreate the object.',
-  });
+  permanent(
+    'BeingDeleted',
+    `${what} is being deleted, so finalizers cannot be added`,
+    'Wait for the deletion to finish, then recreate the object.',
+  );
 
 export const tooLarge = (what: string, bytes: number, limit: number): BelayError =>
-  new BelayError('TooLarge', `${what} is ${bytes} bytes; the maximum is ${limit}`, {
-    retry: 'never',
-    fix: 'Make it smaller, or split it.',
-  });
+  permanent(
+    'TooLarge',
+    `${what} is ${bytes} bytes; the maximum is ${limit}`,
+    'Make it smaller, or split it.',
+  );
 
 export const invalidContinue = (): BelayError =>
-  new BelayError('InvalidContinue', 'invalid continue token', {
-    retry: 'never',
-    fix: 'Start the list again without a continue token.',
-  });
+  permanent('InvalidContinue', 'invalid continue token', 'Start the list again without a continue token.');
 
 export const invalidSelector = (text: string, why: string): BelayError =>
-  new BelayError('InvalidSelector', `label selector '${text}': ${why}`, {
-    retry: 'never',
-    fix: 'Use the syntax a=b,c!=d,e in (x,y),f notin (z),g,!h.',
-  });
+  permanent(
+    'InvalidSelector',
+    `label selector '${text}': ${why}`,
+    'Use the syntax a=b,c!=d,e in (x,y),f notin (z),g,!h.',
+  );
 
-export const storeClosed = (): BelayError =>
-  new BelayError('StoreUnavailable', 'the store was closed', { retry: 'never' });
+export const storeClosed = (): BelayError => permanent('StoreUnavailable', 'the store was closed');
 
 export const storeNewer = (found: number, known: number): BelayError =>
-  new BelayError(
+  permanent(
     'StoreNewer',
     `the store has schema ${found} from a newer version of Belay; this version supports up to ${known}`,
-    {
-      retry: 'never',
-      fix: 'Start the newer version of belay, or restore a backup of the store taken before the upgrade.',
-    },
+    'Start the newer version of belay, or restore a backup of the store taken before the upgrade.',
   );
 
 export const storeLocked = (where: string, cause: unknown): BelayError =>
@@ -113,14 +104,16 @@ export const storeDamaged = (where: string, cause: unknown): BelayError =>
 
 export function invalidStoreUrl(why: string): BelayError {
   // The URL itself is not repeated: it may hold a password.
-  return new BelayError('InvalidStoreUrl', `invalid store URL: ${why}`, {
-    retry: 'never',
-    fix: 'Use sqlite:/var/lib/belay/belay.db or postgres://user:password@host:5432/database.',
-  });
+  return permanent(
+    'InvalidStoreUrl',
+    `invalid store URL: ${why}`,
+    'Use sqlite:/var/lib/belay/belay.db or postgres://user:password@host:5432/database.',
+  );
 }
 
 export const storeRolledBack = (): BelayError =>
-  new BelayError('StoreRolledBack', 'the store has lost writes that this control plane has seen', {
-    retry: 'never',
-    fix: 'Restart this control plane, then run belay state adopt.',
-  });
+  permanent(
+    'StoreRolledBack',
+    'the store has lost writes that this control plane has seen',
+    'Restart this control plane, then run belay state adopt.',
+  );

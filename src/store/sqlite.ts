@@ -14,7 +14,7 @@ import {
   sql,
 } from 'kysely';
 import type { Clock } from '../base/clock.ts';
-import { BelayError } from '../base/error.ts';
+import { BelayError, permanent } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { Dialect } from './dialect.ts';
 import { storeDamaged, storeFull, storeLocked } from './errors.ts';
@@ -222,7 +222,7 @@ class SqliteConnection implements DatabaseConnection {
 
   // biome-ignore lint/correctness/useYield: not used by this room; the interface asks for it.
   async *streamQuery<R>(): AsyncIterableIterator<QueryResult<R>> {
-    throw new BelayError('Internal', 'the store does not stream rows', { retry: 'never' });
+    throw permanent('Internal', 'the store does not stream rows');
   }
 }
 

@@ -1,4 +1,4 @@
-import { BelayError } from '../base/error.ts';
+import { permanent } from '../base/error.ts';
 import type { ObjectEvent } from '../engine/store.ts';
 import { fromTheFuture, gone } from './errors.ts';
 import type { Feed } from './feed.ts';
@@ -41,10 +41,11 @@ async function startOf(read: ReadChanges, since: string | undefined): Promise<nu
   const { head, kept } = await read(Number.MAX_SAFE_INTEGER, {}, 1);
   if (since === undefined) return head;
   if (!/^\d{1,15}$/.test(since)) {
-    throw new BelayError('InvalidResourceVersion', `'${since}' is not a resourceVersion`, {
-      retry: 'never',
-      fix: 'Use the resourceVersion of a list or of an object.',
-    });
+    throw permanent(
+      'InvalidResourceVersion',
+      `'${since}' is not a resourceVersion`,
+      'Use the resourceVersion of a list or of an object.',
+    );
   }
   const version = Number(since);
   if (version > head) throw fromTheFuture(since, head);

@@ -1,6 +1,6 @@
 /** Lock files, which keep two processes from using one directory. */
 import { closeSync, openSync, writeFileSync } from 'node:fs';
-import { BelayError } from '../base/error.ts';
+import { BelayError, permanent } from '../base/error.ts';
 import { readJson, removeQuietly } from './files.ts';
 import { identify, isAlive, type ProcessIdentity } from './procfs.ts';
 import { withReserve } from './reserve.ts';
@@ -16,13 +16,10 @@ export function takeLock(path: string): () => void {
       if ((failure as NodeJS.ErrnoException).code !== 'EEXIST') throw failure;
       const holder = readJson(path) as ProcessIdentity | null;
       if (holder && isAlive(holder)) {
-        throw new BelayError(
+        throw permanent(
           'AlreadyRunning',
           `another agent (process ${holder.pid}) is already using this data directory`,
-          {
-            retry: 'never',
-            fix: 'Stop that agent, or choose another directory with --data.',
-          },
+          'Stop that agent, or choose another directory with --data.',
         );
       }
       removeQuietly(path);

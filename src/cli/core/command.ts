@@ -1,7 +1,7 @@
 /** The class with which features declare their commands. */
 import { Command, Option } from 'commander';
+import { usage } from '../../base/error.ts';
 import { type GlobalOptions, makeContext, OUTPUTS } from './context.ts';
-import { usage } from './exit.ts';
 import type { Io } from './io.ts';
 import type { Action, Options } from './options.ts';
 

@@ -1,7 +1,6 @@
-import type { BelayError } from '../../base/error.ts';
+import { type BelayError, usage } from '../../base/error.ts';
 import { ApiClient, serverUrl } from './connection/client.ts';
 import { findToken, readProfile } from './connection/profile.ts';
-import { usage } from './exit.ts';
 import type { Io } from './io.ts';
 import { asText, type Terminal, terminalOf } from './output.ts';
 

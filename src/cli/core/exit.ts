@@ -1,5 +1,3 @@
-import { BelayError } from '../../base/error.ts';
-
 /** Scripts rely on these exit codes. 130 is the shell's convention for Ctrl-C. */
 export const EXIT = {
   done: 0,
@@ -44,7 +42,3 @@ export function exitCodeFor(code: string): number {
   if (code === 'WaitTimedOut') return EXIT.timedOut;
   return REFUSALS.has(code) ? EXIT.refused : EXIT.failed;
 }
-
-/** The error for a wrong command line, which exits with 2. */
-export const usage = (message: string, fix?: string): BelayError =>
-  new BelayError('Usage', message, { retry: 'never', fix });

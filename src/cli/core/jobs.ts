@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ApiObject } from '../../api/objects.ts';
 import { belay } from '../../base/commandLine.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, usage } from '../../base/error.ts';
 import { formatMoment, type Millis } from '../../base/units.ts';
 import { nextSteps, nextStepText } from '../../model/display/summary.ts';
 import { API_VERSION } from '../../model/schema/meta.ts';
@@ -12,7 +12,7 @@ import { hasKind } from './connection/client.ts';
 import { type ApiKind, type Context, kindOf, printResult } from './context.ts';
 import { follow } from './display/progress.ts';
 import { statusOf } from './display/status.ts';
-import { EXIT, Exit, usage } from './exit.ts';
+import { EXIT, Exit } from './exit.ts';
 import { type Options, text } from './options.ts';
 import { inLine } from './output.ts';
 

@@ -1,7 +1,7 @@
 /** Helpers for declaring subcommands. */
 import { InvalidArgumentError, Option } from 'commander';
+import { usage } from '../../base/error.ts';
 import type { Context } from './context.ts';
-import { usage } from './exit.ts';
 
 /** A subcommand's options, merged with its parents'. */
 export type Options = Readonly<Record<string, unknown>>;

@@ -1,7 +1,7 @@
 /** Kubernetes API calls on plain JSON. The generated clients drop fields that they do not know, which pod templates may have. */
 import https from 'node:https';
 import { KubeConfig, Watch } from '@kubernetes/client-node';
-import { BelayError } from '../../base/error.ts';
+import { usage } from '../../base/error.ts';
 import { type Loose, textAt } from '../../model/schema/paths.ts';
 import { ApiError, ignoreNotFound, messageOf, requestJson } from '../http.ts';
 import {
@@ -40,10 +40,10 @@ function loadConfig(file: string | undefined): KubeConfig {
     return config;
   } catch (error) {
     // Further lines of a YAML error quote the file, which contains credentials.
-    throw new BelayError('Usage', `no Kubernetes cluster to connect to: ${messageOf(error).split('\n')[0]}`, {
-      retry: 'never',
-      fix: 'pass a kubeconfig file with --kubeconfig',
-    });
+    throw usage(
+      `no Kubernetes cluster to connect to: ${messageOf(error).split('\n')[0]}`,
+      'pass a kubeconfig file with --kubeconfig',
+    );
   }
 }
 

@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { create } from 'tar';
-import { BelayError } from '../../base/error.ts';
+import { usage } from '../../base/error.ts';
 
 const READY_FILE = '/tmp/belay-agent.pid';
 const SCRIPTS = {
@@ -33,10 +33,10 @@ function ownNode(): string {
   const { node_shared, node_shared_openssl } = process.config.variables as Record<string, unknown>;
   if (process.platform === 'linux' && process.arch === 'x64' && !node_shared && !node_shared_openssl)
     return process.execPath;
-  throw new BelayError('Usage', "Zerops cannot run this machine's Node executable", {
-    retry: 'never',
-    fix: 'set --zerops-node to bin/node of the official Node 24 build for linux-x64',
-  });
+  throw usage(
+    "Zerops cannot run this machine's Node executable",
+    'set --zerops-node to bin/node of the official Node 24 build for linux-x64',
+  );
 }
 
 async function build(directory: string, node: string): Promise<string> {

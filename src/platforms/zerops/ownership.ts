@@ -1,6 +1,6 @@
 /** A service's owner marker is a plain variable, so that checking it needs no permission to read secrets. */
 import { z } from 'zod';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, permanent } from '../../base/error.ts';
 import type { OwnerMarker } from '../../protocol/facts.ts';
 import type { ResourceRef } from '../platform.ts';
 import { ignoring, parseJson } from './api.ts';
@@ -112,5 +112,5 @@ export function notOwned({ name, id }: Service, { owner, masked }: Ownership): B
     : owner === null
       ? 'has no owner marker'
       : `belongs to ${owner.member} of cluster ${owner.clusterUid}`;
-  return new BelayError('OwnershipConflict', `Zerops service ${name} (${id}) ${cause}`, { retry: 'never' });
+  return permanent('OwnershipConflict', `Zerops service ${name} (${id}) ${cause}`);
 }

@@ -1,6 +1,6 @@
 /** Creates and resizes a member's two services. Every function reads first, so it can be repeated. */
 import { isDeepStrictEqual } from 'node:util';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, permanent } from '../../base/error.ts';
 import { type Bytes, GIB } from '../../base/units.ts';
 import type { MemberSpec } from '../../mongodb/plan/index.ts';
 import type { ResourceRef } from '../platform.ts';
@@ -29,10 +29,8 @@ export async function claimServices(
   const [runtime, volume] = await Promise.all([find(name), find(volumeName(name))]);
   if (volumeId !== null && volume?.id !== volumeId) {
     const lost = `volume ${volumeId} of ${owner.member} is not in the Zerops project`;
-    if (volume === null) throw new BelayError('VolumeNotFound', lost, { retry: 'never' });
-    throw new BelayError('OwnershipConflict', `${lost}, and service ${volume.id} has its name`, {
-      retry: 'never',
-    });
+    if (volume === null) throw permanent('VolumeNotFound', lost);
+    throw permanent('OwnershipConflict', `${lost}, and service ${volume.id} has its name`);
   }
   const unmarked: Service[] = [];
   for (const service of [runtime, volume].filter((found) => found !== null)) {

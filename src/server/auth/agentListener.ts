@@ -4,7 +4,7 @@ import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import type { Clock } from '../../base/clock.ts';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, type BelayError, notFound, permanent, usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { type AgentServer, createJoinHandler, type JoinResponse } from '../../channel/index.ts';
 import type { Store } from '../../engine/store.ts';
@@ -84,7 +84,7 @@ export const namesOf = (urls: readonly string[]): readonly string[] =>
   urls.map((url) => {
     if (URL.canParse(url)) return new URL(url).hostname.replace(/^\[|\]$/g, '');
     const fix = 'use a URL such as https://control.example.com:7718';
-    throw new BelayError('Usage', `${url} is not a URL`, { retry: 'never', fix });
+    throw usage(`${url} is not a URL`, fix);
   });
 
 const bracketed = (host: string): string => (host.includes(':') ? `[${host}]` : host);
@@ -95,13 +95,10 @@ function listen(server: Server, host: string, port: number): Promise<void> {
     server.once('error', (failure: NodeJS.ErrnoException) => {
       const taken = failure.code === 'EADDRINUSE';
       reject(
-        new BelayError(
+        permanent(
           taken ? 'PortTaken' : 'CannotListen',
           `cannot listen for agents on ${host}:${port}: ${failure.message}`,
-          {
-            retry: 'never',
-            fix: 'Free the port, or set --agent-listen HOST:PORT.',
-          },
+          'Free the port, or set --agent-listen HOST:PORT.',
         ),
       );
     });
@@ -131,7 +128,7 @@ async function answer(
     return;
   }
   if (request.method !== 'POST' || path !== '/agent/v1/join') {
-    send(response, 404, problemOf(new BelayError('NotFound', `no route for ${path}`, { retry: 'never' })));
+    send(response, 404, problemOf(notFound(`no route for ${path}`)));
     return;
   }
   try {
@@ -142,8 +139,7 @@ async function answer(
   }
 }
 
-const malformed = (): BelayError =>
-  new BelayError('Malformed', 'the join request is not JSON', { retry: 'never' });
+const malformed = (): BelayError => permanent('Malformed', 'the join request is not JSON');
 
 function send(response: ServerResponse, status: number, body: unknown): void {
   const type = status === 200 ? 'application/json' : 'application/problem+json';

@@ -7,7 +7,7 @@
 import type { CaStatus, SkippedDatabase } from '../../api/certificates.ts';
 import type { Clock } from '../../base/clock.ts';
 import { belay } from '../../base/commandLine.ts';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, BelayError, refused } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import type { AgentServer } from '../../channel/index.ts';
@@ -269,10 +269,7 @@ export class CaRotation {
     const before = await this.status(database);
     if (before.phase === 'switched') return before;
     if (before.phase === 'stable') {
-      throw new BelayError('Refused', 'no CA rotation is in progress', {
-        retry: 'never',
-        fix: `start one: ${commandFor(database)}`,
-      });
+      throw refused('no CA rotation is in progress', `start one: ${commandFor(database)}`);
     }
     if (!before.ready) throw waitingFor('the new CA is not yet trusted by', before, database);
     await (await this.#caOf(database)).switchOver();

@@ -4,7 +4,7 @@
  */
 
 import { createHash, X509Certificate } from 'node:crypto';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, type BelayError, refused } from '../../base/error.ts';
 import { DAY, type Millis, SECOND } from '../../base/units.ts';
 import { isDedicatedHost } from '../../channel/dedicatedHosts.ts';
 import type { NewObject, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
@@ -195,7 +195,7 @@ function keyOf(certificate: X509Certificate): AgentKey {
 }
 
 const revoked = (name: string): BelayError =>
-  new BelayError('Refused', `host ${name} was deleted or has joined with another key`, {
-    retry: 'never',
-    fix: `start its agent with a new join token: belay host token ${name}`,
-  });
+  refused(
+    `host ${name} was deleted or has joined with another key`,
+    `start its agent with a new join token: belay host token ${name}`,
+  );

@@ -1,7 +1,7 @@
 /** The token of `--metrics-token-file`, which is not in the store and opens only the databases' metrics. */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { BelayError } from '../../base/error.ts';
+import { permanent } from '../../base/error.ts';
 
 const MIN_LENGTH = 16;
 
@@ -12,8 +12,9 @@ export const metricsTokenIn =
     const token = (await readFile(file, 'utf8').catch(() => '')).trim();
     if (!timingSafeEqual(hash('sha256', token, 'buffer'), hash('sha256', bearer, 'buffer'))) return false;
     if (token.length >= MIN_LENGTH) return true;
-    throw new BelayError('Unauthorized', 'the metrics token is too short', {
-      retry: 'never',
-      fix: `write at least ${MIN_LENGTH} random characters to the file of --metrics-token-file`,
-    });
+    throw permanent(
+      'Unauthorized',
+      'the metrics token is too short',
+      `write at least ${MIN_LENGTH} random characters to the file of --metrics-token-file`,
+    );
   };

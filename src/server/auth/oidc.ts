@@ -1,6 +1,6 @@
 /** OpenID Connect's authorization code flow with PKCE. The flow's state is kept by the browser, so any control plane can finish it. */
 import type { Configuration } from 'openid-client';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, permanent } from '../../base/error.ts';
 import type { Secret } from '../../base/secret.ts';
 import { valueAt } from '../../model/schema/paths.ts';
 import { proxiedFetch } from '../../net/proxy.ts';
@@ -91,7 +91,7 @@ export class OidcClient {
         return claims;
       return { ...(await client.fetchUserInfo(configuration, tokens.access_token, claims.sub)), ...claims };
     } catch (failure) {
-      throw new BelayError('SignInFailed', `OIDC sign-in failed: ${reasonOf(failure)}`, { retry: 'never' });
+      throw permanent('SignInFailed', `OIDC sign-in failed: ${reasonOf(failure)}`);
     }
   }
 

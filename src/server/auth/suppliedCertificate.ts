@@ -3,7 +3,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import type { Clock } from '../../base/clock.ts';
-import { BelayError } from '../../base/error.ts';
+import { type BelayError, usage } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Millis } from '../../base/units.ts';
 import { reloadFiles } from '../core/reloadFiles.ts';
@@ -71,7 +71,7 @@ async function parseFile<T>(file: string, expected: string, parse: (text: string
 }
 
 const unusable = (message: string): BelayError =>
-  new BelayError('Usage', message, {
-    retry: 'never',
-    fix: 'pass the server certificate followed by its intermediates in --tls-cert-file, and its key in --tls-key-file',
-  });
+  usage(
+    message,
+    'pass the server certificate followed by its intermediates in --tls-cert-file, and its key in --tls-key-file',
+  );

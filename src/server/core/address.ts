@@ -1,4 +1,4 @@
-import { BelayError } from '../../base/error.ts';
+import { usage } from '../../base/error.ts';
 
 export interface Address {
   readonly host: string;
@@ -10,10 +10,7 @@ export function parseAddress(text: string): Address {
   const match = /^(?:\[([^\]]+)\]|([^:]*)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   if (match === null || port > 65_535) {
-    throw new BelayError('Usage', `${text} is not a valid listen address`, {
-      retry: 'never',
-      fix: 'use host:port, such as 127.0.0.1:7717',
-    });
+    throw usage(`${text} is not a valid listen address`, 'use host:port, such as 127.0.0.1:7717');
   }
   return { host: match[1] ?? (match[2] === '' || match[2] === undefined ? '0.0.0.0' : match[2]), port };
 }

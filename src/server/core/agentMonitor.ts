@@ -1,6 +1,6 @@
 /** Sends monitoring queries to agents, without crowding out the reconciler's requests. */
 
-import { BelayError } from '../../base/error.ts';
+import { BelayError, permanent } from '../../base/error.ts';
 import type { Agents } from '../../channel/agents.ts';
 import { decode } from '../../channel/wire.ts';
 import { type Feature, lacks } from '../../protocol/features.ts';
@@ -49,10 +49,11 @@ export class AgentMonitor {
       this.#count(host, -1);
     }
     if (result != null) return decode<MonitorResults[K]>(monitorResults[query.kind], result, 'result');
-    throw new BelayError('Unsupported', `the agent of host ${host} is too old to serve ${subject}`, {
-      retry: 'never',
-      fix: 'upgrade Belay on that host; its members keep running',
-    });
+    throw permanent(
+      'Unsupported',
+      `the agent of host ${host} is too old to serve ${subject}`,
+      'upgrade Belay on that host; its members keep running',
+    );
   }
 
   #count(host: string, change: number): void {

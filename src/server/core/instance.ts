@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { BelayError } from '../../base/error.ts';
+import { permanent } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Store } from '../../engine/store.ts';
 import { atomicWriteFile } from '../../security/files.ts';
@@ -46,10 +46,11 @@ export async function claimFolder(
 export function refuseIfInUse(folder: string): void {
   const running = readInstance(join(folder, FILE));
   if (running !== null && isAlive(running)) {
-    throw new BelayError('DataFolderInUse', `a control plane with process id ${running.pid} uses ${folder}`, {
-      retry: 'never',
-      fix: 'Stop it (on Kubernetes, set server.restoreMode), or use another data directory.',
-    });
+    throw permanent(
+      'DataFolderInUse',
+      `a control plane with process id ${running.pid} uses ${folder}`,
+      'Stop it (on Kubernetes, set server.restoreMode), or use another data directory.',
+    );
   }
 }
 

@@ -4,7 +4,7 @@ import type { RequestListener, Server } from 'node:http';
 import cookie from '@fastify/cookie';
 import rateLimit from '@fastify/rate-limit';
 import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
-import { BelayError } from '../../base/error.ts';
+import { type BelayError, notFound } from '../../base/error.ts';
 import { MIB, MINUTE } from '../../base/units.ts';
 import { findKind, KINDS } from '../../model/kinds/registry.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -73,5 +73,5 @@ function routeNotFound(request: FastifyRequest): BelayError {
     known === undefined
       ? `kinds: ${kinds}; see /openapi.json`
       : `kind ${known.kind}: /api/v1/namespaces/NAMESPACE/${known.plural}/NAME; see /openapi.json`;
-  return new BelayError('NotFound', `no route for ${request.method} ${path}`, { retry: 'never', fix });
+  return notFound(`no route for ${request.method} ${path}`, fix);
 }

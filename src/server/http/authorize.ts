@@ -2,7 +2,7 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Route } from '../../api/route.ts';
-import { BelayError } from '../../base/error.ts';
+import { permanent } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import { type Identity, includesRole, namespacesWith, requireRole } from '../../security/grants.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -39,10 +39,11 @@ export async function authenticate(deps: ApiDeps, request: FastifyRequest): Prom
   const bearer = bearerOf(request);
   const token = bearer ?? readCookie(deps, request, 'session');
   if (token === undefined)
-    throw new BelayError('Unauthorized', 'no token was sent', {
-      retry: 'never',
-      fix: 'use --token, BELAY_TOKEN, or the profile that belay up writes',
-    });
+    throw permanent(
+      'Unauthorized',
+      'no token was sent',
+      'use --token, BELAY_TOKEN, or the profile that belay up writes',
+    );
   const { identity } = await deps.tokens.identify(token, bearer === undefined ? 'session' : 'api');
   identities.set(request, identity);
   if (bearer === undefined && !isRead(request)) requireCsrfToken(request, token);

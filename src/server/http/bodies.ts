@@ -1,6 +1,6 @@
 /** Request body parsers. Every route gets the same strict decoding and the same input limits. */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { BelayError, type Problem } from '../../base/error.ts';
+import { BelayError, type Problem, permanent } from '../../base/error.ts';
 import { decodeText } from '../../model/input/encoding.ts';
 import { structureProblem } from '../../model/input/limits.ts';
 import type { SourceProblem } from '../../model/input/yaml.ts';
@@ -39,10 +39,11 @@ async function singleDocument(text: string): Promise<unknown> {
   const { values, problems } = await parseYamlBody(text);
   if (problems.length > 0) throw malformed('the request body cannot be read as YAML', problems.map(located));
   if (values.length === 1) return values[0];
-  throw new BelayError('Malformed', `the request body has ${values.length} documents`, {
-    retry: 'never',
-    fix: 'send one document per request, or use belay apply -f for a whole file',
-  });
+  throw permanent(
+    'Malformed',
+    `the request body has ${values.length} documents`,
+    'send one document per request, or use belay apply -f for a whole file',
+  );
 }
 
 const located = ({ position, message }: Pick<SourceProblem, 'position' | 'message'>): Problem => ({

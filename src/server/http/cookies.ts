@@ -1,7 +1,7 @@
 /** The browser's cookies, and protection against cross-site request forgery. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { BelayError } from '../../base/error.ts';
+import { permanent } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { ApiDeps } from '../deps.ts';
 
@@ -44,10 +44,11 @@ export const csrfTokenOf = (session: string): string =>
 
 export function requireSameOrigin({ headers }: FastifyRequest): void {
   if ((headers['sec-fetch-site'] ?? 'same-origin') === 'same-origin') return;
-  throw new BelayError('Forbidden', 'the request comes from another origin', {
-    retry: 'never',
-    fix: 'use the console, or send a bearer token',
-  });
+  throw permanent(
+    'Forbidden',
+    'the request comes from another origin',
+    'use the console, or send a bearer token',
+  );
 }
 
 export function requireCsrfToken(request: FastifyRequest, session: string): void {
@@ -55,8 +56,9 @@ export function requireCsrfToken(request: FastifyRequest, session: string): void
   const sent = Buffer.from(String(request.headers['x-belay-csrf']));
   const expected = Buffer.from(csrfTokenOf(session));
   if (sent.length === expected.length && timingSafeEqual(sent, expected)) return;
-  throw new BelayError('Forbidden', 'the X-Belay-CSRF header is missing or belongs to another session', {
-    retry: 'never',
-    fix: 'reload the page, or send the csrfToken from GET /api/v1/session',
-  });
+  throw permanent(
+    'Forbidden',
+    'the X-Belay-CSRF header is missing or belongs to another session',
+    'reload the page, or send the csrfToken from GET /api/v1/session',
+  );
 }

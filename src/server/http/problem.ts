@@ -1,6 +1,6 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ProblemDocument } from '../../api/problem.ts';
-import { asBelayError, BelayError } from '../../base/error.ts';
+import { asBelayError, BelayError, malformed, permanent } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import { MIB } from '../../base/units.ts';
 
@@ -66,19 +66,18 @@ export function fromFastify(failure: unknown, bodyLimit: number): unknown {
   const status = (failure as { statusCode?: number }).statusCode;
   if (failure instanceof BelayError || status === undefined || status >= 500) return failure;
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE')
-    return new BelayError('TooLarge', `the request body is larger than ${bodyLimit / MIB} MiB`, {
-      retry: 'never',
-    });
+    return permanent('TooLarge', `the request body is larger than ${bodyLimit / MIB} MiB`);
   if (status === 415)
-    return new BelayError('UnsupportedMediaType', 'unsupported content type', {
-      retry: 'never',
-      fix: 'send application/json or application/yaml; a patch as application/merge-patch+json',
-    });
+    return permanent(
+      'UnsupportedMediaType',
+      'unsupported content type',
+      'send application/json or application/yaml; a patch as application/merge-patch+json',
+    );
   // The parser's message may quote secrets from the body.
-  return new BelayError('Malformed', 'the request body is not valid JSON', {
-    retry: 'never',
-    fix: 'send one JSON document, or YAML as application/yaml',
-  });
+  return malformed(
+    'the request body is not valid JSON',
+    'send one JSON document, or YAML as application/yaml',
+  );
 }
 
 export function sendProblem(reply: FastifyReply, request: FastifyRequest, failure: unknown, log: Log): void {

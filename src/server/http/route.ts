@@ -4,7 +4,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { splitRoute } from '../../api/client.ts';
 import type { Method, ResponseOf, Route, Routes } from '../../api/route.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, malformed } from '../../base/error.ts';
 import { formatCount } from '../../base/units.ts';
 import type { ObjectKey } from '../../engine/store.ts';
 import { problemsFromIssues } from '../../model/index.ts';
@@ -96,13 +96,12 @@ function checkQuery(request: FastifyRequest, route: Route): void {
   const known = Object.keys(route.query ?? {});
   for (const [name, value] of Object.entries(request.query as Readonly<Record<string, unknown>>)) {
     if (!known.includes(name)) {
-      throw new BelayError('Malformed', `unknown query parameter ${name}`, {
-        retry: 'never',
-        fix: known.length === 0 ? 'remove it' : `available: ${known.join(', ')}`,
-      });
+      throw malformed(
+        `unknown query parameter ${name}`,
+        known.length === 0 ? 'remove it' : `available: ${known.join(', ')}`,
+      );
     }
-    if (typeof value !== 'string')
-      throw new BelayError('Malformed', `query parameter ${name} is given twice`, { retry: 'never' });
+    if (typeof value !== 'string') throw malformed(`query parameter ${name} is given twice`);
   }
 }
 
@@ -122,5 +121,5 @@ export function parseQuery<T>(schema: z.ZodType<T>, value: unknown, name?: strin
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const problems = parsed.error.issues.map(({ path, message }) => `${name ?? path.join('.')} ${message}`);
-  throw new BelayError('Malformed', problems.join('; '), { retry: 'never' });
+  throw malformed(problems.join('; '));
 }

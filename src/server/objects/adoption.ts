@@ -1,6 +1,6 @@
 /** Admission of a database that adopts a replica set. */
 
-import { BelayError } from '../../base/error.ts';
+import { refused } from '../../base/error.ts';
 import type { StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import type { BelayObject, Warning } from '../../model/index.ts';
@@ -41,6 +41,5 @@ export async function refuseStrandingDeletion(
   if (!sharesReplicaSet(scene.state)) return;
   const refusal = keepVolumes ? adoptionObstacle(scene.state, scene.desired) : abortRefusal(scene);
   const verb = keepVolumes ? 'suspended' : 'deleted, which would abort its adoption';
-  if (refusal !== null)
-    throw new BelayError('Refused', `${metadata.name} cannot be ${verb}: ${refusal}`, { retry: 'never' });
+  if (refusal !== null) throw refused(`${metadata.name} cannot be ${verb}: ${refusal}`);
 }

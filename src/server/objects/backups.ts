@@ -1,7 +1,7 @@
 /** The checks of backup documents and deletions that depend on other objects. */
 
 import { X509Certificate } from 'node:crypto';
-import { BelayError, type Problem } from '../../base/error.ts';
+import { malformed, type Problem, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
@@ -182,9 +182,6 @@ async function encryptionWarnings(
     : [{ path: 'spec.type', message: notEncryptedText(name, `this ${type} backup`) }];
 }
 
-const refused = (message: string, fix: string): BelayError =>
-  new BelayError('Refused', message, { retry: 'never', fix });
-
 /** Refuses a deletion that would lose a backup in use. Returns what `keep` adds to the deletion. */
 export async function backupDeletion(
   { store }: Deps,
@@ -193,7 +190,7 @@ export async function backupDeletion(
 ): Promise<ObjectChange> {
   const { kind, metadata } = object;
   if (keep && kind !== 'MongoDB' && kind !== 'Backup')
-    throw new BelayError('Malformed', 'keepBackups is for the kinds MongoDB and Backup', { retry: 'never' });
+    throw malformed('keepBackups is for the kinds MongoDB and Backup');
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
   if (kind === 'MongoDB') {
     if (keep) return { annotations: { ...metadata.annotations, [KEEP_BACKUPS_ANNOTATION]: 'true' } };

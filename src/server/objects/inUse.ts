@@ -1,7 +1,7 @@
 /** Prevents the deletion of objects that are in use. */
 
 import { belay } from '../../base/commandLine.ts';
-import { BelayError } from '../../base/error.ts';
+import { refused } from '../../base/error.ts';
 import { formatCount, formatMoment } from '../../base/units.ts';
 import type { ObjectKey } from '../../engine/store.ts';
 import type { Holder } from '../../maintenance/service/ports.ts';
@@ -23,13 +23,9 @@ export async function refuseInUse(deps: Deps, { kind, name }: ObjectKey): Promis
 function refuseHostWithMembers({ membersOn }: Deps, host: string): void {
   const members = membersOn(host);
   if (members.length === 0) return;
-  throw new BelayError(
-    'Refused',
+  throw refused(
     `host ${host} runs ${formatCount(members.length, 'member')}: ${members.join(', ')}`,
-    {
-      retry: 'never',
-      fix: 'move them first (belay move NAME MEMBER); set spec.unschedulable: true to prevent new placements; if the host will not return, use belay host lost',
-    },
+    'move them first (belay move NAME MEMBER); set spec.unschedulable: true to prevent new placements; if the host will not return, use belay host lost',
   );
 }
 
@@ -42,8 +38,8 @@ function refuseHeld(what: string, holders: readonly Holder[]): void {
     return `${task} (owner ${owner}) ${end}`;
   });
   const drops = [...byTask.keys()].map((task) => belay(null, 'maintenance', 'drop', task));
-  throw new BelayError('Refused', `${what} is held by maintenance task ${tasks.join(', ')}`, {
-    retry: 'never',
-    fix: `wait for the task, or release its locks: ${drops.join('; ')}`,
-  });
+  throw refused(
+    `${what} is held by maintenance task ${tasks.join(', ')}`,
+    `wait for the task, or release its locks: ${drops.join('; ')}`,
+  );
 }

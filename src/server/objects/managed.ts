@@ -1,5 +1,5 @@
 /** Objects that belong to an Ops Manager project or organisation can be changed only through that API. */
-import { BelayError, type Problem } from '../../base/error.ts';
+import { type BelayError, type Problem, permanent, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
@@ -40,10 +40,10 @@ function inKubernetes(object: StoredObject, change: Change): string {
 }
 
 const managedError = (object: StoredObject, change: Change, subject = describe(object)): BelayError =>
-  new BelayError('Refused', `${subject} is managed by Ops Manager ${managerOf(object)}`, {
-    retry: 'never',
-    fix: `without Kubernetes, use the Ops Manager API; otherwise ${inKubernetes(object, change)}`,
-  });
+  refused(
+    `${subject} is managed by Ops Manager ${managerOf(object)}`,
+    `without Kubernetes, use the Ops Manager API; otherwise ${inKubernetes(object, change)}`,
+  );
 
 /** `manager` is undefined for the REST API. */
 export function checkManager(
@@ -53,10 +53,11 @@ export function checkManager(
 ): void {
   if (current === null || managerOf(current) === manager) return;
   if (manager === undefined) throw managedError(current, change);
-  throw new BelayError('AlreadyExists', `${describe(current)} already exists outside this project`, {
-    retry: 'never',
-    fix: 'choose another name',
-  });
+  throw permanent(
+    'AlreadyExists',
+    `${describe(current)} already exists outside this project`,
+    'choose another name',
+  );
 }
 
 /** A document that names a project would take over that project's agents. */

@@ -1,7 +1,7 @@
 /** Create, apply, patch and delete: admission, then one write. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { BelayError, type Problem } from '../../base/error.ts';
+import { BelayError, malformed, type Problem, permanent } from '../../base/error.ts';
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
@@ -102,7 +102,7 @@ export function patchObject(
   conditions: Conditions,
 ): Promise<Applied> {
   if (typeof change !== 'object' || change === null || Array.isArray(change))
-    throw new BelayError('Malformed', 'a merge patch must be an object', { retry: 'never' });
+    throw malformed('a merge patch must be an object');
   return untilSettled(async () => {
     const current = await getObject(deps, key);
     const { status: _, ...whole } = presentObject(current);
@@ -110,7 +110,7 @@ export function patchObject(
     const merged = mergePatch({ ...whole, metadata }, change);
     const about = keyOf(merged, key.namespace);
     if (about?.kind !== key.kind || about.namespace !== key.namespace || about.name !== key.name)
-      throw new BelayError('Malformed', 'a patch cannot change kind, namespace or name', { retry: 'never' });
+      throw malformed('a patch cannot change kind, namespace or name');
     return applyOver(deps, merged, current, conditions);
   });
 }
@@ -334,10 +334,7 @@ function checkConditions(
   const version = current?.metadata.resourceVersion;
   const { ifMatch, absent } = conditions;
   if (current !== null && absent === 'create') {
-    throw new BelayError('AlreadyExists', `${what} already exists`, {
-      retry: 'never',
-      fix: 'use belay apply to change it',
-    });
+    throw permanent('AlreadyExists', `${what} already exists`, 'use belay apply to change it');
   }
   if (current !== null && absent === 'if-none-match') throw preconditionFailed(`${what} already exists`);
   if (ifMatch !== undefined) checkIfMatch(what, current, ifMatch);
@@ -360,16 +357,10 @@ function checkIfMatch(what: string, current: StoredObject | null, ifMatch: strin
 }
 
 const preconditionFailed = (message: string): BelayError =>
-  new BelayError('PreconditionFailed', message, {
-    retry: 'never',
-    fix: 'get the latest version and retry',
-  });
+  permanent('PreconditionFailed', message, 'get the latest version and retry');
 
 const conflict = (message: string, field: string): BelayError =>
-  new BelayError('Conflict', message, {
-    retry: 'never',
-    fix: `get the latest version and retry, or omit ${field} to overwrite it`,
-  });
+  permanent('Conflict', message, `get the latest version and retry, or omit ${field} to overwrite it`);
 
 async function write(
   deps: ApiDeps,
@@ -510,12 +501,9 @@ async function replaced(
 }
 
 function suspension(object: StoredObject) {
-  if (!isKind(object, 'MongoDB'))
-    throw new BelayError('Malformed', 'keepVolumes applies only to MongoDB', { retry: 'never' });
+  if (!isKind(object, 'MongoDB')) throw malformed('keepVolumes applies only to MongoDB');
   if (object.metadata.deletionTimestamp !== null)
-    throw new BelayError('Conflict', `${object.metadata.name} is already being deleted with its volumes`, {
-      retry: 'never',
-    });
+    throw permanent('Conflict', `${object.metadata.name} is already being deleted with its volumes`);
   refuseWatched(object);
   const spec = { ...object.spec, suspend: true };
   return { spec, annotations: { ...object.metadata.annotations, [KEPT_ANNOTATION]: 'true' } };

@@ -2,8 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { belay } from '../../base/commandLine.ts';
-import type { Problem } from '../../base/error.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, type Problem, permanent, refused } from '../../base/error.ts';
 import type { NewObject, ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import type { Operation } from '../../model/index.ts';
@@ -79,16 +78,13 @@ export async function admitOperation(deps: ApiDeps, document: unknown): Promise<
   const cluster = await deps.store.get(key);
   if (cluster === null) throw invalid(document, [await noTarget(deps, key)]);
   if (cluster.metadata.deletionTimestamp !== null)
-    throw new BelayError('BeingDeleted', `MongoDB ${key.namespace}/${key.name} is being deleted`, {
-      retry: 'never',
-    });
+    throw permanent('BeingDeleted', `MongoDB ${key.namespace}/${key.name} is being deleted`);
   refuseWatched(cluster);
   const problems = await hostProblems(deps, operation);
   if (problems.length > 0) throw invalid(document, problems);
   const scene = await sceneOf(deps, cluster);
   const never = operationRefusal(scene, requestOf(object)) ?? operationIdle(scene, requestOf(object));
-  if (never !== null)
-    throw new BelayError('Refused', `${operation.spec.type} of ${key.name}: ${never}`, { retry: 'never' });
+  if (never !== null) throw refused(`${operation.spec.type} of ${key.name}: ${never}`);
   return { operation, cluster };
 }
 

@@ -1,7 +1,7 @@
 /** `v1` Secrets. Each value is encrypted separately; the API returns only names and keys. */
 
 import type { SecretKeys } from '../../api/secrets.ts';
-import { BelayError, type Problem } from '../../base/error.ts';
+import { notFound, type Problem, refused } from '../../base/error.ts';
 import { isDnsLabel, type SecretDocument } from '../../model/index.ts';
 import { namedSecret, namedSecretPrefix } from '../../mongodb/effects/core/names.ts';
 import { allows, type Identity } from '../../security/grants.ts';
@@ -105,8 +105,7 @@ export async function listSecrets(
 /** One secret's keys. `NotFound`. */
 export async function readSecret(deps: SecretDeps, namespace: string, name: string): Promise<SecretKeys> {
   const keys = await keysOf(deps, namespace, name);
-  if (keys.length === 0)
-    throw new BelayError('NotFound', `secrets ${namespace}/${name} does not exist`, { retry: 'never' });
+  if (keys.length === 0) throw notFound(`secrets ${namespace}/${name} does not exist`);
   return view({ namespace, name, keys: keys.filter((key) => key !== OWNER_KEY) });
 }
 
@@ -118,10 +117,10 @@ export async function removeSecret(deps: SecretDeps, namespace: string, name: st
   const prefix = namedSecretPrefix(namespace, name);
   const snapshot = await snapshotUsing(deps.store, namespace, (one) => one.startsWith(prefix));
   if (snapshot !== null)
-    throw new BelayError('Refused', `secret ${namespace}/${name} holds the password of ${snapshot}`, {
-      retry: 'never',
-      fix: 'delete the snapshots first, or remove spec.encryption from the BackupStorage',
-    });
+    throw refused(
+      `secret ${namespace}/${name} holds the password of ${snapshot}`,
+      'delete the snapshots first, or remove spec.encryption from the BackupStorage',
+    );
   await deps.secrets.delete(prefix);
 }
 
@@ -143,13 +142,9 @@ async function refuseOwned(
   const { items } = await deps.store.list({ kind: 'MongoDBUser', namespace });
   const owner = items.find((user) => user.metadata.uid === uid);
   if (owner === undefined || owner.spec.passwordSecretKeyRef?.name === name) return;
-  throw new BelayError(
-    'Refused',
+  throw refused(
     `secret ${namespace}/${name} is managed for MongoDBUser ${owner.metadata.name} and cannot be ${what}`,
-    {
-      retry: 'never',
-      fix: 'store the password in another secret and reference it in spec.passwordSecretKeyRef',
-    },
+    'store the password in another secret and reference it in spec.passwordSecretKeyRef',
   );
 }
 

@@ -1,5 +1,5 @@
 /** Refuses whatever would change a watched replica set, or needs credentials for it. */
-import { BelayError } from '../../base/error.ts';
+import { refused } from '../../base/error.ts';
 import type { Store, StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
 import { isWatched, watchedText } from '../../model/kinds/watch.ts';
@@ -7,9 +7,7 @@ import { textAt } from '../../model/schema/paths.ts';
 
 export function refuseWatched(database: StoredObject | null): void {
   if (database !== null && isWatched(database))
-    throw new BelayError('Refused', watchedText(database.metadata.namespace, database.metadata.name), {
-      retry: 'never',
-    });
+    throw refused(watchedText(database.metadata.namespace, database.metadata.name));
 }
 
 /** For users, backups, restores and drills. */

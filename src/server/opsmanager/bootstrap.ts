@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { equalValues } from '../../base/equal.ts';
-import { BelayError } from '../../base/error.ts';
+import { usage } from '../../base/error.ts';
 import { isId } from '../core/records.ts';
 import { reloadFiles } from '../core/reloadFiles.ts';
 import type { ApiDeps } from '../deps.ts';
@@ -41,10 +41,10 @@ async function readFiles(directory: string): Promise<KeyFiles> {
     form: string,
   ): Promise<string> => {
     const fail = (what: string): never => {
-      throw new BelayError('Usage', `--ops-manager-bootstrap: ${path.join(directory, name)} ${what}`, {
-        retry: 'never',
-        fix: `write ${form} to that file`,
-      });
+      throw usage(
+        `--ops-manager-bootstrap: ${path.join(directory, name)} ${what}`,
+        `write ${form} to that file`,
+      );
     };
     const text = await read(name).catch(({ code }: NodeJS.ErrnoException) =>
       fail(`cannot be read (${code})`),

@@ -2,7 +2,7 @@
 
 import { belay } from '../../base/commandLine.ts';
 import { equalValues } from '../../base/equal.ts';
-import { BelayError } from '../../base/error.ts';
+import { BelayError, refused } from '../../base/error.ts';
 import { type Millis, SECOND } from '../../base/units.ts';
 import type { Engine } from '../../engine/engine.ts';
 import { keyOf } from '../../engine/informer.ts';
@@ -197,10 +197,10 @@ async function raiseFcv({ deps, project, checkLease }: Work, { metadata }: Store
   const name = `${metadata.name}-raise-fcv-${derivedId(metadata.uid, goal.version).slice(0, 6)}`;
   const existing = await deps.store.get({ kind: 'Operation', namespace, name });
   if (['Failed', 'Cancelled'].includes(existing?.status?.state ?? ''))
-    throw new BelayError('Refused', `operation ${name} did not succeed: ${existing?.status?.message}`, {
-      retry: 'never',
-      fix: `run ${belay(namespace, 'raise-fcv', metadata.name)}`,
-    });
+    throw refused(
+      `operation ${name} did not succeed: ${existing?.status?.message}`,
+      `run ${belay(namespace, 'raise-fcv', metadata.name)}`,
+    );
   if (existing !== null) return;
   const spec = {
     type: RAISE_FCV,

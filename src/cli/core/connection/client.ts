@@ -4,11 +4,10 @@ import type { ApiList, ApiObject } from '../../../api/objects.ts';
 import type { ProblemDocument } from '../../../api/problem.ts';
 import type { Plurals } from '../../../api/resources.ts';
 import { backoff } from '../../../base/backoff.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, usage } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { BelayObject } from '../../../model/index.ts';
-import { usage } from '../exit.ts';
 import { sleep } from '../io.ts';
 
 export const hasKind = <Kind extends BelayObject['kind']>(

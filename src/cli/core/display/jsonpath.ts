@@ -1,8 +1,7 @@
 /** `-o jsonpath=TEMPLATE`, in kubectl's syntax: text with `{.path}`, `{"literal"}` and `{range .path}…{end}`. */
 import { JSONPath } from 'jsonpath-plus';
-import type { BelayError } from '../../../base/error.ts';
+import { type BelayError, usage } from '../../../base/error.ts';
 import type { Context } from '../context.ts';
-import { usage } from '../exit.ts';
 import { inBlock } from '../output.ts';
 
 type Part =

@@ -2,7 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, notFound, permanent } from '../../../base/error.ts';
 import { formatLimit, type Millis } from '../../../base/units.ts';
 import {
   activityOf,
@@ -190,13 +190,9 @@ export async function follow(context: Context, options: FollowOptions): Promise<
     if (event.type === 'LISTED') {
       if (last !== null) continue;
       if (done()) return null;
-      throw new BelayError(
-        'NotFound',
+      throw notFound(
         `${kind.plural} ${kind.namespaced ? `${namespace}/` : ''}${name} does not exist`,
-        {
-          retry: 'never',
-          fix: `list them with: ${belay(kind.namespaced ? namespace : null, 'get', kind.plural)}`,
-        },
+        `list them with: ${belay(kind.namespaced ? namespace : null, 'get', kind.plural)}`,
       );
     }
     last = event.type === 'DELETED' ? null : event.object;
@@ -223,9 +219,7 @@ async function obstructingDatabase({ client }: Context, object: ApiObject | null
 }
 
 const deletedError = ({ kind, name, goal }: FollowOptions): BelayError =>
-  new BelayError('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`, {
-    retry: 'never',
-  });
+  permanent('Deleted', `${kind.plural}/${name} was deleted while waiting for ${goal}`);
 
 function timedOut(
   { kind, namespace, name, goal, timeoutMillis }: FollowOptions,

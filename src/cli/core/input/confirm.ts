@@ -1,5 +1,6 @@
+import { usage } from '../../../base/error.ts';
 import type { Context } from '../context.ts';
-import { EXIT, Exit, usage } from '../exit.ts';
+import { EXIT, Exit } from '../exit.ts';
 import { inLine } from '../output.ts';
 
 /** Asks before a destructive action. Without a terminal, it throws `Usage` with the fix. */

@@ -1,12 +1,11 @@
 /** Reads the files, directories and standard input named by `-f`. */
 import { createReadStream, existsSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, usage } from '../../../base/error.ts';
 import { isExpandable } from '../../../model/convert/otherOperators.ts';
 import { INPUT_LIMITS } from '../../../model/input/limits.ts';
 import { type ParsedFile, parseDocuments, type SourceDocument } from '../../../model/input/yaml.ts';
 import { mapAt } from '../../../model/schema/paths.ts';
-import { usage } from '../exit.ts';
 import type { Io } from '../io.ts';
 
 /** All documents of the given sources, and a problem with line and column for each unreadable one. */

@@ -1,6 +1,6 @@
 /** Secrets come from a file or standard input, because other users can read a command's arguments. */
 
-import { usage } from '../exit.ts';
+import { usage } from '../../../base/error.ts';
 import type { Io } from '../io.ts';
 import { read } from './documents.ts';
 

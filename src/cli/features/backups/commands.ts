@@ -2,7 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, refused, usage } from '../../../base/error.ts';
 import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -14,7 +14,6 @@ import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/sourc
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
 import { type Context, kindOf } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
-import { usage } from '../../core/exit.ts';
 import { create, finishJob, jobDocument, show } from '../../core/jobs.ts';
 import { type Action, flag, type Options, text } from '../../core/options.ts';
 import { inLine } from '../../core/output.ts';
@@ -90,10 +89,10 @@ async function chooseBackup(context: Context, database: string, options: Options
     options['backup'] === undefined
       ? unsavedOplogFix(source, Date.parse(time ?? ''), context.now())
       : undefined;
-  throw new BelayError('Refused', chosen.error, {
-    retry: 'never',
-    fix: wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
-  });
+  throw refused(
+    chosen.error,
+    wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
+  );
 }
 
 async function createBackup(
@@ -234,10 +233,10 @@ async function clone(
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const unencrypted = file === undefined ? null : lostEncryption(backup.status, spec);
   if (unencrypted !== null)
-    throw new BelayError('Refused', unencrypted, {
-      retry: 'never',
-      fix: `add the encryption options to ${file}; for an unencrypted copy, set spec.dataSource there and apply it`,
-    });
+    throw refused(
+      unencrypted,
+      `add the encryption options to ${file}; for an unencrypted copy, set spec.dataSource there and apply it`,
+    );
   const database = await create(context, { ...document, spec });
   if (!context.quiet)
     for (const warning of cloneWarnings(await listCandidates(context), backup, spec, options))

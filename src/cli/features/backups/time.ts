@@ -1,5 +1,5 @@
+import { usage } from '../../../base/error.ts';
 import { timestampText } from '../../../model/schema/fields.ts';
-import { usage } from '../../core/exit.ts';
 
 const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)? ?(?:Z|UTC|([+-]\d\d):?(\d\d)?)$/i;
 

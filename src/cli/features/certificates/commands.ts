@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { usage } from '../../../base/error.ts';
 import { makeSigningRequest } from '../../../channel/csr.ts';
 import { type Context, databaseName, printResult } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
 
 /** `belay certificate issue`. The private key never leaves this machine. */

@@ -5,9 +5,9 @@ import os from 'node:os';
 import path from 'node:path';
 import type { Connection } from '../../../api/connections.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent, usage } from '../../../base/error.ts';
 import { type Context, databaseName, printData, structured } from '../../core/context.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
 import { loginProblem } from './clientCertificate.ts';
 
@@ -61,10 +61,11 @@ function certificateOption({ tls }: Connection, file: string | undefined): strin
 function publicConnection({ namespace }: Context, name: string, connection: Connection): Connection {
   const connectionString = connection.publicConnectionString;
   if (connectionString !== undefined) return { ...connection, connectionString };
-  throw new BelayError('NotExposed', `${name} has no public address`, {
-    retry: 'never',
-    fix: `set spec.exposure, then check the Exposed condition: ${belay(namespace, 'describe', 'mongodb', name)}`,
-  });
+  throw permanent(
+    'NotExposed',
+    `${name} has no public address`,
+    `set spec.exposure, then check the Exposed condition: ${belay(namespace, 'describe', 'mongodb', name)}`,
+  );
 }
 
 /** Adds `tlsCAFile`, so that the string works as it is. */
@@ -144,8 +145,9 @@ export function shellArguments(script: string, userArguments: readonly string[])
 
 const shellError = (namespace: string, name: string, cause: NodeJS.ErrnoException): BelayError =>
   cause.code === 'ENOENT'
-    ? new BelayError('NoShell', 'mongosh is not installed', {
-        retry: 'never',
-        fix: `install it, or print the connection string for another client: ${belay(namespace, 'connect', name, '--print')}`,
-      })
+    ? permanent(
+        'NoShell',
+        'mongosh is not installed',
+        `install it, or print the connection string for another client: ${belay(namespace, 'connect', name, '--print')}`,
+      )
     : new BelayError('NoShell', `cannot start mongosh: ${cause.message}`, { retry: 'never', cause });

@@ -2,13 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { runAgent } from '../../../agent/agent.ts';
 import { takeOverVolume } from '../../../agent/core/host/container.ts';
-import { asBelayError } from '../../../base/error.ts';
+import { asBelayError, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
-import { usage } from '../../core/exit.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 
 const log = makeLog({ level: 'info' });

@@ -1,6 +1,6 @@
+import { usage } from '../../../base/error.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import type { ServerOptions } from '../../../server/start.ts';
-import { usage } from '../../core/exit.ts';
 
 /** The maintenance options of `belay server` and `belay up`. */
 export interface MaintenanceListen {

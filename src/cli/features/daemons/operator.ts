@@ -1,7 +1,7 @@
 /** `belay operator`. Logs go to stderr as JSON lines. */
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
-import { asBelayError } from '../../../base/error.ts';
+import { asBelayError, usage } from '../../../base/error.ts';
 import { isDnsLabel } from '../../../model/schema/network.ts';
 import { isMap, type Loose } from '../../../model/schema/paths.ts';
 import { runOperator } from '../../../operator/operator.ts';
@@ -9,7 +9,6 @@ import type { Architecture } from '../../../operator/plan/architecture.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { systemClock } from '../../../server/core/clock.ts';
-import { usage } from '../../core/exit.ts';
 import { untilSignal } from './signals.ts';
 
 interface OperatorFlags {

@@ -1,7 +1,7 @@
 /** `belay pod-agent`. */
 import type { PodAgentOptions } from '../../../agent/pod/podAgent.ts';
+import { usage } from '../../../base/error.ts';
 import type { InstallFlags } from '../../../install/settings.ts';
-import { usage } from '../../core/exit.ts';
 import { surviveFullDisk } from './fullDisk.ts';
 
 type Flags = InstallFlags &

@@ -8,6 +8,7 @@ import {
   networkWarnings,
 } from '../../../agent/features/routes/settings.ts';
 import { runAgent } from '../../../agent/index.ts';
+import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
@@ -15,7 +16,6 @@ import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import { startServer } from '../../../server/start.ts';
-import { usage } from '../../core/exit.ts';
 import { ownVersion } from '../../core/version.ts';
 import { mcpInstaller } from '../install/mcpInstaller.ts';
 import { surviveFullDisk } from './fullDisk.ts';

@@ -3,6 +3,7 @@
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { ROLES } from '../../../base/access.ts';
+import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { isDnsLabel } from '../../../model/index.ts';
 import { grantsFor } from '../../../security/grants.ts';
@@ -10,7 +11,6 @@ import type { OidcOptions } from '../../../server/auth/oidc.ts';
 import { parseAddress } from '../../../server/core/address.ts';
 import type { SignInOptions } from '../../../server/deps.ts';
 import { isLoopback, type ServerOptions } from '../../../server/start.ts';
-import { usage } from '../../core/exit.ts';
 
 export interface TlsFlags {
   readonly tlsSan?: readonly string[];

@@ -10,7 +10,7 @@ import {
   networkWarnings,
 } from '../../../agent/features/routes/settings.ts';
 import { type RunningAgent, runAgent } from '../../../agent/index.ts';
-import { BelayError, isDiskFull } from '../../../base/error.ts';
+import { isDiskFull, permanent } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
@@ -157,13 +157,10 @@ async function chooseBinaries(
   const { mongod = [] } = await openExecutables(binDir, undefined, installer.directories).found();
   const sources = installer.sources.map(({ name }) => name).join(', ');
   if (mongod.length === 0 && sources === '')
-    throw new BelayError(
+    throw permanent(
       'NoExecutables',
       `no mongod found in ${binDir ?? installer.directories[0]} or on PATH, and installation is turned off`,
-      {
-        retry: 'never',
-        fix: 'specify a source with --install-sources or a directory with --bin-dir, or try the simulator: belay up --simulate',
-      },
+      'specify a source with --install-sources or a directory with --bin-dir, or try the simulator: belay up --simulate',
     );
   const installed = mongod.length === 0 ? 'none yet' : `mongod ${mongod.join(', ')}`;
   terminal.err(
@@ -182,13 +179,10 @@ async function chooseBinaries(
 function refuseSimulatorData(dataDir: string): void {
   if (!existsSync(path.join(dataDir, 'simulator'))) return;
   if (globSync('agent/volumes/*/data/sim-data.*', { cwd: dataDir }).length === 0) return;
-  throw new BelayError(
+  throw permanent(
     'NoExecutables',
     `${dataDir} contains simulated databases, which MongoDB cannot open`,
-    {
-      retry: 'never',
-      fix: 'keep using them with belay up --simulate, or choose another directory with --data',
-    },
+    'keep using them with belay up --simulate, or choose another directory with --data',
   );
 }
 

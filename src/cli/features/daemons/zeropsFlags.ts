@@ -1,5 +1,5 @@
+import { usage } from '../../../base/error.ts';
 import type { ZeropsOptions } from '../../../server/zerops.ts';
-import { usage } from '../../core/exit.ts';
 
 export interface ZeropsFlags {
   readonly zeropsUrl?: string;

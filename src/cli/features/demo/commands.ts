@@ -6,7 +6,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError } from '../../../base/error.ts';
+import { permanent, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { formatDuration } from '../../../base/units.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
@@ -19,7 +19,6 @@ import { readProfile, removeProfile, writeProfile } from '../../core/connection/
 import { type Context, kindOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 import { type Terminal, terminalOf } from '../../core/output.ts';
 import { packageFile } from '../../packageFile.ts';
@@ -191,10 +190,7 @@ function isReady(object: ApiObject | null, { simulate, once }: DemoOptions): boo
     if (simulate) return false;
     throw new NoBinary(message);
   }
-  if (once)
-    throw new BelayError('DemoFailed', `${object.metadata.name} is blocked (${reason}): ${message}`, {
-      retry: 'never',
-    });
+  if (once) throw permanent('DemoFailed', `${object.metadata.name} is blocked (${reason}): ${message}`);
   return false;
 }
 
@@ -261,9 +257,7 @@ async function writeAndRead(context: Context, cluster: ApiObject, scratch: strin
     const { insertedId } = await collection.insertOne({ hello: 'belay' });
     const found = await collection.findOne({ _id: insertedId });
     if (found?.['hello'] !== 'belay')
-      throw new BelayError('DemoFailed', 'the document read back differs from the one written', {
-        retry: 'never',
-      });
+      throw permanent('DemoFailed', 'the document read back differs from the one written');
     terminal.err(
       `  wrote and read { hello: "belay" } with ${connection.tls ? 'TLS, ' : ''}SCRAM-SHA-256, w: majority\n`,
     );

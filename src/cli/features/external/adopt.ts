@@ -4,11 +4,12 @@ import { createInterface } from 'node:readline/promises';
 import { Writable } from 'node:stream';
 import type { DiscoveryReport } from '../../../api/external.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { usage } from '../../../base/error.ts';
 import { formatBytes, formatCount, KIB } from '../../../base/units.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { Context } from '../../core/context.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { asText, inLine, table } from '../../core/output.ts';
 
 const MAX_FILE = 256 * KIB;

@@ -2,7 +2,7 @@
 
 import type { Input, Rest } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, refused } from '../../../base/error.ts';
 import { formatCount, type Millis } from '../../../base/units.ts';
 import type { OperationSpec } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
@@ -71,9 +71,7 @@ async function moveAll(context: Context, name: string, timeoutMillis: Millis): P
   for (;;) {
     const host = await getObject(context.client, 'hosts', 'default', name);
     if (!host.spec.unschedulable)
-      throw new BelayError('Refused', `the drain has stopped because host ${name} is schedulable again`, {
-        retry: 'never',
-      });
+      throw refused(`the drain has stopped because host ${name} is schedulable again`);
     if (queue.length === 0)
       queue = (await residentsOf(context, host)).filter(
         ({ namespace, member }) =>
@@ -128,8 +126,7 @@ async function moveRequest(
   const { spec } = await getObject(client, 'mongodb', namespace, database);
   // The move would wait indefinitely and hold up the other members.
   const stopped = (['suspend', 'paused'] as const).find((field) => spec[field]);
-  if (stopped !== undefined)
-    throw new BelayError('Refused', `spec.${stopped} of ${database} is true`, { retry: 'never' });
+  if (stopped !== undefined) throw refused(`spec.${stopped} of ${database} is true`);
   const body = {
     metadata: { labels: { [DRAIN_LABEL]: host.metadata.uid } },
     spec: { type: 'Move', member, mongodbResourceRef: { name: database } },

@@ -2,7 +2,7 @@
 
 import path from 'node:path';
 import { openExecutables } from '../../../agent/core/host/executables.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, usage } from '../../../base/error.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { installPbm, pbmInstaller } from '../../../install/pbm.ts';
@@ -10,7 +10,7 @@ import { installRestic, resticInstaller } from '../../../install/restic.ts';
 import { chooseBuild, resolveVersion } from '../../../model/index.ts';
 import { findSeries, SUPPORTED_SERIES } from '../../../model/mongodb/series.ts';
 import { MCP_VERSION } from '../../../server/features/mcp/installation.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 import { terminalOf } from '../../core/output.ts';
 import { mcpInstaller } from './mcpInstaller.ts';

@@ -1,5 +1,5 @@
 /** The subcommands that need no control plane: explain, catalog and convert. */
-import type { Problem } from '../../../base/error.ts';
+import { type Problem, usage } from '../../../base/error.ts';
 import { withOptionalCertificates } from '../../../model/convert/optionalCertificates.ts';
 import {
   CATALOG,
@@ -23,7 +23,7 @@ import {
   titleOf,
   warningsOf,
 } from '../../core/display/reports.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { readSources } from '../../core/input/documents.ts';
 import { asText, table } from '../../core/output.ts';
 

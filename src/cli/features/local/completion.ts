@@ -1,10 +1,10 @@
 /** Shell completion. The scripts call `belay complete`, so that object names are completed too. */
 import type { Command, Option } from 'commander';
 import type { ApiObject } from '../../../api/objects.ts';
+import { usage } from '../../../base/error.ts';
 import { locate } from '../../core/connection/client.ts';
 import { kindOf, makeContext, namespaceFor } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 
 const SCRIPTS: Readonly<Record<string, string>> = {

@@ -3,9 +3,9 @@
 import type { BodyOf } from '../../../api/client.ts';
 import type { ActionRow, NodeRow, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, notFound, usage } from '../../../base/error.ts';
 import { type Context, printData, printResult, structured } from '../../core/context.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { inLine } from '../../core/output.ts';
 import {
   actionLines,
@@ -301,10 +301,7 @@ async function nodesOf(context: Context, cluster: string | undefined): Promise<r
     const { items } = await context.client.call('GET maintenance/nodes', { query: { cluster: name } });
     if (items.length > 0 || cluster === undefined) return items;
   }
-  throw new BelayError('NotFound', `topology or database ${cluster} not found`, {
-    retry: 'never',
-    fix: 'list them with: belay maintenance nodes',
-  });
+  throw notFound(`topology or database ${cluster} not found`, 'list them with: belay maintenance nodes');
 }
 
 /** Describes when and by whom maintenance was switched off; null if it is on. */

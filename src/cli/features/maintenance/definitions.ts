@@ -1,7 +1,7 @@
 /** Declares the `belay maintenance` subcommands. */
 import { Option } from 'commander';
+import { usage } from '../../../base/error.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { usage } from '../../core/exit.ts';
 import {
   flag,
   type Options,

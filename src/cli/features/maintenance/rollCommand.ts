@@ -2,8 +2,8 @@
 
 import { spawn } from 'node:child_process';
 import type { ActionRow, NodeRow } from '../../../api/maintenance.ts';
+import { usage } from '../../../base/error.ts';
 import type { Context } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 
 /** The host or node that a command works on. */
 export interface CommandTarget {

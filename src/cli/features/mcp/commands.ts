@@ -1,9 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { tokenCommand } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { refused, usage } from '../../../base/error.ts';
 import { getObject, objectPath } from '../../core/connection/client.ts';
 import { type Context, databaseName, printData } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 
 const TOKEN_VARIABLE = 'BELAY_MCP_TOKEN';
 
@@ -19,10 +18,10 @@ export async function printConfig(
   const path = objectPath('mongodb', namespace, name);
   const access = (await getObject(client, 'mongodb', namespace, name)).spec.dataAccess;
   if (!access?.enabled || (write && !access.readWrite))
-    throw new BelayError('Refused', `${write ? 'read-write ' : ''}data access is not enabled for ${name}`, {
-      retry: 'never',
-      fix: `set spec.dataAccess.${access?.enabled ? 'readWrite' : 'enabled'} to true`,
-    });
+    throw refused(
+      `${write ? 'read-write ' : ''}data access is not enabled for ${name}`,
+      `set spec.dataAccess.${access?.enabled ? 'readWrite' : 'enabled'} to true`,
+    );
   const server = {
     type: 'http',
     url: `${client.url}${path}/mcp${write ? '/read-write' : ''}`,

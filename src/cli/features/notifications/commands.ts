@@ -1,11 +1,10 @@
 /** `belay notifications`. */
 
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { permanent, usage } from '../../../base/error.ts';
 import { formatCount } from '../../../base/units.ts';
 import { DEFAULT_INTERVAL } from '../../../protocol/notifications.ts';
 import { type Context, printData, printResult, structured } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 import { readSecretLine } from '../../core/input/secretInput.ts';
 import { age, table } from '../../core/output.ts';
 
@@ -77,10 +76,11 @@ export async function testDestination(context: Context, name: string): Promise<v
     params: paramsOf(name),
   });
   if (result.delivered) return printResult(context, result, result.message, name);
-  throw new BelayError('NotDelivered', `the test was not delivered: ${result.message}`, {
-    retry: 'never',
-    fix: 'check the receiver, and what the destination was given',
-  });
+  throw permanent(
+    'NotDelivered',
+    `the test was not delivered: ${result.message}`,
+    'check the receiver, and what the destination was given',
+  );
 }
 
 export async function removeDestination(context: Context, name: string): Promise<void> {

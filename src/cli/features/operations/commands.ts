@@ -2,7 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver } from '../../../model/index.ts';
 import { getObject, listAll } from '../../core/connection/client.ts';
@@ -90,9 +90,7 @@ export async function followed(
       );
     throw failure;
   }
-  throw new BelayError('Deleted', `operations/${name} was deleted before it finished`, {
-    retry: 'never',
-  });
+  throw permanent('Deleted', `operations/${name} was deleted before it finished`);
 }
 
 /** `belay operations [NAME]`, oldest first. */

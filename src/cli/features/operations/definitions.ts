@@ -1,7 +1,7 @@
 /** Declares the subcommands for operations. */
 
+import { usage } from '../../../base/error.ts';
 import type { CliCommand } from '../../core/command.ts';
-import { usage } from '../../core/exit.ts';
 import { collect, flag, type Options, text, timeOption } from '../../core/options.ts';
 import type { OperationSpec } from './commands.ts';
 

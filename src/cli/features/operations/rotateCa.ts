@@ -2,10 +2,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { CaStatus } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, refused, usage } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { type Context, printData, structured } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 
 export interface RotateCaOptions {
   /** Undefined selects the control-plane CA. */
@@ -61,7 +60,7 @@ export async function rotateCa(context: Context, options: RotateCaOptions): Prom
   const rotations = await select(context, options);
   if (options.clientsUpdated && rotations.every(({ status }) => status.phase === 'stable')) {
     const fix = `start one with: ${commandOf(context, options)}`;
-    throw new BelayError('Refused', 'no CA rotation is in progress', { retry: 'never', fix });
+    throw refused('no CA rotation is in progress', fix);
   }
   await run(context, options, rotations);
   await show(context, options, rotations);

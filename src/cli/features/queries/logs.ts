@@ -1,12 +1,11 @@
 import { belay } from '../../../base/commandLine.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, usage } from '../../../base/error.ts';
 import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { readableEntry } from '../../../protocol/logEntry.ts';
 import type { LogPage } from '../../../protocol/monitor.ts';
 import { getObject } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { usage } from '../../core/exit.ts';
 
 const LOG = 'GET namespaces/{ns}/mongodb/{name}/members/{member}/log';
 const POLL: Millis = SECOND;

@@ -1,13 +1,14 @@
 /** `belay rehearse`, and cancelling a rehearsal. */
 
 import type { ApiObject } from '../../../api/objects.ts';
+import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { withQuotedFields } from '../../../model/display/rehearsalText.ts';
 import { seriesOf } from '../../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../../model/schema/paths.ts';
 import { type Context, databaseName, structured } from '../../core/context.ts';
 import { readDocuments } from '../../core/display/reports.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { create, finishJob, followJob, jobDocument, resultOf, show } from '../../core/jobs.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { planOf, showPlans } from '../preview/commands.ts';

@@ -1,7 +1,7 @@
 import type { Reply } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
 import { tokenCommand } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import type { SourceDocument } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
@@ -91,10 +91,11 @@ async function refuseViewer({ client, namespace }: Context): Promise<void> {
   const identity = await client.call('GET whoami');
   const { name, role } = identity;
   if (role !== 'viewer') return;
-  throw new BelayError('Forbidden', `token ${name} has role viewer, but apply requires role operator`, {
-    retry: 'never',
-    fix: `ask an admin for an operator token (${tokenCommand('operator', namespacesWith(identity, 'viewer')?.join(',') ?? namespace)}), or only validate with --dry-run`,
-  });
+  throw permanent(
+    'Forbidden',
+    `token ${name} has role viewer, but apply requires role operator`,
+    `ask an admin for an operator token (${tokenCommand('operator', namespacesWith(identity, 'viewer')?.join(',') ?? namespace)}), or only validate with --dry-run`,
+  );
 }
 
 const objectOrList = (objects: readonly ApiObject[]): unknown =>

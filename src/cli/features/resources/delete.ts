@@ -1,5 +1,6 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
@@ -7,7 +8,7 @@ import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../
 import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { confirmBackupDeletion, listAffectedBackups } from './backupDeletion.ts';
 
 export interface DeleteOptions {

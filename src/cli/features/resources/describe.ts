@@ -1,5 +1,6 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
+import { usage } from '../../../base/error.ts';
 import { formatBytes, formatLimit, SECOND } from '../../../base/units.ts';
 import {
   activityOf,
@@ -19,7 +20,6 @@ import { seriesOf } from '../../../model/mongodb/series.ts';
 import { hasKind, locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
 import { type AnyStatus, lag, statusOf } from '../../core/display/status.ts';
-import { usage } from '../../core/exit.ts';
 import { age, asText, inBlock, inLine, painter, table } from '../../core/output.ts';
 import { inMaintenance } from '../maintenance/display.ts';
 import { rehearsalLines } from '../rehearsals/display.ts';

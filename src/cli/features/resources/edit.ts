@@ -7,7 +7,7 @@ import path from 'node:path';
 import type { ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import { equalValues } from '../../../base/equal.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent, usage } from '../../../base/error.ts';
 import { parseDocuments } from '../../../model/input/yaml.ts';
 import { editable, sameDocument } from '../../../model/schema/editable.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
@@ -15,7 +15,7 @@ import { NO_IMPACT } from '../../../mongodb/plan/core/stepDefinition.ts';
 import { locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printResult, targetOf } from '../../core/context.ts';
 import { isDocumentRefusal, noteText, report, syntaxReports, titleOf } from '../../core/display/reports.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { asText } from '../../core/output.ts';
 import { planText } from '../preview/display.ts';
 
@@ -136,10 +136,11 @@ async function replace({ client }: Context, { at, base }: Edit, document: Loose)
   for (let attempt = 1; ; attempt++) {
     const current = await client.call(`GET ${at.object}`, { params: at.params });
     if (!sameDocument(base, current))
-      throw new BelayError('Conflict', `${base.kind} ${base.metadata.name} was changed while you edited it`, {
-        retry: 'never',
-        fix: 'edit it again, and copy your changes from the kept file',
-      });
+      throw permanent(
+        'Conflict',
+        `${base.kind} ${base.metadata.name} was changed while you edited it`,
+        'edit it again, and copy your changes from the kept file',
+      );
     const { resourceVersion } = current.metadata;
     const body = { ...document, metadata: { ...mapAt(document, 'metadata'), resourceVersion } };
     try {

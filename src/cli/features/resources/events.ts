@@ -1,9 +1,8 @@
 import { urlOf } from '../../../api/client.ts';
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, usage } from '../../../base/error.ts';
 import { listAll, locate } from '../../core/connection/client.ts';
 import { type Context, namespaceFor, printData, structured, targetOf } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 import { table, type Widths } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 

@@ -1,4 +1,5 @@
 import type { ApiObject } from '../../../api/objects.ts';
+import { usage } from '../../../base/error.ts';
 import { getObject, listAll, locate, objectPath } from '../../core/connection/client.ts';
 import {
   type ApiKind,
@@ -9,7 +10,6 @@ import {
   structured,
   targetsOf,
 } from '../../core/context.ts';
-import { usage } from '../../core/exit.ts';
 import { asText, painter, table, type Widths } from '../../core/output.ts';
 import { rowsOf } from './rows.ts';
 

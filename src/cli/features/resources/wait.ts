@@ -1,11 +1,12 @@
 import type { ApiObject } from '../../../api/objects.ts';
+import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { isOperationOver, OPERATION_STATES } from '../../../model/kinds/operation.ts';
 import { CONDITIONS_BY_KIND, PHASES } from '../../../model/schema/meta.ts';
 import { type ApiKind, type Context, printResult, targetsOf } from '../../core/context.ts';
 import { follow } from '../../core/display/progress.ts';
 import { statusOf } from '../../core/display/status.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { isJob, resultOf, show, waitForJobs } from '../../core/jobs.ts';
 
 /**

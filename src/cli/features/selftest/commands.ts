@@ -2,10 +2,11 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { belay } from '../../../base/commandLine.ts';
+import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { listAll } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
-import { EXIT, Exit, usage } from '../../core/exit.ts';
+import { EXIT, Exit } from '../../core/exit.ts';
 import { flag, type Options, text } from '../../core/options.ts';
 import { asText } from '../../core/output.ts';
 import { ownCommit, ownVersion } from '../../core/version.ts';

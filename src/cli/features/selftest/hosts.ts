@@ -1,5 +1,5 @@
 import type { ApiObject } from '../../../api/objects.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, refused } from '../../../base/error.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
 import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
@@ -29,9 +29,7 @@ export const onHosts = ({ client, namespace }: Context): Platform => ({
   async storage(name) {
     const { spec, status } = await getObject(client, 'backupstorages', namespace, name);
     if (status?.phase !== 'Failed') return spec;
-    throw new BelayError('Refused', `BackupStorage ${name} is Failed: ${status.message}`, {
-      retry: 'never',
-    });
+    throw refused(`BackupStorage ${name} is Failed: ${status.message}`);
   },
   create: (request) =>
     client.call('POST namespaces/{ns}/mongodb', {

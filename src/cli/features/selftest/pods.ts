@@ -1,5 +1,5 @@
 /** Only a resource can create a database in pods, so this uses the Kubernetes API with the caller's own access. */
-import { BelayError } from '../../../base/error.ts';
+import { refused } from '../../../base/error.ts';
 import { SELFTEST_LABEL, selftestOf } from '../../../model/kinds/selftest.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { messageOf } from '../../../operator/http.ts';
@@ -17,9 +17,6 @@ export interface PodOptions {
   readonly storageClass: string | undefined;
 }
 
-const refusal = (message: string, fix: string): BelayError =>
-  new BelayError('Refused', message, { retry: 'never', fix });
-
 export function inPods({ namespace, release, kubeconfig, storageClass }: PodOptions): Platform {
   const kube = new KubeClient(kubeconfig);
   const resource = (): Promise<KubeObject | undefined> => kube.get('MongoDB', namespace, NAME);
@@ -36,12 +33,12 @@ export function inPods({ namespace, release, kubeconfig, storageClass }: PodOpti
     databaseName: () => NAME,
     async storage(name) {
       const found = await kube.get('BackupStorage', namespace, name).catch((error: unknown) => {
-        throw refusal(messageOf(error), 'check the cluster, and the permissions that selftest.yaml lists');
+        throw refused(messageOf(error), 'check the cluster, and the permissions that selftest.yaml lists');
       });
       if (found?.spec === undefined)
-        throw refusal(`BackupStorage ${namespace}/${name} does not exist`, 'apply it with kubectl');
+        throw refused(`BackupStorage ${namespace}/${name} does not exist`, 'apply it with kubectl');
       if (found.spec['credentialsSecretRef'] !== undefined) return found.spec;
-      throw refusal(
+      throw refused(
         `only pods can reach BackupStorage ${name}, and none would be left to delete the test's backups`,
         'use a storage of type S3 with spec.credentialsSecretRef',
       );
@@ -50,7 +47,7 @@ export function inPods({ namespace, release, kubeconfig, storageClass }: PodOpti
       // The test would overwrite their data, and then delete them.
       const [claim] = await parts('PersistentVolumeClaim');
       if (claim !== undefined)
-        throw refusal(`${claim} already exists`, 'wait for the other self-test, or run --clean-up');
+        throw refused(`${claim} already exists`, 'wait for the other self-test, or run --clean-up');
       await kube.create({
         apiVersion: 'mongodb.com/v1',
         kind: 'MongoDB',

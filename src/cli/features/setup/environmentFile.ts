@@ -1,7 +1,6 @@
 /** The environment files of the systemd units. Pure. */
 import { parseEnv } from 'node:util';
-import type { BelayError } from '../../../base/error.ts';
-import { usage } from '../../core/exit.ts';
+import { type BelayError, usage } from '../../../base/error.ts';
 
 /** Option, with its dashes, to its values. */
 export type Arguments = ReadonlyMap<string, readonly string[]>;

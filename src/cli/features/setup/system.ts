@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BelayError } from '../../../base/error.ts';
+import { type BelayError, permanent } from '../../../base/error.ts';
 import { MINUTE, SECOND } from '../../../base/units.ts';
 import { atomicWrite } from '../../../system/files.ts';
 import { packageFile } from '../../packageFile.ts';
@@ -24,7 +24,7 @@ export interface Account {
 }
 
 export const setupFailed = (message: string, fix: string): BelayError =>
-  new BelayError('SetupFailed', message, { retry: 'never', fix });
+  permanent('SetupFailed', message, fix);
 
 export function run(program: string, ...args: readonly string[]): string {
   const env = { PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };

@@ -4,10 +4,10 @@ import { stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { usage } from '../../../base/error.ts';
 import { loadMasterKey } from '../../../security/master-key.ts';
 import { masterKeyFile, storeUrlOf } from '../../../server/auth/masterKey.ts';
 import { adoptState, backUpState, restoreState, withTemporaryFile } from '../../../server/stateBackup.ts';
-import { usage } from '../../core/exit.ts';
 import type { Io } from '../../core/io.ts';
 
 const APPLY = 'plan and apply your current documents';

@@ -1,5 +1,5 @@
 import { TOKENS } from '../../../api/access.ts';
-import { BelayError, check } from '../../../base/error.ts';
+import { check, notFound } from '../../../base/error.ts';
 import { HOUR, SECOND } from '../../../base/units.ts';
 import { parseGrants, strongestRole } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -27,11 +27,7 @@ export const tokenRoutes = (deps: ApiDeps): readonly Endpoint[] =>
     revokeToken: async (call) => {
       const id = call.param('id');
       const row = /^[0-9a-f]+$/.test(id) ? await deps.store.getToken(id) : null;
-      if (row === null)
-        throw new BelayError('NotFound', `token ${id} does not exist`, {
-          retry: 'never',
-          fix: 'see: belay token list',
-        });
+      if (row === null) throw notFound(`token ${id} does not exist`, 'see: belay token list');
       noteAudit(call.request, { target: `Token/${id}`, detail: `name=${row.name}` });
       await deps.tokens.revoke(id);
     },

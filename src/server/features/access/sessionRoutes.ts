@@ -1,7 +1,7 @@
 /** Browser sessions, which begin with an API token, a sign-in link or OIDC. */
 
 import { SESSIONS, type Session } from '../../../api/access.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, notFound, permanent } from '../../../base/error.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
 import type { Grants } from '../../../security/grants.ts';
 import type { Credential } from '../../../security/tokens.ts';
@@ -24,10 +24,7 @@ export function sessionRoutes(deps: ApiDeps): readonly Endpoint[] {
     (step: (call: Call, client: OidcClient) => Promise<string>) =>
     async (call: Call): Promise<void> => {
       if (oidc === undefined)
-        throw new BelayError('NotFound', 'OIDC is not configured', {
-          retry: 'never',
-          fix: 'start the control plane with --oidc-issuer',
-        });
+        throw notFound('OIDC is not configured', 'start the control plane with --oidc-issuer');
       await limitRate(call);
       const location = await step(call, oidc).catch((failure: unknown) => {
         const { code, message } = asBelayError(failure);
@@ -56,10 +53,7 @@ export function sessionRoutes(deps: ApiDeps): readonly Endpoint[] {
       const bearer = bearerOf(request);
       // A session could otherwise prolong itself.
       if (bearer === undefined)
-        throw new BelayError('Forbidden', 'a session cannot create sign-in links', {
-          retry: 'never',
-          fix: 'send an API token',
-        });
+        throw permanent('Forbidden', 'a session cannot create sign-in links', 'send an API token');
       const link = await createSignInLink(deps.tokens, bearer);
       return { ...link, url: deps.signIn?.consoleUrl?.concat(link.path) ?? null };
     },
@@ -81,7 +75,7 @@ async function finishOidc(deps: ApiDeps, call: Call, client: OidcClient): Promis
   const detail = `subject ${user.subject}, groups: ${user.groups.join(', ') || 'none'}`;
   noteAudit(request, { actor: user.name, detail });
   if (Object.keys(user.grants).length === 0)
-    throw new BelayError('Forbidden', `no --oidc-group matches ${detail}`, { retry: 'never' });
+    throw permanent('Forbidden', `no --oidc-group matches ${detail}`);
   await startSession(deps, call, user, undefined);
   return '/';
 }

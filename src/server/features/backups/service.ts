@@ -2,7 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { notFound } from '../../../base/error.ts';
 import { MINUTE, type Millis } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
@@ -53,10 +53,10 @@ export async function scan(
   const storage = await getObject(deps, key);
   const found = await listStorage(deps, storage);
   if (source !== undefined && !found.some(({ prefix }) => prefix === source))
-    throw new BelayError('NotFound', `BackupStorage ${name} has no backups in ${source}`, {
-      retry: 'never',
-      fix: `list the sources with: ${belay(namespace, 'backup', 'list', '--storage', name, '-o', 'wide')}`,
-    });
+    throw notFound(
+      `BackupStorage ${name} has no backups in ${source}`,
+      `list the sources with: ${belay(namespace, 'backup', 'list', '--storage', name, '-o', 'wide')}`,
+    );
   const entries = await withExisting(
     deps,
     storage,

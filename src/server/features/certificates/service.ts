@@ -1,7 +1,7 @@
 /** Issues client certificates from a database's own CA. */
 import type { CertificateRequest, ClientCertificate } from '../../../api/certificates.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { refused } from '../../../base/error.ts';
 import { DAY } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { EXTERNAL_DB } from '../../../model/index.ts';
@@ -10,9 +10,6 @@ import type { ApiDeps } from '../../deps.ts';
 import { connectionOf, findLogin } from '../connections/service.ts';
 
 const DEFAULT_DAYS = 90;
-
-const refused = (message: string, fix: string): BelayError =>
-  new BelayError('Refused', message, { retry: 'never', fix });
 
 export function refuseSuppliedCa({ metadata, spec }: StoredObject<'MongoDB'>, fix: string): void {
   if ((spec.security.tls.certsSecretPrefix ?? spec.kubernetes?.caFile) !== undefined)

@@ -1,6 +1,6 @@
 /** Replaces the password of a MongoDBUser. */
 
-import { BelayError } from '../../../base/error.ts';
+import { type BelayError, permanent } from '../../../base/error.ts';
 import { type Secret, secret } from '../../../base/secret.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import { listAll } from '../../../engine/listAll.ts';
@@ -36,7 +36,7 @@ export async function resetPassword(
 async function replaceableSecret(deps: ApiDeps, user: StoredObject<'MongoDBUser'>): Promise<string> {
   const { namespace, name, uid, deletionTimestamp } = user.metadata;
   const refused = (why: string, fix: string): BelayError =>
-    new BelayError('Refused', `MongoDBUser ${namespace}/${name} ${why}`, { retry: 'never', fix });
+    permanent('Refused', `MongoDBUser ${namespace}/${name} ${why}`, fix);
   checkManager(user, undefined, 'secret');
   const path = passwordSecret(user);
   if (deletionTimestamp !== null) throw refused('is being deleted', 'create it again afterwards');

@@ -2,7 +2,7 @@
 
 import type { Connection } from '../../../api/connections.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, notFound } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { SYSTEM_USERNAMES } from '../../../model/index.ts';
@@ -107,5 +107,5 @@ export async function findLogin(
     };
   }
   const known = [...own.map((o) => o.metadata.name), ...SYSTEM_USERNAMES].join(', ');
-  throw new BelayError('NotFound', `${name} has no user ${user}`, { retry: 'never', fix: `users: ${known}` });
+  throw notFound(`${name} has no user ${user}`, `users: ${known}`);
 }

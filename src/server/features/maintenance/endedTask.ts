@@ -1,7 +1,7 @@
 /** Uses a deleted maintenance task's events to explain how it ended. */
 
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, notFound } from '../../../base/error.ts';
 import type { Store, StoredEvent } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../../model/index.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -40,11 +40,7 @@ async function endOf(store: Store, name: string): Promise<StoredEvent | undefine
 }
 
 const ended = (name: string, { at, message }: StoredEvent): BelayError =>
-  new BelayError(
-    'NotFound',
+  notFound(
     `Task not found: ${name} has ended at ${new Date(at).toISOString()}: ${message}`,
-    {
-      retry: 'never',
-      fix: `its locks are released; to request them again: belay maintenance create; history: ${belay(null, 'events', 'maintenancetask', name)}`,
-    },
+    `its locks are released; to request them again: belay maintenance create; history: ${belay(null, 'events', 'maintenancetask', name)}`,
   );

@@ -1,7 +1,7 @@
 /** Converts between the bodies of the maintenance routes and the types of the maintenance service. */
 
 import type { ActionRow, HostRow, NodeRow, TaskRequest, TaskRow } from '../../../api/maintenance.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, notFound, permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import {
   type ActionView,
@@ -140,16 +140,9 @@ export function throwUnlessDone({
     throw new BelayError('MaintenanceDisabled', message, {
       fix: 'retry later, or have an admin run: belay maintenance switch on',
     });
-  if (cause === 'NotFound')
-    throw new BelayError('NotFound', message, {
-      retry: 'never',
-      fix: 'list tasks: belay maintenance list',
-    });
+  if (cause === 'NotFound') throw notFound(message, 'list tasks: belay maintenance list');
   if (cause === 'AlreadyExists')
-    throw new BelayError('AlreadyExists', message, {
-      retry: 'never',
-      fix: 'choose another name, or drop the existing task',
-    });
+    throw permanent('AlreadyExists', message, 'choose another name, or drop the existing task');
   const code = status === 'UNSUPPORTED' ? 'UnsupportedFeature' : 'Invalid';
-  throw new BelayError(code, message, { retry: 'never' });
+  throw permanent(code, message);
 }

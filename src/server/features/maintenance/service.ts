@@ -2,7 +2,7 @@
 import type { z } from 'zod';
 import type { COMPLETE, EXTEND, SwitchRow, TaskRequest, TaskRow } from '../../../api/maintenance.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { type BelayError, notFound, permanent } from '../../../base/error.ts';
 import { type TaskReply, YDB_BEHAVIOUR } from '../../../maintenance/availability/index.ts';
 import type { HostView, MaintenanceService } from '../../../maintenance/service/index.ts';
 import { parseDuration } from '../../../model/index.ts';
@@ -59,10 +59,11 @@ export async function complete(
   throwUnlessDone(reply);
   const wanted = selectedActions(reply, asked);
   if (wanted.length === 0)
-    throw new BelayError('Invalid', `task ${uid} has no locks to release`, {
-      retry: 'never',
-      fix: `to delete it: ${belay(null, 'maintenance', 'drop', uid)}`,
-    });
+    throw permanent(
+      'Invalid',
+      `task ${uid} has no locks to release`,
+      `to delete it: ${belay(null, 'maintenance', 'drop', uid)}`,
+    );
   const done = await maintenance.complete(wanted, by);
   throwUnlessDone(done);
   const left = await maintenance.get(uid);
@@ -83,28 +84,21 @@ function selectedActions(
   const onHosts = hosts.map((host) => {
     const view = held.find(({ action: { scope } }) => scope.kind === 'host' && scope.host === host);
     if (view?.id != null) return view.id;
-    throw new BelayError('NotFound', `task ${uid} holds no host ${host}`, { retry: 'never', fix });
+    throw notFound(`task ${uid} holds no host ${host}`, fix);
   });
   const own = new Set(held.map((view) => view.id));
   const foreign = ids.filter((id) => !own.has(id));
-  if (foreign.length > 0)
-    throw new BelayError('NotFound', `task ${uid} holds no action ${foreign.join(', ')}`, {
-      retry: 'never',
-      fix,
-    });
+  if (foreign.length > 0) throw notFound(`task ${uid} holds no action ${foreign.join(', ')}`, fix);
   return [...new Set(all ? held.flatMap((view) => view.id ?? []) : [...ids, ...onHosts])];
 }
 
 /** Any operator can release a lock, but only its owner or an admin can extend it. */
 function requireOwner(identity: Identity | null, { uid, entry }: TaskReply): void {
   if (identity === null || allows(identity, 'admin', null) || entry?.owner === identity.name) return;
-  throw new BelayError(
+  throw permanent(
     'Forbidden',
     `task ${uid} belongs to ${entry?.owner}; only its owner or an admin can extend it`,
-    {
-      retry: 'never',
-      fix: 'use the owner’s token or an admin token',
-    },
+    'use the owner’s token or an admin token',
   );
 }
 
@@ -121,16 +115,14 @@ export async function extend(
   throwUnlessDone(before);
   requireOwner(by, before);
   const gone = (what: string): BelayError =>
-    new BelayError('NotFound', `task ${uid} no longer holds ${what}`, {
-      retry: 'never',
-      fix: 'request it again: belay maintenance create',
-    });
+    notFound(`task ${uid} no longer holds ${what}`, 'request it again: belay maintenance create');
   const ids = selectedActions(before, asked);
   if (ids.length === 0)
-    throw new BelayError('Invalid', `task ${uid} has no locks to extend`, {
-      retry: 'never',
-      fix: `list its pending actions: ${belay(null, 'maintenance', 'get', uid)}`,
-    });
+    throw permanent(
+      'Invalid',
+      `task ${uid} has no locks to extend`,
+      `list its pending actions: ${belay(null, 'maintenance', 'get', uid)}`,
+    );
   if ((await maintenance.extend(ids, needed)) !== 'SUCCESS') throw gone(ids.join(', '));
   return answer(maintenance, await maintenance.get(uid));
 }

@@ -1,7 +1,7 @@
 /** Resolves an MCP endpoint to its credentials and the member that serves it. Opens no connection. */
 import { createHash } from 'node:crypto';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, notFound } from '../../../base/error.ts';
 import type { Secret } from '../../../base/secret.ts';
 import type { MemberRef } from '../../../channel/agents.ts';
 import { MCP_READER, MCP_WRITER } from '../../../model/kinds/dataAccess.ts';
@@ -40,10 +40,10 @@ export async function resolveAccess(
   const desired = desiredFrom({ metadata, spec });
   const { dataAccess } = desired;
   if (dataAccess === undefined || (write && !dataAccess.readWrite))
-    throw new BelayError('NotFound', `${write ? 'read-write ' : ''}data access is not enabled for ${name}`, {
-      retry: 'never',
-      fix: `set spec.dataAccess.${dataAccess === undefined ? 'enabled' : 'readWrite'} to true`,
-    });
+    throw notFound(
+      `${write ? 'read-write ' : ''}data access is not enabled for ${name}`,
+      `set spec.dataAccess.${dataAccess === undefined ? 'enabled' : 'readWrite'} to true`,
+    );
   requireRole(identity, dataAccess.readRole ?? 'operator', namespace, 'Read data (spec.dataAccess.readRole)');
   if (desired.suspend || desired.deleting !== null)
     throw new BelayError('NotReady', `${name} is ${desired.suspend ? 'suspended' : 'being deleted'}`);

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { createServer, type Server, type Socket } from 'node:net';
-import { BelayError } from '../../../base/error.ts';
+import { permanent } from '../../../base/error.ts';
 import type { Agents, MemberRef } from '../../../channel/agents.ts';
 import { lacks } from '../../../protocol/features.ts';
 import type { TunnelReply, TunnelRequest } from '../../../protocol/tunnel.ts';
@@ -65,10 +65,9 @@ export class Bridge {
     const outdated = lacks(this.#agents.host(host)?.facts, 'tunnel');
     const reply = outdated ? undefined : await this.#agents.tunnel?.(host, request);
     if (reply) return reply;
-    throw new BelayError(
+    throw permanent(
       'Unsupported',
       `the agent of host ${host} is too old for data access; upgrade Belay on that host`,
-      { retry: 'never' },
     );
   }
 

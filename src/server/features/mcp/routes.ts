@@ -2,7 +2,7 @@
 
 import { PassThrough } from 'node:stream';
 import { type Message, mcpTransport, SESSION_HEADER } from '../../../api/mcp.ts';
-import { BelayError, check } from '../../../base/error.ts';
+import { check, malformed, permanent } from '../../../base/error.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { problemDocument } from '../../http/problem.ts';
@@ -45,10 +45,7 @@ export function mcpRoutes(deps: ApiDeps, sessions: McpSessions): readonly Endpoi
 function sessionOf({ sessions, call, caller, access }: Exchange): Session {
   const id = call.header(SESSION_HEADER);
   if (id !== undefined) return sessions.find(id, caller, access);
-  throw new BelayError('Malformed', `the header ${SESSION_HEADER} is missing`, {
-    retry: 'never',
-    fix: 'send initialize first',
-  });
+  throw malformed(`the header ${SESSION_HEADER} is missing`, 'send initialize first');
 }
 
 async function receive(exchange: Exchange, message: Message): Promise<Message | undefined> {
@@ -69,9 +66,7 @@ async function receive(exchange: Exchange, message: Message): Promise<Message | 
 
 async function initialize({ sessions, call, caller, access }: Exchange, message: Message): Promise<Message> {
   if (JSON.stringify(message).length > MAX_INITIALIZE_LENGTH)
-    throw new BelayError('TooLarge', `initialize has more than ${MAX_INITIALIZE_LENGTH} characters`, {
-      retry: 'never',
-    });
+    throw permanent('TooLarge', `initialize has more than ${MAX_INITIALIZE_LENGTH} characters`);
   const session = sessions.create(caller, access, message);
   try {
     const response = await sessions.use(session, access, (process) => process.initialized);

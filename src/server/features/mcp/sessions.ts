@@ -1,7 +1,7 @@
 /** MCP sessions. A session outlives its process, which is stopped when idle and started again by the next request. */
 import { randomUUID } from 'node:crypto';
 import type { Message } from '../../../api/mcp.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, notFound, permanent } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Access, type Caller, resolveAccess } from './access.ts';
@@ -27,8 +27,7 @@ export interface Session {
   usedAt: Millis;
 }
 
-const sessionEnded = (): BelayError =>
-  new BelayError('NotFound', 'the MCP session has ended', { retry: 'never', fix: 'reconnect the client' });
+const sessionEnded = (): BelayError => notFound('the MCP session has ended', 'reconnect the client');
 
 export class McpSessions {
   readonly #deps: ApiDeps;
@@ -88,9 +87,7 @@ export class McpSessions {
   async #processOf(session: Session, access: Access): Promise<McpProcess> {
     const entry = await this.#deps.mcp?.entry();
     if (entry === undefined)
-      throw new BelayError('Unsupported', 'data access needs real MongoDB, not the simulator', {
-        retry: 'never',
-      });
+      throw permanent('Unsupported', 'data access needs real MongoDB, not the simulator');
     if (!this.#sessions.has(session.id)) throw sessionEnded();
     if (session.process?.running) return session.process;
     const running = [...this.#sessions.values()].filter(({ process }) => process?.running);

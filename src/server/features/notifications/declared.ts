@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { SETTINGS } from '../../../api/notifications.ts';
 import { equalValues } from '../../../base/equal.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, usage } from '../../../base/error.ts';
 import { listAll } from '../../../engine/listAll.ts';
 import { isDnsLabel } from '../../../model/index.ts';
 import { reloadFiles } from '../../core/reloadFiles.ts';
@@ -91,10 +91,10 @@ export async function declareDestinations(deps: Deps, file: string | undefined):
 
 async function readDeclared(file: string): Promise<readonly Declared[]> {
   const fail = (what: string): never => {
-    throw new BelayError('Usage', `--notifications-file ${file}: ${what}`, {
-      retry: 'never',
-      fix: 'write one entry per destination, such as: oncall: {urlFile: webhook.url}',
-    });
+    throw usage(
+      `--notifications-file ${file}: ${what}`,
+      'write one entry per destination, such as: oncall: {urlFile: webhook.url}',
+    );
   };
   // A parser's message would quote the file, in which a URL may have been written by mistake.
   const document: unknown = await readFile(file, 'utf8')

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { DeliveryStatus, Destination, TestResult } from '../../../api/notifications.ts';
-import { BelayError } from '../../../base/error.ts';
+import { notFound, refused } from '../../../base/error.ts';
 import { secret } from '../../../base/secret.ts';
 import { formatMoment } from '../../../base/units.ts';
 import { keyOf } from '../../../engine/informer.ts';
@@ -54,18 +54,15 @@ export const listDestinations = async ({ store }: Deps): Promise<readonly Destin
 async function find({ store }: Deps, name: string): Promise<StoredDestination> {
   const object = await store.get(recordKey(DESTINATION_KIND, name));
   if (object !== null) return object;
-  throw new BelayError('NotFound', `destination ${name} does not exist`, {
-    retry: 'never',
-    fix: 'see: belay notifications list',
-  });
+  throw notFound(`destination ${name} does not exist`, 'see: belay notifications list');
 }
 
 function refuseDeclared(object: StoredDestination | undefined): void {
   if (object?.spec.declared)
-    throw new BelayError('Refused', `destination ${object.metadata.name} is declared in the configuration`, {
-      retry: 'never',
-      fix: "change the Helm chart's value `notifications` or the Secret that it names; without the chart, the file of --notifications-file",
-    });
+    throw refused(
+      `destination ${object.metadata.name} is declared in the configuration`,
+      "change the Helm chart's value `notifications` or the Secret that it names; without the chart, the file of --notifications-file",
+    );
 }
 
 export async function setDestination(
@@ -77,10 +74,10 @@ export async function setDestination(
   const old = all.find(({ metadata }) => metadata.name === name);
   refuseDeclared(old);
   if (old === undefined && all.length >= MAX_DESTINATIONS)
-    throw new BelayError('Refused', `an installation can have at most ${MAX_DESTINATIONS} destinations`, {
-      retry: 'never',
-      fix: 'remove one, or let one cover several namespaces',
-    });
+    throw refused(
+      `an installation can have at most ${MAX_DESTINATIONS} destinations`,
+      'remove one, or let one cover several namespaces',
+    );
   return storeDestination(deps, name, request, settingsOf(request), old);
 }
 

@@ -1,5 +1,5 @@
 import { NOTIFICATIONS } from '../../../api/notifications.ts';
-import { BelayError } from '../../../base/error.ts';
+import { malformed } from '../../../base/error.ts';
 import { isDnsLabel } from '../../../model/index.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type Call, type Endpoint, implement } from '../../http/route.ts';
@@ -22,8 +22,8 @@ export const notificationRoutes = (deps: ApiDeps): readonly Endpoint[] =>
 function nameOf(call: Call): string {
   const name = call.param('name');
   if (isDnsLabel(name)) return name;
-  throw new BelayError('Malformed', 'the name of a destination must be a DNS label', {
-    retry: 'never',
-    fix: 'use at most 63 lower-case letters, digits and dashes',
-  });
+  throw malformed(
+    'the name of a destination must be a DNS label',
+    'use at most 63 lower-case letters, digits and dashes',
+  );
 }

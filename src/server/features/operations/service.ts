@@ -1,6 +1,6 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { BelayError } from '../../../base/error.ts';
+import { type BelayError, malformed, refused } from '../../../base/error.ts';
 import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type Operation } from '../../../model/index.ts';
 import { isRehearsalOpen } from '../../../model/kinds/rehearsal.ts';
@@ -58,20 +58,20 @@ export async function createOperation(
 function refuseReplaceInPods({ operation: { spec }, cluster }: AdmittedOperation): void {
   if (spec.type !== 'Replace' || kubernetesOf(cluster) === undefined) return;
   const scope = scopeOf(desiredFrom(cluster));
-  throw new BelayError('Refused', `${spec.member} runs in a pod, which only the operator can replace`, {
-    retry: 'never',
-    fix: remedyText([{ action: 'ReplaceMember', member: spec.member, description: 'run' }], scope),
-  });
+  throw refused(
+    `${spec.member} runs in a pod, which only the operator can replace`,
+    remedyText([{ action: 'ReplaceMember', member: spec.member, description: 'run' }], scope),
+  );
 }
 
 function refuseKeyChange(document: unknown, namespace: string): void {
   if (typeof document !== 'object' || document === null) return;
   if (textAt(document, 'kind') === 'Operation' && textAt(document, 'metadata', 'namespace') === namespace)
     return;
-  throw new BelayError('Malformed', 'the document’s kind or namespace does not match the path', {
-    retry: 'never',
-    fix: `send an Operation of namespace ${namespace}, or omit kind and namespace`,
-  });
+  throw malformed(
+    'the document’s kind or namespace does not match the path',
+    `send an Operation of namespace ${namespace}, or omit kind and namespace`,
+  );
 }
 
 type Cancellable = 'Operation' | 'Backup' | 'Rehearsal';
@@ -112,18 +112,18 @@ export const cancel = <Kind extends Cancellable>(
     if (isOpen(job)) return;
     if (job.kind === 'Operation') throw endedAlready(job);
     const noun = job.kind.toLowerCase();
-    throw new BelayError('Refused', `${noun} ${key.name} has ended: ${job.status?.state}`, {
-      retry: 'never',
-      fix: `to remove it, run ${belay(key.namespace, 'delete', noun, key.name)}`,
-    });
+    throw refused(
+      `${noun} ${key.name} has ended: ${job.status?.state}`,
+      `to remove it, run ${belay(key.namespace, 'delete', noun, key.name)}`,
+    );
   });
 
 function endedAlready({ metadata, spec, status }: StoredObject<'Operation'>): BelayError {
   const { state, message } = status ?? {};
-  return new BelayError('Refused', `${metadata.name} has ended: ${state}${message ? `, ${message}` : ''}`, {
-    retry: 'never',
-    fix: nextOf(metadata.namespace, spec),
-  });
+  return refused(
+    `${metadata.name} has ended: ${state}${message ? `, ${message}` : ''}`,
+    nextOf(metadata.namespace, spec),
+  );
 }
 
 /** A window override stays in effect after its operation finishes. */

@@ -1,5 +1,5 @@
 import { PODS } from '../../../api/pods.ts';
-import { BelayError } from '../../../base/error.ts';
+import { permanent } from '../../../base/error.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { type Endpoint, implement } from '../../http/route.ts';
 import { readProject } from '../projects/projects.ts';
@@ -17,13 +17,10 @@ export const podRoutes = ({ pods, store }: ServerDeps): readonly Endpoint[] =>
         });
       const registration = await pods.register(body);
       if (registration !== null) return registration;
-      throw new BelayError(
+      throw permanent(
         'Unauthorized',
         'the project does not exist, or the agent key is wrong or revoked',
-        {
-          retry: 'never',
-          fix: 'check GROUP_ID and the Secret PROJECT_ID-group-secret',
-        },
+        'check GROUP_ID and the Secret PROJECT_ID-group-secret',
       );
     },
   });

@@ -1,5 +1,5 @@
 /** Lets a dry run see the Secrets that will be applied together with its document. */
-import { BelayError } from '../../../base/error.ts';
+import { refused } from '../../../base/error.ts';
 import { type SecretDocument, validate } from '../../../model/index.ts';
 import { isMap } from '../../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../../mongodb/effects/core/names.ts';
@@ -35,8 +35,7 @@ function overlay(stored: Secrets, pending: readonly SecretDocument[]): Secrets {
       new Map(Object.entries(values)),
     ]),
   );
-  const refuse = (): Promise<never> =>
-    Promise.reject(new BelayError('Refused', 'a dry run cannot change secrets', { retry: 'never' }));
+  const refuse = (): Promise<never> => Promise.reject(refused('a dry run cannot change secrets'));
   return {
     get: async (path) => {
       const keyAt = path.lastIndexOf('/') + 1;

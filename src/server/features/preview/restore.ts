@@ -1,7 +1,7 @@
 /** `?dryRun=plan` of a new Restore: its stages, what they destroy, and what it would wait for. */
 
 import type { PlannedSteps } from '../../../api/preview.ts';
-import { BelayError } from '../../../base/error.ts';
+import { refused } from '../../../base/error.ts';
 import { type Bytes, type Millis, SECOND } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
@@ -60,10 +60,7 @@ export async function planRestore(deps: ApiDeps, object: StoredObject<'Restore'>
     return { steps: previewCollection(scene, copy), refusals: [], waits, converges: true };
   }
   const accepted = acceptRestore(scene, requested);
-  if (!accepted.ok)
-    throw new BelayError('Refused', accepted.error.map(({ message }) => message).join('; '), {
-      retry: 'never',
-    });
+  if (!accepted.ok) throw refused(accepted.error.map(({ message }) => message).join('; '));
   const request = accepted.value;
   const obstacle = externalObstacle(scene, request);
   const locks = disruptionsOf({ kind: 'beginRestore', request }, state, observed, desired);

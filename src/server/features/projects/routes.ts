@@ -1,5 +1,5 @@
 import { API_KEYS } from '../../../api/projects.ts';
-import { BelayError } from '../../../base/error.ts';
+import { notFound } from '../../../base/error.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { noteAudit } from '../../http/auditRequest.ts';
 import { type Endpoint, implement } from '../../http/route.ts';
@@ -21,10 +21,7 @@ export const apiKeyRoutes = (deps: ApiDeps): readonly Endpoint[] =>
     revokeApiKey: async (call) => {
       const publicKey = call.param('id');
       if ((await readKey(deps, publicKey)) === null)
-        throw new BelayError('NotFound', `API key ${publicKey} does not exist`, {
-          retry: 'never',
-          fix: 'see: belay api-key list',
-        });
+        throw notFound(`API key ${publicKey} does not exist`, 'see: belay api-key list');
       await revokeKey(deps, publicKey);
       noteAudit(call.request, { target: `ApiKey/${publicKey}` });
     },

@@ -1,5 +1,5 @@
 /** `belay suspend` stops the database of a project until `belay resume` or the next change of its automation config. */
-import { BelayError } from '../../../base/error.ts';
+import { refused } from '../../../base/error.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { kubectl } from '../../../model/remedies/kubectl.ts';
 import { booleanAt, listAt } from '../../../model/schema/paths.ts';
@@ -41,11 +41,10 @@ export async function refuseResumeAgainstConfig(
   if (project !== null && (await isSuspendedOutsideConfig(deps, project, cluster))) return;
   const { namespace, name, kubernetesNamespace = namespace } = scopeOf(desiredFrom({ metadata, spec }));
   const patch = JSON.stringify({ spec: { suspend: false } });
-  throw new BelayError('Refused', `MongoDB ${namespace}/${name} is managed through Kubernetes`, {
-    retry: 'never',
-    fix:
-      metadata.annotations[KEPT_ANNOTATION] === undefined
-        ? `set spec.suspend of its resource: ${kubectl(kubernetesNamespace, 'patch', 'mongodb', name, '--type=merge', '-p', patch)}`
-        : 'its resource was deleted; apply it again with kubectl',
-  });
+  throw refused(
+    `MongoDB ${namespace}/${name} is managed through Kubernetes`,
+    metadata.annotations[KEPT_ANNOTATION] === undefined
+      ? `set spec.suspend of its resource: ${kubectl(kubernetesNamespace, 'patch', 'mongodb', name, '--type=merge', '-p', patch)}`
+      : 'its resource was deleted; apply it again with kubectl',
+  );
 }

@@ -1,5 +1,5 @@
 /** Asks the members of a database through their agents. */
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, notFound, refused } from '../../../base/error.ts';
 import type { MemberRef } from '../../../channel/agents.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
 import type { MissingMember } from '../../../protocol/queries.ts';
@@ -15,10 +15,7 @@ export interface Answers<T> {
 }
 
 export function refOf({ name, hostName, serviceId, stage, external }: MemberStatus): MemberRef {
-  if (external)
-    throw new BelayError('Refused', `member ${name} is only watched, and has no agent to ask`, {
-      retry: 'never',
-    });
+  if (external) throw refused(`member ${name} is only watched, and has no agent to ask`);
   if (hostName !== undefined && serviceId !== undefined) return { host: hostName, serviceId };
   throw new BelayError('NotReady', `member ${name} is ${stage === 'suspended' ? stage : 'not provisioned'}`);
 }
@@ -26,10 +23,10 @@ export function refOf({ name, hostName, serviceId, stage, external }: MemberStat
 export function memberNamed(members: readonly MemberStatus[], database: string, name: string): MemberStatus {
   const member = members.find((each) => each.name === name);
   if (member !== undefined) return member;
-  throw new BelayError('NotFound', `database ${database} has no member ${name}`, {
-    retry: 'never',
-    fix: `members: ${members.map((each) => each.name).join(', ') || 'none'}`,
-  });
+  throw notFound(
+    `database ${database} has no member ${name}`,
+    `members: ${members.map((each) => each.name).join(', ') || 'none'}`,
+  );
 }
 
 /** Asks the hosts in parallel, and each for one member at a time. */

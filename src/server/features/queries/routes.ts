@@ -1,5 +1,5 @@
 import { QUERIES } from '../../../api/queries.ts';
-import { BelayError } from '../../../base/error.ts';
+import { malformed } from '../../../base/error.ts';
 import { HOUR, SECOND } from '../../../base/units.ts';
 import { mapAt } from '../../../model/schema/paths.ts';
 import { LOG_CURSOR, type LogPage } from '../../../protocol/monitor.ts';
@@ -39,8 +39,6 @@ export function queryRoutes(deps: ApiDeps): readonly Endpoint[] {
       kill(deps, monitor, key('MongoDB'), param('id'), (note) => noteAudit(request, note)),
   });
 }
-
-const malformed = (message: string): BelayError => new BelayError('Malformed', message, { retry: 'never' });
 
 function readLog(
   monitor: AgentMonitor,

@@ -2,7 +2,7 @@
 
 import type { MemberBuilds, Samples } from '../../../api/queries.ts';
 import { belay } from '../../../base/commandLine.ts';
-import { asBelayError, BelayError } from '../../../base/error.ts';
+import { asBelayError, BelayError, malformed } from '../../../base/error.ts';
 import { formatDuration } from '../../../base/units.ts';
 import type { ObjectKey } from '../../../engine/store.ts';
 import type { MemberStatus } from '../../../model/kinds/mongodbStatus.ts';
@@ -71,10 +71,7 @@ export async function kill(
   const { uid, members } = await topologyOf(deps, key);
   const [, name, id] = OPERATION_ID.exec(fullId) ?? [];
   if (name === undefined || id === undefined)
-    throw new BelayError('Malformed', 'an operation id looks like orders-0:4711:9f2c1a', {
-      retry: 'never',
-      fix,
-    });
+    throw malformed('an operation id looks like orders-0:4711:9f2c1a', fix);
   const member = memberNamed(members, database, name);
   const { host, serviceId } = refOf(member);
   const password = member.role === 'router' ? await deps.secrets.get(systemPasswordSecret(uid, ADMIN)) : null;

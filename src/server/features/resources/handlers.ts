@@ -4,7 +4,7 @@ import type { ApiList, ApiObject } from '../../../api/objects.ts';
 import type { PlanAnswer } from '../../../api/preview.ts';
 import type { collectionRoutes, objectRoutes, RESOURCES } from '../../../api/resources.ts';
 import type { ResponseOf } from '../../../api/route.ts';
-import { BelayError } from '../../../base/error.ts';
+import { malformed, permanent } from '../../../base/error.ts';
 import { isKind, type ObjectKey, type StoredObject } from '../../../engine/store.ts';
 import { DEFAULT_NAMESPACE, type KindInfo } from '../../../model/index.ts';
 import { textAt } from '../../../model/schema/paths.ts';
@@ -125,10 +125,11 @@ function nameSelector(text: string | undefined): string | undefined {
   if (text === undefined) return undefined;
   const name = /^metadata\.name==?([^,=!]+)$/.exec(text)?.[1];
   if (name !== undefined) return name;
-  throw new BelayError('InvalidSelector', `unsupported field selector '${text}'`, {
-    retry: 'never',
-    fix: 'only metadata.name=NAME can be selected',
-  });
+  throw permanent(
+    'InvalidSelector',
+    `unsupported field selector '${text}'`,
+    'only metadata.name=NAME can be selected',
+  );
 }
 
 /** One object with its version as ETag. */
@@ -188,8 +189,7 @@ export async function patch(
 
 function answer(call: Call, applied: Applied, dry: boolean): ApiObject {
   const { object, outcome, warnings } = applied;
-  if (object === null)
-    throw new BelayError('Malformed', 'the document’s kind does not match the path', { retry: 'never' });
+  if (object === null) throw malformed('the document’s kind does not match the path');
   noteChange(call, applied);
   if (!dry) call.reply.header('etag', `"${object.metadata.resourceVersion}"`);
   for (const { path, message } of warnings)
@@ -225,10 +225,9 @@ function bodyFor(call: KindCall<'create' | 'replace'>, info: KindInfo, namespace
     key !== null && (key.namespace !== path.namespace || (path.name !== '' && key.name !== path.name));
   if (!otherKind && !otherPlace) return document;
   const about = otherKind ? kind : `${info.kind} ${key?.namespace}/${key?.name}`;
-  throw new BelayError(
-    'Malformed',
+  throw malformed(
     `the document (${about}) does not match the path (${path.kind} ${path.namespace}/${path.name || '…'})`,
-    { retry: 'never', fix: 'send it to its own path, or to /api/v1/apply' },
+    'send it to its own path, or to /api/v1/apply',
   );
 }
 

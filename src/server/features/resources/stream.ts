@@ -7,7 +7,7 @@ import { setTimeout as after } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiObject } from '../../../api/objects.ts';
 import type { Json } from '../../../api/schema.ts';
-import { BelayError } from '../../../base/error.ts';
+import { BelayError, permanent } from '../../../base/error.ts';
 import { type Millis, SECOND } from '../../../base/units.ts';
 import type { ObjectEvent, ObjectList, StoredEvent, StoredObject } from '../../../engine/store.ts';
 import { parseSelector } from '../../../store/selector.ts';
@@ -209,9 +209,7 @@ export async function streamEvents(
   const stop = stopOf(reply);
   const since = query.since === undefined ? -1 : Number(query.since);
   if (!Number.isFinite(since))
-    throw new BelayError('InvalidResourceVersion', `'${query.since}' is not a resourceVersion of an event`, {
-      retry: 'never',
-    });
+    throw permanent('InvalidResourceVersion', `'${query.since}' is not a resourceVersion of an event`);
   const read = (): Promise<readonly StoredEvent[]> =>
     deps.store.events({
       namespaces: query.namespaces,

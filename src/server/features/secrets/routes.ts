@@ -1,6 +1,6 @@
 import type { ApiList } from '../../../api/objects.ts';
 import { SECRETS, type SecretKeys } from '../../../api/secrets.ts';
-import { BelayError } from '../../../base/error.ts';
+import { malformed } from '../../../base/error.ts';
 import { textAt } from '../../../model/schema/paths.ts';
 import { namespacesWith } from '../../../security/grants.ts';
 import type { ApiDeps } from '../../deps.ts';
@@ -21,9 +21,7 @@ export const secretRoutes = (deps: ApiDeps): readonly Endpoint[] =>
       const document = withNamespace(call.body, namespace);
       const meta = (field: string): string | undefined => textAt(document, 'metadata', field);
       if (textAt(document, 'kind') !== 'Secret' || meta('name') !== name || meta('namespace') !== namespace)
-        throw new BelayError('Malformed', `the document is not Secret ${namespace}/${name}`, {
-          retry: 'never',
-        });
+        throw malformed(`the document is not Secret ${namespace}/${name}`);
       const { outcome } = await applyDocument(deps, document, namespace, {
         by: call.identity,
         dryRun: false,
