@@ -24,11 +24,12 @@ import {
   type MemberState,
   type State,
 } from '../src/mongodb/plan/index.ts';
-import { inspectCertificate, openCertificateAuthority } from '../src/security/ca.ts';
+import { openCertificateAuthority } from '../src/security/ca.ts';
 import { planDocument } from '../src/server/features/preview/planning.ts';
 import { admit } from '../src/server/objects/admission.ts';
 import { applyDocument } from '../src/server/objects/objects.ts';
 import { sceneOf } from '../src/server/objects/operationDocuments.ts';
+import { inspectCertificate } from './support/inspectCertificate.ts';
 import { sample, VERSIONS } from './support/model/generate.ts';
 import { type ApiRig, makeApi, orders } from './support/server/rig.ts';
 

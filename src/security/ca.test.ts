@@ -7,12 +7,13 @@ import { join } from 'node:path';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import { BasicConstraintsExtension, X509Certificate } from '@peculiar/x509';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { inspectCertificate } from '../../test/support/inspectCertificate.ts';
 import { ManualClock } from '../../test/support/store/clock.ts';
 import { openMemoryStore } from '../../test/support/store/memory.ts';
 import { BelayError } from '../base/error.ts';
 import { DAY, HOUR } from '../base/units.ts';
 import { makeSigningRequest } from '../channel/csr.ts';
-import { inspectCertificate, openCertificateAuthority, splitCombined } from './ca.ts';
+import { openCertificateAuthority, splitCombined } from './ca.ts';
 import { masterKeyFrom } from './seal.ts';
 import { openSecrets } from './secrets.ts';
 import type { CertificateAuthority, Secrets } from './types.ts';
@@ -93,8 +94,8 @@ test('names that are no host names, and texts that are no certificates, are refu
       code: 'InvalidCertificateName',
     });
   }
-  expect(() => inspectCertificate('nothing')).toThrow(BelayError);
-  expect(() => inspectCertificate('-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----')).toThrow(
+  expect(() => ca.issuerOf('nothing')).toThrow(BelayError);
+  expect(() => ca.issuerOf('-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----')).toThrow(
     /cannot be parsed/,
   );
   expect(() => splitCombined(ca.caPem)).toThrow(/one private key/);

@@ -433,47 +433,11 @@ export function splitCombined(pem: string): { readonly keyPem: string; readonly 
   return { keyPem: `${keyPem}\n`, certificatePem: `${certificates.join('\n')}\n` };
 }
 
-/** What people and planners want to know of a certificate. */
-export interface CertificateFacts {
-  /** RFC 2253 order, `CN=host,OU=cluster,O=acme`: the form the server takes as a user's name in `$external`. */
-  readonly subject: string;
-  readonly issuer: string;
-  readonly dnsNames: readonly string[];
-  readonly ipAddresses: readonly string[];
-  readonly notBefore: Millis;
-  readonly notAfter: Millis;
-  readonly serialNumber: string;
-  /** SHA-256 in hex, lower case, without colons. */
-  readonly fingerprint: string;
-  readonly isCa: boolean;
-}
-
-/** Reads the first certificate of a PEM text, which may hold a key as well. `InvalidCertificate` (never). */
-export function inspectCertificate(pem: string): CertificateFacts {
-  const certificate = parse(certificateBlock(pem));
-  const names = (certificate.subjectAltName ?? '').split(', ');
-  const ofType = (type: string): string[] =>
-    names.filter((name) => name.startsWith(`${type}:`)).map((name) => name.slice(type.length + 1));
-  return {
-    subject: rfc2253(certificate.subject),
-    issuer: rfc2253(certificate.issuer),
-    dnsNames: ofType('DNS'),
-    ipAddresses: ofType('IP Address'),
-    notBefore: Date.parse(certificate.validFrom),
-    notAfter: Date.parse(certificate.validTo),
-    serialNumber: certificate.serialNumber.toLowerCase(),
-    fingerprint: fingerprintOf(certificate.raw),
-    isCa: certificate.ca,
-  };
-}
-
 function certificateBlock(pem: string): string {
   const [block] = pem.match(CERTIFICATES) ?? [];
   if (block === undefined) throw invalid('no certificate found');
   return block;
 }
-
-const rfc2253 = (lines: string): string => lines.split('\n').reverse().join(',');
 
 function parse(block: string): X509Certificate {
   try {

@@ -33,7 +33,7 @@ export interface Target {
 }
 
 export type Operation = (target: Target) => Promise<unknown>;
-type Operations = Readonly<Record<string, Operation>>;
+export type Operations = Readonly<Record<string, Operation>>;
 
 /** Long enough for nothing to expire between a record and its restore. */
 const TTL = 1_000_000_000;
@@ -159,7 +159,7 @@ const family = <T>(
     ]),
   );
 
-const namespace = (t: Target, name = t.name): string => `${t.db.databaseName}.${name}`;
+export const namespace = (t: Target, name = t.name): string => `${t.db.databaseName}.${name}`;
 export const insert = (t: Target, count: number, fields?: Document): Document => ({
   insert: t.name,
   documents: Array.from({ length: count }, () => t.document(fields)),
@@ -168,7 +168,7 @@ const update = (t: Target, statement: Document): Document => ({
   update: t.name,
   updates: [{ q: {}, ...statement }],
 });
-const index = (t: Target, spec: Document): Document => ({
+export const index = (t: Target, spec: Document): Document => ({
   createIndexes: t.name,
   indexes: [{ name: t.fresh, ...spec }],
 });
@@ -182,8 +182,10 @@ const bypassing = (t: Target, command: Document): Promise<void> =>
     { collMod: t.name, validator, validationLevel: 'strict', validationAction: 'error' },
     { ...command, bypassDocumentValidation: true },
   );
-const transaction = (t: Target, work: (session: ClientSession) => Promise<unknown>): Promise<unknown> =>
-  t.db.client.withSession((session) => session.withTransaction(work));
+export const transaction = (
+  t: Target,
+  work: (session: ClientSession) => Promise<unknown>,
+): Promise<unknown> => t.db.client.withSession((session) => session.withTransaction(work));
 
 const optionsOf = async (t: Target): Promise<Document> =>
   (await t.db.listCollections({ name: t.name }, { nameOnly: false }).next())?.options ?? {};
@@ -358,51 +360,3 @@ const ACCOUNTS: Operations = {
 };
 
 export const OPERATIONS: Operations = { ...WRITES, ...CATALOG, ...ACCOUNTS };
-
-/** The shard that is not the primary shard of the target's database. */
-async function otherShard({ db }: Target, database = db.databaseName): Promise<unknown> {
-  const config = db.client.db('config');
-  const entry = await config
-    .collection<{ _id: string; primary: string }>('databases')
-    .findOne({ _id: database });
-  return (await config.collection('shards').distinct('_id')).find((id) => String(id) !== entry?.primary);
-}
-
-/** Runs `work` on a new collection with two chunks. */
-const onSharded =
-  (work: (t: Target, ns: string) => Promise<unknown>): Operation =>
-  async (target) => {
-    const t = { ...target, name: target.fresh };
-    await t.admin({ shardCollection: namespace(t), key: { group: 1 } });
-    await t.run(insert(t, 12));
-    await t.admin({ split: namespace(t), middle: { group: 1 } });
-    await work(t, namespace(t));
-  };
-
-export const SHARDED_OPERATIONS: Operations = {
-  'shardCollection hashed': async (t) => {
-    await t.admin({ shardCollection: namespace(t, t.fresh), key: { _id: 'hashed' } });
-    await transaction(t, (session) =>
-      t.db.collection(t.fresh).insertMany(insert(t, 20)['documents'], { session }),
-    );
-  },
-  'moveChunk and a new shard key value': onSharded(async (t, ns) => {
-    await t.admin({ moveChunk: ns, find: { group: 1 }, to: await otherShard(t) });
-    await t.db.collection(t.name).updateOne({ group: 0 }, { $set: { group: 2 } });
-  }),
-  moveRange: onSharded(async (t, ns) =>
-    t.admin({ moveRange: ns, min: { group: 2 }, toShard: await otherShard(t) }),
-  ),
-  mergeChunks: onSharded((t, ns) =>
-    t.admin({ mergeChunks: ns, bounds: [{ group: new MinKey() }, { group: new MaxKey() }] }),
-  ),
-  refineCollectionShardKey: onSharded(async (t, ns) => {
-    await t.run(index(t, { key: { group: 1, serial: 1 } }));
-    await t.admin({ refineCollectionShardKey: ns, key: { group: 1, serial: 1 } });
-  }),
-  'renameCollection sharded': onSharded((t, ns) => t.admin({ renameCollection: ns, to: `${ns}-renamed` })),
-  movePrimary: async (t) => {
-    await t.db.client.db('moving').collection(t.fresh).insertOne(t.document());
-    await t.admin({ movePrimary: 'moving', to: await otherShard(t, 'moving') });
-  },
-};

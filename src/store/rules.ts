@@ -161,8 +161,6 @@ const subjectParts = (event: Pick<NewEvent, 'regarding'>): readonly string[] => 
 
 /** Where a sealed row's nonce is: random, so it tells two rows apart that were written under one name and version. */
 export const NONCE = { start: 12, bytes: 8 } as const;
-export const nonceOf = (sealed: Uint8Array): Uint8Array =>
-  sealed.subarray(NONCE.start, NONCE.start + NONCE.bytes);
 export const sealedMark = (version: number, nonce: Uint8Array): string =>
   `${version}/${Buffer.from(nonce).toString('base64url')}`;
 

@@ -7,7 +7,6 @@ export {
   type Admission,
   admitMember,
   ENGINE_OWNER,
-  Grant,
   holdOf,
   isInternal,
   isSameRequest,
@@ -17,7 +16,7 @@ export {
 export { BELAY_BEHAVIOUR, type Compat, YDB_BEHAVIOUR } from './compat.ts';
 export { confirmedPart } from './confirmed.ts';
 export * from './documents.ts';
-export { Fleet, type Item, type LockRef } from './fleet.ts';
+export { Fleet } from './fleet.ts';
 export * from './fleetSpec.ts';
 export * from './limits.ts';
 export { LockManager, type LockManagerOptions } from './lockManager.ts';
@@ -25,7 +24,7 @@ export { entryName } from './locks.ts';
 export * from './managed.ts';
 export { memberIds } from './memberIds.ts';
 export { forceHelps } from './reasons.ts';
-export { type LockResult, numberOf, type RequestInput } from './requests.ts';
+export { numberOf, type RequestInput } from './requests.ts';
 export { itemsOf, resolve } from './resolve.ts';
 export { refreshDeadline } from './staleness.ts';
 export { canStepDown, type RequestedStepDown } from './stepDown.ts';

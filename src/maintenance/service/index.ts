@@ -3,8 +3,6 @@
  * tasks use `create`, `refresh`, `complete` and `drop`.
  */
 
-export type { FleetSource } from './ports.ts';
-export { MaintenanceService, type MaintenanceServiceOptions } from './service.ts';
-export { FLEET_KINDS, InformerFleet, partName } from './source.ts';
-export { TASK_KIND } from './taskStore.ts';
+export { MaintenanceService } from './service.ts';
+export { FLEET_KINDS, InformerFleet } from './source.ts';
 export type { HostView, NodeView } from './views.ts';

@@ -269,7 +269,6 @@ export type MongoDBSpec = MongoDB['spec'];
 export type ReplicaSetSpec = DeepReadonly<z.output<typeof replicaSetSpecSchema>>;
 export type ShardedClusterSpec = DeepReadonly<z.output<typeof shardedClusterSpecSchema>>;
 export type MemberConfig = DeepReadonly<z.output<typeof memberConfigSchema>>;
-export type Resources = DeepReadonly<z.output<typeof resourcesSchema>>;
 export type Storage = DeepReadonly<z.output<typeof storageSchema>>;
 
 /** Settings of one member with the defaults that depend on each other filled in. */

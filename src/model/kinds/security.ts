@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { checkedText, type DeepReadonly, nameText } from '../schema/fields.ts';
+import { checkedText, nameText } from '../schema/fields.ts';
 import { isDnsName, isIpLiteral } from '../schema/network.ts';
 import { booleanAt, type Loose, textAt } from '../schema/paths.ts';
 import { roleSchema } from './role.ts';
@@ -71,7 +71,6 @@ export const securitySchema = z.strictObject({
   authentication: authenticationSchema.prefault({}).describe('Authentication of clients and members.'),
   roles: z.array(roleSchema).default([]).describe('User-defined roles that Belay manages in the database.'),
 });
-export type Security = DeepReadonly<z.output<typeof securitySchema>>;
 
 /** Why the members of this unvalidated spec cannot authenticate with X.509; null if they can. */
 export function memberX509Obstacle(spec: Loose): string | null {

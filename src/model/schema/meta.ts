@@ -71,7 +71,6 @@ export const metadataSchema = z.strictObject({
     .optional()
     .describe('Ignored. Accepted for compatibility with Kubernetes tools.'),
 });
-export type Metadata = DeepReadonly<z.output<typeof metadataSchema>>;
 
 /** One aspect of an object's state, with a reason that is the same in logs, events and metrics. */
 export const conditionSchema = z.strictObject({

@@ -1,11 +1,13 @@
 /** The StatefulSet of a group. */
+
+import { RESERVED_STATEFULSET_FIELDS } from '../../model/convert/fieldTable.ts';
+import { ABSENT_CONTAINERS } from '../../model/convert/kubernetesRules.ts';
 import { type Loose, listAt, mapAt, textAt, valueAt } from '../../model/schema/paths.ts';
 import type { Architecture } from './architecture.ts';
 import { withCacheSize } from './cacheSize.ts';
 import { hashOf } from './certificates.ts';
 import type { Database, Group } from './database.ts';
 import { keepsOldDefaults } from './defaults.ts';
-import { ABSENT_CONTAINERS, RESERVED_STATEFULSET_FIELDS } from './fields.ts';
 import { merge } from './merge.ts';
 import {
   DRILL_ANNOTATION,

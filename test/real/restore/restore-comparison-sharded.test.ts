@@ -1,7 +1,7 @@
 // @module-tag sharding
 /** The restore comparison on two shards, where resharding ends the restorable range. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { OPERATIONS, SHARDED_OPERATIONS } from '../../../src/selftest/operations.ts';
+import { OPERATIONS } from '../../../src/selftest/operations.ts';
 import { type Moment, Workload } from '../../../src/selftest/workload.ts';
 import { Backups } from '../../support/backups.ts';
 import { EQUAL, restoreAndCompare, SEED, untilSaved } from '../../support/comparison/restores.ts';
@@ -9,6 +9,7 @@ import { Database } from '../../support/database.ts';
 import { MONGODB_8 } from '../../support/mongodb.ts';
 import { startWithStorage, WITH_PITR } from '../../support/restores.ts';
 import type { TestS3 } from '../../support/s3.ts';
+import { SHARDED_OPERATIONS } from '../../support/shardedOperations.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;

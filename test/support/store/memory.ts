@@ -246,7 +246,10 @@ class MemoryStore implements Store {
 
   async sealedMarks(prefix: string): Promise<ReadonlyMap<string, string>> {
     const rows = await this.listSealed(prefix);
-    return new Map(rows.map((row) => [row.name, rules.sealedMark(row.version, rules.nonceOf(row.sealed))]));
+    const { start, bytes } = rules.NONCE;
+    return new Map(
+      rows.map((row) => [row.name, rules.sealedMark(row.version, row.sealed.subarray(start, start + bytes))]),
+    );
   }
 
   async putSealed(name: string, sealed: Uint8Array, expect: number | null): Promise<number> {
