@@ -1,5 +1,6 @@
 /** Lists the applications that use a member. */
 import type { Db, Document } from 'mongodb';
+import { attempt } from '../base/attempt.ts';
 import { HOUR } from '../base/units.ts';
 import { type Client, clientKey, MOST_CLIENTS } from '../protocol/clients.ts';
 import type { ExternalClient } from '../protocol/external.ts';
@@ -44,11 +45,7 @@ const unique = <T extends Client>(clients: readonly T[]): readonly T[] =>
 
 /** getLog truncates long entries, so they are not always valid JSON. */
 function parseEntry(line: string): readonly Document[] {
-  try {
-    return [JSON.parse(line)];
-  } catch {
-    return [];
-  }
+  return attempt(() => [JSON.parse(line)], []);
 }
 
 function clientOf(remote: unknown, metadata: Document | undefined): readonly Client[] {

@@ -1,6 +1,7 @@
 /** One bounded HTTP request with a JSON response. Redirects are not followed. */
 import type http from 'node:http';
 import type https from 'node:https';
+import { parseJson } from '../base/attempt.ts';
 import { MIB, SECOND } from '../base/units.ts';
 import { requestText } from '../net/request.ts';
 
@@ -56,13 +57,5 @@ export async function requestJson(
     return { ...response, body: parseJson(text) };
   } catch (error) {
     throw new Error(`Request to ${url.origin} failed: ${messageOf(error)}`, { cause: error });
-  }
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }

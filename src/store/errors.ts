@@ -117,3 +117,8 @@ export const storeRolledBack = (): BelayError =>
     'the store has lost writes that this control plane has seen',
     'Restart this control plane, then run belay state adopt.',
   );
+
+export const codeOf = (failure: unknown): string => {
+  const code = (failure as { code?: unknown } | null)?.code;
+  return typeof code === 'string' ? code : '';
+};

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { parseJson } from '../base/attempt.ts';
 import { invalidContinue } from './errors.ts';
 
 /** Where a list goes on: after this object; `version` is the resourceVersion of the list's first page. */
@@ -14,18 +15,10 @@ export const encodePosition = (position: Position): string =>
 
 /** Reads a continue token. `InvalidContinue` (never). */
 export function decodePosition(token: string): Position {
-  const parts = parse(token);
+  const parts = parseJson(Buffer.from(token, 'base64url').toString('utf8'));
   if (!Array.isArray(parts) || parts.length !== 3) throw invalidContinue();
   const [namespace, name, version] = parts as unknown[];
   if (typeof namespace !== 'string' || typeof name !== 'string') throw invalidContinue();
   if (typeof version !== 'number' || !Number.isSafeInteger(version)) throw invalidContinue();
   return { namespace, name, version };
-}
-
-function parse(token: string): unknown {
-  try {
-    return JSON.parse(Buffer.from(token, 'base64url').toString('utf8'));
-  } catch {
-    return undefined;
-  }
 }

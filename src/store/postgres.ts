@@ -4,7 +4,7 @@ import type { Clock } from '../base/clock.ts';
 import { BelayError } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { Dialect } from './dialect.ts';
-import { invalidStoreUrl, storeFull, storeLocked } from './errors.ts';
+import { codeOf, invalidStoreUrl, storeFull, storeLocked } from './errors.ts';
 import { refusesTransport, tlsFix, tlsVariants } from './postgres-tls.ts';
 import type { Tables } from './schema.ts';
 
@@ -254,11 +254,6 @@ class Listener {
     if (!this.#closed) this.#cancel = this.#clock.at(this.#clock.now() + wait, call);
   }
 }
-
-const codeOf = (failure: unknown): string => {
-  const code = (failure as { code?: unknown } | null)?.code;
-  return typeof code === 'string' ? code : '';
-};
 
 /** Connection lost, server starting or stopping, out of connections or memory, a standby. */
 const UNAVAILABLE = /^(08...|57P0.|53[23]00|25006|40...|E[A-Z_]+)$/;

@@ -17,7 +17,7 @@ import type { Clock } from '../base/clock.ts';
 import { BelayError, permanent } from '../base/error.ts';
 import { type Millis, SECOND } from '../base/units.ts';
 import type { Dialect } from './dialect.ts';
-import { storeDamaged, storeFull, storeLocked } from './errors.ts';
+import { codeOf, storeDamaged, storeFull, storeLocked } from './errors.ts';
 import type { Tables } from './schema.ts';
 
 type Database = SqliteDatabase.Database;
@@ -238,11 +238,6 @@ async function patiently<T>(call: () => T, patience: Millis): Promise<T> {
     await sleep(wait);
   }
 }
-
-const codeOf = (failure: unknown): string => {
-  const code = (failure as { code?: unknown } | null)?.code;
-  return typeof code === 'string' ? code : '';
-};
 
 const isBusy = (failure: unknown): boolean => /^SQLITE_(BUSY|LOCKED)/.test(codeOf(failure));
 

@@ -15,6 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { attempt } from '../base/attempt.ts';
 import { BelayError } from '../base/error.ts';
 import { withReserve } from './reserve.ts';
 
@@ -95,11 +96,7 @@ export function readText(path: string): string | null {
 export function readJson(path: string): unknown {
   const text = readText(path);
   if (text === null) return null;
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
+  return attempt(() => JSON.parse(text), null);
 }
 
 /** Makes a folder and those above it; durable when it returns, unless it holds only what can be made again. */
@@ -162,9 +159,5 @@ function fileError(path: string, failure: unknown): BelayError {
 
 /** Nothing is in the folder, or there is none. */
 export function isEmpty(path: string): boolean {
-  try {
-    return statSync(path).isDirectory() && readdirSync(path).length === 0;
-  } catch {
-    return true;
-  }
+  return attempt(() => statSync(path).isDirectory() && readdirSync(path).length === 0, true);
 }

@@ -1,5 +1,6 @@
 /** Processes and ports as Linux shows them under /proc. Elsewhere everything is unknown, which is never wrong. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs';
+import { attempt } from '../base/attempt.ts';
 import { type Bytes, type Millis, SECOND } from '../base/units.ts';
 
 /** Tells a process from a later one with the same number: start time in clock ticks since boot, and which boot. */
@@ -11,11 +12,7 @@ export interface ProcessIdentity {
 
 /** Null if the file is missing or unreadable. */
 export const readKernelFile = (path: string): string | null => {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return null;
-  }
+  return attempt(() => readFileSync(path, 'utf8'), null);
 };
 
 let boot: string | null = null;
@@ -231,27 +228,15 @@ function holdsSocket(pid: number, inodes: ReadonlySet<string>): boolean {
 
 /** Numbers of a process's open files; none when it is gone or not ours to look into. */
 function filesOf(pid: number): readonly string[] {
-  try {
-    return readdirSync(`/proc/${pid}/fd`);
-  } catch {
-    return [];
-  }
+  return attempt(() => readdirSync(`/proc/${pid}/fd`), []);
 }
 
 /** A busy server closes files while they are looked through: that says nothing of the others. */
 function targetOf(pid: number, fd: string): string {
-  try {
-    return readlinkSync(`/proc/${pid}/fd/${fd}`);
-  } catch {
-    return '';
-  }
+  return attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`), '');
 }
 
 /** The process has been stopped by a signal or a debugger. */
 export function isSuspended(pid: number): boolean {
-  try {
-    return /^State:\s+T/im.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
-  } catch {
-    return false;
-  }
+  return attempt(() => /^State:\s+T/im.test(readFileSync(`/proc/${pid}/status`, 'utf8')), false);
 }

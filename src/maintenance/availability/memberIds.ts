@@ -1,4 +1,6 @@
 /** Numeric node ids for the members of managed databases, which gRPC clients need. */
+
+import { hash } from '../../base/rng.ts';
 import type { NodeSpec } from './fleetSpec.ts';
 
 /** ydbops takes higher ids for dynamic nodes. */
@@ -15,11 +17,4 @@ export function memberIds(nodes: readonly NodeSpec[]): ReadonlyMap<string, numbe
     taken.add(id);
   }
   return ids;
-}
-
-/** FNV-1a. */
-function hash(text: string): number {
-  let h = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) h = Math.imul(h ^ text.charCodeAt(i), 0x01000193);
-  return h >>> 0;
 }

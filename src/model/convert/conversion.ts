@@ -1,3 +1,4 @@
+import { attempt } from '../../base/attempt.ts';
 import type { Problem } from '../../base/error.ts';
 import { formatPath, isMap, type Loose, mapAt, splitPath, textAt } from '../schema/paths.ts';
 import { redact } from '../schema/redact.ts';
@@ -124,11 +125,7 @@ const parentEnd = (path: string, end: number): number =>
 
 /** Reads the ignored and unknown fields back from the annotations of a converted object. */
 export function keptFields(annotations: Loose): Loose {
-  try {
-    return mapAt(JSON.parse(textAt(annotations, KEPT_FIELDS_ANNOTATION) ?? '{}'));
-  } catch {
-    return {};
-  }
+  return attempt(() => mapAt(JSON.parse(textAt(annotations, KEPT_FIELDS_ANNOTATION) ?? '{}')), {});
 }
 
 /** The annotation's new value. A stored annotation stays unless it is replaced, so it becomes `{}` when no field is left. */

@@ -1,3 +1,4 @@
+import { attempt } from '../../base/attempt.ts';
 import type { Problem } from '../../base/error.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import { Secret } from '../../base/secret.ts';
@@ -69,9 +70,5 @@ function fromBase64(text: string): string | undefined {
     encoded += `%${((buffer >> bits) & 0xff).toString(16).padStart(2, '0')}`;
     buffer &= (1 << bits) - 1;
   }
-  try {
-    return decodeURIComponent(encoded);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => decodeURIComponent(encoded), undefined);
 }

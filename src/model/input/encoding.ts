@@ -1,4 +1,6 @@
 /** Strict text decoding. A lenient decoder would silently change user names and passwords. */
+
+import { attempt } from '../../base/attempt.ts';
 import { err, ok, type Result } from '../../base/result.ts';
 import type { Position } from './locate.ts';
 
@@ -34,11 +36,7 @@ function detectEncoding([a, b, c, d]: Uint8Array): string {
 }
 
 function decode(bytes: Uint8Array, encoding: string, stream: boolean): string | undefined {
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes, { stream });
-  } catch {
-    return undefined;
-  }
+  return attempt(() => new TextDecoder(encoding, { fatal: true }).decode(bytes, { stream }), undefined);
 }
 
 /** TextDecoder does not report where it failed, so bisect. */

@@ -1,5 +1,6 @@
 /** Dangers that only the operator sees: a deletion that loses data when a pod ends, or a majority on one node. */
 import { z } from 'zod';
+import { attempt } from '../../base/attempt.ts';
 import type { DeepReadonly } from '../schema/fields.ts';
 
 /** On a MongoDB in the control plane: the risks that its operator last reported, as JSON. */
@@ -27,11 +28,7 @@ export function risksOf(
 ): readonly Risk[] {
   const stored = annotations[key];
   if (stored === undefined) return [];
-  try {
-    return risksSchema.parse(JSON.parse(stored));
-  } catch {
-    return [];
-  }
+  return attempt(() => risksSchema.parse(JSON.parse(stored)), []);
 }
 
 const PREFIX = 'data is at risk: ';

@@ -1,5 +1,6 @@
 /** HTTP access to Zerops: authentication, retries, rate limits and paging. */
 import { z } from 'zod';
+import { parseJson } from '../../base/attempt.ts';
 import { backoff } from '../../base/backoff.ts';
 import type { Clock } from '../../base/clock.ts';
 import { BelayError } from '../../base/error.ts';
@@ -207,14 +208,6 @@ export class Api {
       ? Number(retryAfter) * SECOND
       : Date.parse(retryAfter) - now || SECOND;
     this.#throttle.until = Math.max(this.#throttle.until, now + Math.min(delay, MAX_RETRY_AFTER));
-  }
-}
-
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
   }
 }
 

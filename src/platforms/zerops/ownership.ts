@@ -1,9 +1,10 @@
 /** A service's owner marker is a plain variable, so that checking it needs no permission to read secrets. */
 import { z } from 'zod';
+import { parseJson } from '../../base/attempt.ts';
 import { BelayError, permanent } from '../../base/error.ts';
 import type { OwnerMarker } from '../../protocol/facts.ts';
 import type { ResourceRef } from '../platform.ts';
-import { ignoring, parseJson } from './api.ts';
+import { ignoring } from './api.ts';
 import { dataDirectory, volumeName } from './names.ts';
 import type { Project } from './project.ts';
 import { appVersionSchema, type Service } from './schemas.ts';

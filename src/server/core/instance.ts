@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { attempt } from '../../base/attempt.ts';
 import { permanent } from '../../base/error.ts';
 import type { Log } from '../../base/log.ts';
 import type { Store } from '../../engine/store.ts';
@@ -55,11 +56,7 @@ export function refuseIfInUse(folder: string): void {
 }
 
 function readInstance(file: string): Instance | null {
-  try {
-    return JSON.parse(readFileSync(file, 'utf8')) as Instance;
-  } catch {
-    return null;
-  }
+  return attempt(() => JSON.parse(readFileSync(file, 'utf8')) as Instance, null);
 }
 
 const isAlive = (instance: Instance): boolean => startOf(instance.pid) === instance.startedAt;

@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto';
+import { attempt } from '../../../base/attempt.ts';
 
 /** Why an X.509 user cannot log in with this PEM file. Drivers report only a failed handshake or login. */
 export function loginProblem(pem: string | undefined, username: string): string | undefined {
@@ -11,9 +12,5 @@ export function loginProblem(pem: string | undefined, username: string): string 
 }
 
 function subjectOf(pem: string): string | undefined {
-  try {
-    return new X509Certificate(pem).subject.split('\n').reverse().join(',');
-  } catch {
-    return undefined;
-  }
+  return attempt(() => new X509Certificate(pem).subject.split('\n').reverse().join(','), undefined);
 }
