@@ -7,8 +7,6 @@ import { hostname } from 'node:os';
 import path from 'node:path';
 import type { JoinInvitation } from '../api/access.ts';
 import { BelayError, usage } from '../base/error.ts';
-import type { Log } from '../base/log.ts';
-import type { NodeLimit } from '../maintenance/availability/index.ts';
 import { atomicWriteFile } from '../security/files.ts';
 import { loadMasterKey } from '../security/master-key.ts';
 import type { MasterKey } from '../security/seal.ts';
@@ -21,7 +19,7 @@ import { metricsTokenIn } from './auth/metricsToken.ts';
 import { createSignInLink } from './auth/signInLink.ts';
 import { type CertificateFiles, suppliedCertificate } from './auth/suppliedCertificate.ts';
 import { TrustBundle } from './auth/trustBundle.ts';
-import { type ControlPlane, openControlPlane } from './controlplane.ts';
+import { type ControlPlane, type ControlPlaneOptions, openControlPlane } from './controlplane.ts';
 import type { Address } from './core/address.ts';
 import { systemClock } from './core/clock.ts';
 import { HostMembers } from './core/hostMembers.ts';
@@ -37,10 +35,12 @@ import type { MaintenanceEndpointOptions } from './maintenanceEndpoint.ts';
 import { bootstrapKey } from './opsmanager/bootstrap.ts';
 import { reconcileProjects } from './opsmanager/reconciler.ts';
 import { buildApi } from './routes.ts';
-import type { ZeropsOptions } from './zerops.ts';
 
-export interface ServerOptions {
-  readonly dataDir: string;
+export interface ServerOptions
+  extends Pick<
+    ControlPlaneOptions,
+    'dataDir' | 'log' | 'zerops' | 'maintenancePriority' | 'maintenanceLimit'
+  > {
   readonly storeUrl?: string;
   readonly listen: Address;
   readonly agentListen: Address;
@@ -51,11 +51,6 @@ export interface ServerOptions {
   readonly opsManagerBootstrap?: string | undefined;
   readonly notificationsFile?: string | undefined;
   readonly metricsTokenFile?: string | undefined;
-  readonly zerops?: ZeropsOptions | undefined;
-  /** Priority of Belay's own maintenance tasks; lower is more urgent. */
-  readonly maintenancePriority?: number;
-  /** The limit on unavailable members and routers of all databases together. */
-  readonly maintenanceLimit?: NodeLimit | undefined;
   /** Enables the gRPC maintenance endpoint. */
   readonly maintenance?: Omit<MaintenanceEndpointOptions, 'tls' | 'names'>;
   /** Serve the API over TLS with a certificate of the installation's CA. Needed off loopback. */
@@ -68,7 +63,6 @@ export interface ServerOptions {
   /** The server closes it. Without one, the MCP endpoints are unavailable. */
   readonly mcpInstaller?: McpInstaller | null;
   readonly version: string;
-  readonly log: Log;
 }
 
 export interface RunningServer {

@@ -1,20 +1,14 @@
 /** RestoreDrill objects, and the summary on their database. */
-import type { Clock } from '../../../base/clock.ts';
-import type { Agents } from '../../../channel/agents.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import type { NewEvent, ObjectKey, Store, StoredObject } from '../../../engine/store.ts';
 import type { DrillSummary } from '../../../model/kinds/drill.ts';
 import { databaseKeyOf } from '../../../mongodb/effects/protection/backup/objects.ts';
 import { DRILLS_ANNOTATION, drillSummary } from '../../../mongodb/plan/protection/drill/summary.ts';
-import type { Secrets } from '../../../security/types.ts';
+import type { ApiDeps } from '../../deps.ts';
 
-export interface DrillDeps {
+export interface DrillDeps extends Pick<ApiDeps, 'store' | 'agents' | 'clock' | 'secrets'> {
   readonly engine: Engine;
-  readonly store: Store;
-  readonly agents: Agents;
-  readonly clock: Clock;
-  readonly secrets: Secrets;
 }
 
 /** The objects of a kind that name the database, oldest first. */

@@ -1,7 +1,6 @@
 /** Reconciles the databases that have `spec.watch`: it observes them and writes their status. It has no effects. */
 
 import { hostPort } from '../../../base/address.ts';
-import type { Clock } from '../../../base/clock.ts';
 import { equalValues } from '../../../base/equal.ts';
 import { check } from '../../../base/error.ts';
 import { err, ok, type Result } from '../../../base/result.ts';
@@ -11,7 +10,7 @@ import type { Agents } from '../../../channel/agents.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { keyOf } from '../../../engine/informer.ts';
 import { withTransitionTimes } from '../../../engine/status.ts';
-import type { Store, StoredObject } from '../../../engine/store.ts';
+import type { StoredObject } from '../../../engine/store.ts';
 import { memberKey } from '../../../maintenance/availability/index.ts';
 import type { Holder } from '../../../maintenance/service/ports.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
@@ -28,18 +27,15 @@ import {
 import { knownHosts, watchedStatus } from '../../../mongodb/plan/external/watch/status.ts';
 import { eventsFor, type FreshHealth, knownStatus } from '../../../mongodb/plan/index.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
-import type { Secrets } from '../../../security/types.ts';
+import type { ApiDeps } from '../../deps.ts';
 import type { SetProbe } from './probe.ts';
 
 /** Scrapes within this time share a result. */
 const SCRAPE_CACHE: Millis = 5 * SECOND;
 
-interface Deps {
+interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'clock'> {
   readonly engine: Pick<Engine, 'informer' | 'leases'>;
   readonly agents: Pick<Agents, 'host'>;
-  readonly store: Store;
-  readonly secrets: Secrets;
-  readonly clock: Clock;
   readonly holderOf: (node: string) => Holder | null;
 }
 

@@ -8,6 +8,7 @@ import type { Log } from '../../../base/log.ts';
 import { within } from '../../../base/within.ts';
 import type { Informer } from '../../../engine/informer.ts';
 import { isKind } from '../../../engine/store.ts';
+import type { ApiDeps } from '../../deps.ts';
 import { INSTALL_RETRY, INSTALL_WAIT } from './limits.ts';
 
 /** To change it, replace packaging/mcp/lock.json and review the tools in policy.ts. */
@@ -19,10 +20,7 @@ export interface McpInstaller {
   close(): Promise<void>;
 }
 
-interface Parts {
-  readonly clock: Clock;
-  readonly log: Log;
-}
+type Parts = Pick<ApiDeps, 'clock' | 'log'>;
 
 /** Starts when a database enables data access, so that its first client rarely has to wait. */
 export function installOnDemand(installer: McpInstaller, informer: Informer, parts: Parts): McpInstallation {

@@ -4,18 +4,17 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import type { Clock } from '../../../base/clock.ts';
-import type { Log } from '../../../base/log.ts';
 import type { Millis } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
 import type { Engine } from '../../../engine/engine.ts';
 import { isChangeOf, keyOf, type ObjectChanged } from '../../../engine/informer.ts';
 import type { Reconciler } from '../../../engine/provider.ts';
-import type { Fence, Store, StoredObject } from '../../../engine/store.ts';
+import type { Fence, StoredObject } from '../../../engine/store.ts';
 import { isKind } from '../../../engine/store.ts';
 import { RISKS_ANNOTATION } from '../../../model/kinds/risk.ts';
-import type { CertificateAuthority, Secrets } from '../../../security/types.ts';
+import type { CertificateAuthority } from '../../../security/types.ts';
 import { readinessOf } from '../../core/readiness.ts';
+import type { ApiDeps } from '../../deps.ts';
 import { batches } from '../metrics/exposition.ts';
 import {
   controlPlaneFindings,
@@ -45,14 +44,10 @@ import type { Send } from './send.ts';
 import { intervalOf, type Limits, limitsOf, reminderOf } from './settings.ts';
 import { type Subject, Tracker } from './tracker.ts';
 
-interface Deps {
+interface Deps extends Pick<ApiDeps, 'store' | 'secrets' | 'clock' | 'log'> {
   readonly engine: Engine;
-  readonly store: Store;
-  readonly secrets: Secrets;
   readonly agents: Pick<Agents, 'host'>;
   readonly ca: Pick<CertificateAuthority, 'authority'>;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly installation: string;
   readonly rows: ReadRows;
   readonly send?: Send;

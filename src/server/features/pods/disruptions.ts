@@ -1,14 +1,10 @@
 /** Grants the deletion of pods. Each grant is a maintenance task, named `HOST.POD_UID`, that the control plane ends. */
 import type { DisruptionReply, DisruptionRequest } from '../../../api/opsManager.ts';
-import type { Clock } from '../../../base/clock.ts';
-import type { Log } from '../../../base/log.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import type { Agents } from '../../../channel/agents.ts';
 import { isDedicatedHost } from '../../../channel/dedicatedHosts.ts';
 import { POD_UID_LABEL } from '../../../channel/registration.ts';
-import type { Store, StoredObject } from '../../../engine/store.ts';
+import type { StoredObject } from '../../../engine/store.ts';
 import { memberKey, type TaskReply, type TaskSpec } from '../../../maintenance/availability/index.ts';
-import type { MaintenanceService } from '../../../maintenance/service/index.ts';
 import { readMember } from '../../../mongodb/effects/observe.ts';
 import { type MemberView, view } from '../../../mongodb/plan/core/interpret.ts';
 import { desiredFrom, knownStatus, migrateState } from '../../../mongodb/plan/index.ts';
@@ -21,6 +17,7 @@ import {
   restartRank,
   windowObstacle,
 } from '../../../mongodb/plan/lifecycle/pods/disruptions.ts';
+import type { ApiDeps } from '../../deps.ts';
 import type { PodIndex } from './podIndex.ts';
 
 const OWNER = 'kubernetes';
@@ -33,13 +30,7 @@ const STEP_DOWN_WAIT: Millis = 8 * SECOND;
 const POLL: Millis = 500;
 const RETRY_SECONDS = 2;
 
-export interface DisruptionDeps {
-  readonly store: Store;
-  readonly agents: Agents;
-  readonly maintenance: MaintenanceService;
-  readonly clock: Clock;
-  readonly log: Log;
-}
+export type DisruptionDeps = Pick<ApiDeps, 'store' | 'agents' | 'maintenance' | 'clock' | 'log'>;
 
 interface Candidate {
   readonly uid: string;

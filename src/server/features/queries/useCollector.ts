@@ -1,7 +1,5 @@
 /** Reads each database's index counters every hour, and when one of its members is about to leave. */
-import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
-import type { Log } from '../../../base/log.ts';
 import { hash } from '../../../base/rng.ts';
 import { HOUR, MINUTE } from '../../../base/units.ts';
 import type { Agents } from '../../../channel/agents.ts';
@@ -10,18 +8,17 @@ import { isChangeOf } from '../../../engine/informer.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import { supports } from '../../../protocol/features.ts';
 import { AgentMonitor } from '../../core/agentMonitor.ts';
+import type { ApiDeps } from '../../deps.ts';
 import { askIndexes, holdsData } from './members.ts';
 import { forgetUse, rememberUse, type UseStore } from './useRecord.ts';
 
 const PARALLELISM = 4;
 const SLOTS = HOUR / MINUTE;
 
-interface Deps {
+interface Deps extends Pick<ApiDeps, 'clock' | 'log'> {
   readonly engine: Pick<Engine, 'informer' | 'leases'>;
   readonly store: UseStore;
   readonly agents: Pick<Agents, 'host' | 'monitor'>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 const leaving = (database: StoredObject<'MongoDB'> | null): string =>

@@ -1,22 +1,18 @@
 /** Stops reconciliation and new locks on every control plane from the detection of a rollback until `belay state adopt`. */
-import type { Clock } from '../../../base/clock.ts';
 import { asBelayError } from '../../../base/error.ts';
-import type { Log } from '../../../base/log.ts';
 import type { LeaseKeeper } from '../../../engine/leases.ts';
 import { LEASE_RENEW } from '../../../engine/limits.ts';
-import { ROLLBACK_SETTING, type Store } from '../../../engine/store.ts';
+import { ROLLBACK_SETTING } from '../../../engine/store.ts';
 import type { MaintenanceService } from '../../../maintenance/service/index.ts';
+import type { ApiDeps } from '../../deps.ts';
 import type { Marks } from './marks.ts';
 import { ROLLED_BACK, reportRollback } from './report.ts';
 
-interface Deps {
-  readonly store: Store;
+interface Deps extends Pick<ApiDeps, 'store' | 'clock' | 'log'> {
   readonly marks: Marks;
   readonly leases: LeaseKeeper;
   readonly holder: string;
   readonly maintenance: () => Pick<MaintenanceService, 'setDisabled' | 'switchState'>;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 export class RollbackGuard {
