@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type MongoDB, memberSettings, parseDocuments, validate, validateAll } from './index.ts';
+import { type MongoDB, memberSettings, parseDocuments, validate } from './index.ts';
 import { withoutNulls } from './schema/paths.ts';
 
 type Spec = Record<string, unknown>;
@@ -479,17 +479,6 @@ test('kinds and versions: unknown ones with a suggestion, read-only ones refused
   expect(problems({ ...set(), kind: 'Event' })[0]).toBe('kind: Event is read-only');
   expect(problems(7)).toEqual([': must be a map with apiVersion, kind, metadata and spec, not a number']);
   expect(problems([])).toHaveLength(1);
-});
-
-test('names given twice in one input are problems of the second', () => {
-  const results = validateAll([set(), user(), set({ members: 5 }), set({}, 'other')]);
-  expect(results.map(({ problems: found }) => found.map(({ message }) => message))).toEqual([
-    [],
-    [],
-    ['MongoDB default/orders is already defined in document 1'],
-    [],
-  ]);
-  expect(results[2]?.object).toBeUndefined();
 });
 
 test('TEN-01 a name with two hyphens in a row is refused, and one that was accepted once is kept with a warning', () => {

@@ -235,18 +235,3 @@ export function documentId(document: unknown): string | undefined {
   if (kind === undefined || name === undefined) return undefined;
   return `${kind} ${textAt(document, 'metadata', 'namespace') ?? DEFAULT_NAMESPACE}/${name}`;
 }
-
-/** Checks several documents together: each on its own, and names that are given twice. */
-export function validateAll(documents: readonly unknown[]): readonly Validation[] {
-  const first = new Map<string, number>();
-  return documents.map((document, index) => {
-    const result = validate(document);
-    const id = documentId(document);
-    const earlier = id === undefined ? undefined : first.get(id);
-    if (id !== undefined && earlier === undefined) first.set(id, index);
-    if (earlier === undefined) return result;
-    const message = `${id} is already defined in document ${earlier + 1}`;
-    const problems = [...result.problems, { path: 'metadata.name', message }];
-    return { problems, warnings: result.warnings, report: result.report };
-  });
-}

@@ -23,13 +23,13 @@ import { openTokens, type Tokens } from '../security/tokens.ts';
 import type { Secrets } from '../security/types.ts';
 import { StoreClock } from '../store/clock.ts';
 import { openStore } from '../store/open.ts';
-import { type AgentListener, type ListenOptions, listenForAgents } from './auth/agentListener.ts';
+import { type ListenOptions, listenForAgents } from './auth/agentListener.ts';
 import { type AuditLog, openAuditLog } from './auth/auditLog.ts';
 import { CaRotation } from './auth/caRotation.ts';
 import { StoredDatabaseCas } from './auth/databaseCas.ts';
 import { authenticateExpired, authenticateHost, forgetHost, renewHost } from './auth/hostKeys.ts';
 import { systemClock } from './core/clock.ts';
-import { type ClaimedFolder, claimFolder } from './core/instance.ts';
+import { claimFolder } from './core/instance.ts';
 import { trackReachability } from './core/reachability.ts';
 import { readinessOf } from './core/readiness.ts';
 import { LOCAL_ACCESS } from './features/backups/storageAccess.ts';
@@ -271,63 +271,26 @@ async function compose(
       return `sha256:${ca.authority.issuer}`;
     },
     readiness: () => readinessOf(store, installation, engine.leases),
-    close: () =>
-      closeAll({
-        rollbacks,
-        engine,
-        provider,
-        agents,
-        listener,
-        store,
-        folder,
-        caRotation,
-        maintenance,
-        fleet,
-        watcher,
-        pods,
-        zerops,
-        stopResolving,
-        stopDrills,
-        stopIndexUse,
-      }),
+    // The engine closes before the agents' connections, and the store last.
+    close: async () => {
+      stopResolving();
+      stopDrills();
+      stopIndexUse();
+      pods.close();
+      caRotation.close();
+      await engine.close();
+      rollbacks.close();
+      zerops?.close();
+      provider.close();
+      await maintenance.close();
+      fleet.close();
+      watcher.close();
+      await agents.close();
+      await listener.close();
+      folder.release();
+      await store.close();
+    },
   };
-}
-
-/** Order: engine, agent connections, store. */
-async function closeAll(parts: {
-  readonly rollbacks: RollbackGuard;
-  readonly engine: Engine;
-  readonly provider: RunningProvider;
-  readonly agents: AgentServer;
-  readonly listener: AgentListener;
-  readonly store: Store;
-  readonly folder: ClaimedFolder;
-  readonly caRotation: CaRotation;
-  readonly maintenance: MaintenanceService;
-  readonly fleet: InformerFleet;
-  readonly watcher: Watcher;
-  readonly pods: Pods;
-  readonly zerops: ZeropsPlatform | undefined;
-  readonly stopResolving: () => void;
-  readonly stopDrills: () => void;
-  readonly stopIndexUse: () => void;
-}): Promise<void> {
-  parts.stopResolving();
-  parts.stopDrills();
-  parts.stopIndexUse();
-  parts.pods.close();
-  parts.caRotation.close();
-  await parts.engine.close();
-  parts.rollbacks.close();
-  parts.zerops?.close();
-  parts.provider.close();
-  await parts.maintenance.close();
-  parts.fleet.close();
-  parts.watcher.close();
-  await parts.agents.close();
-  await parts.listener.close();
-  parts.folder.release();
-  await parts.store.close();
 }
 
 // ── secrets ────────────────────────────────────────────────────────────────────────────────────────────────────────

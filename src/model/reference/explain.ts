@@ -9,12 +9,8 @@ export type Explanation =
   | { readonly kind: 'unknown'; readonly message: string };
 
 /** A field as programs get it. */
-export interface ExplainedField {
-  readonly name: string;
-  readonly type: string;
-  readonly required: boolean;
+export interface ExplainedField extends Pick<FieldShape, 'name' | 'type' | 'required' | 'description'> {
   readonly default?: unknown;
-  readonly description: string;
 }
 
 /** A kind or a field as programs get it, with what is below it. */

@@ -6,18 +6,17 @@ import { isApplied } from './apply.ts';
 import {
   automationConfigOf,
   type ConfigInputs,
-  type Goal,
   hostnamesOf,
   isReached,
   lagging,
 } from './automationConfig.ts';
 import {
   CLAIM_TERMINATING,
+  type Deployment,
   type Hold,
   holdOf,
   outdatedIfReleased,
   scaleDownHold,
-  type TerminatingClaim,
 } from './claims.ts';
 import type { Database, Group } from './database.ts';
 import { isDeleting, type KubeObject, type Manifest, STATEFULSET_LABEL } from './objects.ts';
@@ -25,21 +24,17 @@ import { hasDataAtRoot } from './opsManagerPod.ts';
 import { isObserved, isRunning, isUpdated, type NotReady, notReady } from './pods.ts';
 import { planRollout, type Rollout, type Workload } from './rollout.ts';
 import { servicesOf } from './services.ts';
-import type { AutomationConfig, Claim, Pod, StatefulSet } from './shapes.ts';
+import type { Claim, StatefulSet } from './shapes.ts';
 import { type AgentSettings, type PodDefaults, statefulSetOf } from './statefulSet.ts';
 import { failed, Halt, type Outcome, pending, ready } from './status.ts';
 import { expansionOf, keepsTemplates, storedTemplates } from './volumes.ts';
 
-export interface Observed {
-  readonly config: AutomationConfig;
-  readonly goal: Goal;
+export interface Observed extends Deployment {
   /** Hostnames of the registered agents. Belay accepts processes before their agents register. */
   readonly agents: readonly string[] | 'any';
   readonly statefulSets: readonly StatefulSet[];
   readonly services: readonly KubeObject[];
-  readonly pods: readonly Pod[];
   readonly claims: readonly Claim[];
-  readonly terminating: readonly TerminatingClaim[];
   readonly accepted: ReadonlyMap<string, string>;
   readonly now: Millis;
 }

@@ -18,8 +18,6 @@ const JOIN_BODY_LIMIT = 64 * 1024;
 export interface ListenOptions {
   /** Where agents connect; port 0 takes a free one. */
   readonly agentListen: { readonly host: string; readonly port: number };
-  /** Certificate names in addition to localhost and the hostname. */
-  readonly agentNames?: readonly string[];
   /** URLs advertised to joining agents; defaults to the listen address. */
   readonly agentUrls?: readonly string[];
 }
@@ -45,7 +43,7 @@ export async function listenForAgents(
   const { host, port } = options.agentListen;
   const own = await listenerCertificate(parts, {
     commonName: 'belay',
-    names: [host, ...(options.agentNames ?? []), ...namesOf(options.agentUrls ?? [])],
+    names: [host, ...namesOf(options.agentUrls ?? [])],
     clients: true,
   });
   const server = createServer({
