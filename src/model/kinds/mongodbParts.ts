@@ -60,7 +60,6 @@ export const placementSchema = z.strictObject({
       'Key in the Hosts’ failureDomains or labels, such as rack or zone; members spread over its values first.',
     ),
 });
-export type Placement = DeepReadonly<z.output<typeof placementSchema>>;
 
 const windowSchema = z.strictObject({
   days: z
@@ -118,7 +117,6 @@ export const maintenanceSchema = z.strictObject({
       'Allowed permits maintenance that temporarily leaves the database without a majority. Required to restart a single-member database. Also lets a snapshot stall writes; see backup.maxWriteStall.',
     ),
 });
-export type Maintenance = DeepReadonly<z.output<typeof maintenanceSchema>>;
 
 const scheduleSchema = z.strictObject({
   name: labelText('nightly').describe('Name of the schedule, used in backup names.'),
