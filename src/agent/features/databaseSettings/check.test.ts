@@ -26,6 +26,8 @@ test('a metadata check that runs out of time warns, and keeps what it has found'
     await checkMetadata(client as unknown as MongoClient, { namespaces: ['small.*', 'large.*'] }),
   ).toEqual({
     differences: ['checkMetadataConsistency reports MisplacedCollection'],
-    warnings: [expect.stringContaining('did not finish')],
+    warnings: [
+      expect.stringMatching(/did not finish.*run db.getSiblingDB\("admin"\).checkMetadataConsistency\(\)$/),
+    ],
   });
 });

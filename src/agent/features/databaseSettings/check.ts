@@ -90,7 +90,7 @@ export async function checkMetadata(
       // After an error, the restore would repeat the check forever, with writes blocked.
       if (error instanceof MongoOperationTimeoutError) {
         unfinished.push(
-          `checkMetadataConsistency did not finish within ${formatDuration(METADATA_LIMIT)}; run it through a router`,
+          `the check of the sharding metadata did not finish within ${formatDuration(METADATA_LIMIT)}, so it may have missed inconsistencies; in mongosh on a router, run db.getSiblingDB("admin").checkMetadataConsistency(${resumes ? '{ checkIndexes: true }' : ''})`,
         );
         break;
       }
