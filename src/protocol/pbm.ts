@@ -53,6 +53,8 @@ export const pbmGoal = object({
   storageMarkers: list(storageMarker).exactOptional(),
   /** A physical restore: neither mongod nor pbm-agent is started again after it exits. */
   physicalRestore: optionalFlag,
+  /** The physical restore replays no oplog, so every restored member has all of the data. */
+  withoutReplay: optionalFlag,
 });
 export type PbmGoal = z.output<typeof pbmGoal>;
 

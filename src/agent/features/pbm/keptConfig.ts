@@ -8,18 +8,22 @@ import { join } from 'node:path';
 import { BSON } from 'mongodb';
 import type { DatabaseFacts, ReplSetConfig } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
+import type { PbmGoal } from '../../../protocol/pbm.ts';
 import { derivedWriteIfChanged, makeFolder, readJson } from '../../../system/files.ts';
 import { disablePasswords } from '../../core/database/disabledPasswords.ts';
 import { editOffline } from '../../jobs/offlineEdit.ts';
 
 /**
  * PBM may replay the oplog on the primary alone, and another member that won the election would roll those writes back. The
- * membership planner returns the priorities after the restore.
+ * membership planner returns the priorities after the restore. Without a replay the others stay electable, because the restore
+ * succeeds even if it has failed on the primary.
  */
-const withOnlyElectable = ({ term: _, ...config }: ReplSetConfig, primary: string): ReplSetConfig => ({
+const restoredConfig = ({ term: _, ...config }: ReplSetConfig, replaysOn: string | null): ReplSetConfig => ({
   ...config,
   version: config.version + 1,
-  members: config.members.map((row) => (row.host === primary ? row : { ...row, priority: 0 })),
+  members: config.members.map((row) =>
+    replaysOn === null || row.host === replaysOn ? row : { ...row, priority: 0 },
+  ),
 });
 
 export class KeptConfig {
@@ -36,10 +40,11 @@ export class KeptConfig {
     return existsSync(this.#path);
   }
 
-  keep(database: DatabaseFacts | null): void {
+  keep(database: DatabaseFacts | null, { withoutReplay }: Pick<PbmGoal, 'withoutReplay'>): void {
     if (database?.kind !== 'reachable' || !database.config || database.primary === null) return;
     makeFolder(this.#directory);
-    derivedWriteIfChanged(this.#path, JSON.stringify(withOnlyElectable(database.config, database.primary)));
+    const config = restoredConfig(database.config, withoutReplay ? null : database.primary);
+    derivedWriteIfChanged(this.#path, JSON.stringify(config));
   }
 
   /** mongod must be stopped. A configuration that PBM has not replaced stays. The same start disables replaced passwords. */

@@ -159,7 +159,7 @@ export class Sidecar {
     const process = this.#process;
     const database = this.#options.database();
     process.observe();
-    if (goal.physicalRestore) new KeptConfig(this.#options.directory).keep(database);
+    if (goal.physicalRestore) new KeptConfig(this.#options.directory).keep(database, goal);
     const unmounted = await this.#markers.missing(goal.storageMarkers ?? []);
     this.#abort.signal.throwIfAborted();
     this.#unmounted = unmounted;

@@ -50,7 +50,9 @@ async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<
     version,
     run,
     login: await loginOf(work),
-    ...(leavesMongodToPbm(state) ? { physicalRestore: true } : {}),
+    ...(leavesMongodToPbm(state)
+      ? { physicalRestore: true, withoutReplay: state.restore?.active?.time === null }
+      : {}),
     ...(nextLogin === null ? {} : { nextLogin }),
     ...(caPem === '' ? {} : { storageCaPem: caPem }),
     ...(storagePaths && { storagePaths }),
