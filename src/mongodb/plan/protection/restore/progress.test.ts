@@ -125,3 +125,26 @@ test('dropping the data continues while less of it is left', () => {
   for (const left of [5, 4, 3, 2, 2, 2]) expect(tenMinutesLater(left)?.active?.stage).toBe('dropData');
   expect(tenMinutesLater(2)?.hold?.message).toContain('2 left (gave up after 15 min)');
 });
+
+test.each(['verifyBackup', 'verifySafetyBackup', 'checkResult'] as const)(
+  'a slow check may fail three times in %s, and the fourth failure ends the restore',
+  (stage) => {
+    const f = new BackupFixture();
+    const request = { ...REQUEST, source: { name: 'old', replicaSets: [] } as never };
+    f.state = withRestore(f.state, { active: { ...newRestore(request, f.now), stage, blocked: true } });
+    const after = (minutes: number, code: string) => {
+      f.now += minutes * MINUTE;
+      f.state = withFailure(f.state, stage, 'orders', code, code, f.now);
+      return f.scene().state.restore?.active;
+    };
+    const attempt = () => {
+      for (const minutes of [0.5, 600]) expect(after(minutes, 'CheckInProgress')?.stage).toBe(stage);
+      return after(1, 'StorageUnavailable');
+    };
+    for (let n = 0; n < 3; n++) expect(attempt()?.stage).toBe(stage);
+    expect(attempt()).toMatchObject({
+      stage: 'unblockWrites',
+      outcome: { state: 'Failed', message: expect.stringContaining('StorageUnavailable') },
+    });
+  },
+);

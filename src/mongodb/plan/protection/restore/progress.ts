@@ -50,8 +50,8 @@ import {
   wantsCheck,
 } from './procedures.ts';
 import { abandonBackup, DELETED, queuedRestores, rejectRequests, trackPreparation } from './queue.ts';
-import { keptBalancer, settingsNotes } from './settings.ts';
-import { jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
+import { keptBalancer, keptSettings, settingsNotes } from './settings.ts';
+import { isCheckRunning, jobId, openTasks, reportedJob, STAGES, stageObstacle } from './stages.ts';
 import { keptBy, recoveryUserOf, safetyBackupOf, withActive, withRestore } from './state.ts';
 import { adoptNewerData, forgetLostVolumes, switchData } from './switch.ts';
 import { trackExpiry } from './ttlExpiry.ts';
@@ -192,14 +192,20 @@ const endJob = (input: PlannerInput, restore: ActiveRestore, report: PbmRequest)
     : fail(input, restore, report.message, report.state === 'unknown');
 
 const LOST_HOSTS = 'a host that it needed was declared lost; another restore will use other hosts';
+/** After this many, a check still runs to its end, but no longer resets its stage's time limit. */
+const CHECK_RESTARTS = 2;
 
 function enforceLimit(input: PlannerInput, restore: ActiveRestore, obstacle: string): State {
   const { state, now } = input;
-  const { stage, waitingSince, outcome } = restore;
+  const { stage, waitingSince, outcome, restarts = 0 } = restore;
   const { limit, tasks, busy } = STAGES[stage];
   const refused = state.retries.some((r) => r.action === stage && r.refused !== undefined);
   const awaitsMembers =
     restore.touched && outcome === undefined && !refused && membersAreWorking(input, restore);
+  if (isCheckRunning(input))
+    return waitingSince === null || restarts >= CHECK_RESTARTS
+      ? state
+      : withActive(state, { waitingSince: null, restarts: restarts + 1 });
   if (busy?.(input) || awaitsMembers)
     return waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (waitingSince === null) return withActive(state, { waitingSince: now });
@@ -284,7 +290,7 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
 const atStage = (state: State, restore: ActiveRestore, stage: RestoreStage): State =>
   withActive(
     { ...state, retries: state.retries.filter(({ action }) => action !== restore.stage) },
-    { ...restore, stage, completed: [], left: undefined, waitingSince: null, job: null },
+    { ...restore, stage, completed: [], left: undefined, restarts: undefined, waitingSince: null, job: null },
   );
 
 function nextStage(
@@ -361,6 +367,10 @@ function enter(input: PlannerInput, restore: ActiveRestore, stage: RestoreStage)
       const late = participants(input, restore).filter((view) => !hasStarted(input, view));
       return withActive(state, { leftOut: late.map(({ member }) => member.name) });
     }
+    // A restore in place makes its first change in one of these.
+    case 'suspendUsers':
+    case 'restoreData':
+      return restore.touched || awaitsClone(state) ? state : withActive(state, keptSettings(input, restore));
     case 'stopRouters':
       return withActive({ ...state, configVersion: state.configVersion + 1 }, { routersStopped: true });
     // Writes are blocked, so applications can at most read.

@@ -4,7 +4,15 @@ import { seen } from '../../../../../test/support/plan/fixtures.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import { specForBackup } from './cloneSpec.ts';
 import { newConfig } from './members.ts';
-import { foreignSystemUsers, plannedSettingsNotes, reportedConcerns, wantedConfig } from './settings.ts';
+import { trackRestores } from './progress.ts';
+import {
+  foreignSystemUsers,
+  keptSettings,
+  plannedSettingsNotes,
+  reportedConcerns,
+  wantedCluster,
+  wantedConfig,
+} from './settings.ts';
 import { withRestore } from './state.ts';
 import { newRestore } from './steps.ts';
 import type { RestoreSource } from './types.ts';
@@ -211,4 +219,40 @@ test("a secondary's report does not bring back a default concern that the primar
   }));
   expect(reportedConcerns({ ...scene, all })).toBeUndefined();
   expect(reportedConcerns({ ...scene, all: all.slice(1) })).toEqual(defaultConcerns);
+});
+
+test.each([
+  ['suspendUsers', false],
+  ['restoreData', true],
+])('a restore in place records the default concerns before %s', (stage, physical) => {
+  const scene = sceneWith();
+  const defaultConcerns = { defaultWriteConcern: { w: 2 } };
+  const [primary, ...others] = structuredClone(scene.observed.members);
+  Object.assign(primary!.facts!.database!, { replication: { defaultConcerns } });
+  Object.assign(primary!.facts!.pbm!, { requests: [{ id: 'attachStorage-r', state: 'succeeded' }] });
+  const request = {
+    uid: 'r',
+    name: 'back',
+    source: { ...sourceWith(), physical },
+    time: null,
+    namespaces: [],
+  };
+  const job = { member: 'orders-0', serviceId: scene.state.members[0]!.serviceId!, accepted: true };
+  const state = withRestore(scene.state, {
+    active: { ...newRestore(request, scene.now), stage: 'attachStorage', job },
+  });
+  const observed = { ...scene.observed, members: [primary!, ...others] };
+  const active = trackRestores(state, scene.desired, observed, scene.now).restore!.active!;
+  expect(active.stage).toBe(stage);
+  expect(wantedCluster(scene, { ...active, touched: true })).toEqual({ defaultWriteConcern: '{"w":2}' });
+});
+
+test('a rollback does not keep the default concerns that the failed restore has set', () => {
+  const scene = sceneWith();
+  const replication = { defaultConcerns: { defaultWriteConcern: { w: 2 } } };
+  const all = scene.all.map((view) => ({
+    ...view,
+    database: view.database && { ...view.database, replication },
+  }));
+  expect(keptSettings({ ...scene, all }, { source: null, touched: true }).defaultConcerns).toBeUndefined();
 });

@@ -33,7 +33,7 @@ type Settings = Readonly<Record<string, unknown>>;
 type Request = Pick<ActiveRestore, 'source' | 'settings' | 'defaultConcerns' | 'clusterSettings' | 'touched'>;
 
 /** By replica set, the `settings` of its config. */
-export const configSettings = ({ all }: SettingsInput): Readonly<Record<string, Settings>> =>
+const configSettings = ({ all }: SettingsInput): Readonly<Record<string, Settings>> =>
   Object.fromEntries(
     all.flatMap(({ member, database }) =>
       database?.config?.settings ? [[member.replicaSet, database.config.settings]] : [],
@@ -50,6 +50,15 @@ export function reportedConcerns({ all }: SettingsInput): ActiveRestore['default
     reporting.find(({ database }) => database?.replication?.defaultConcerns);
   return view?.database?.replication?.defaultConcerns;
 }
+
+/** The settings from before the restore. Once it has changed the data, the members may report the backup's. */
+export const keptSettings = (
+  input: SettingsInput,
+  { settings, defaultConcerns, touched }: Request,
+): Pick<ActiveRestore, 'settings' | 'defaultConcerns'> => ({
+  settings: settings ?? configSettings(input),
+  defaultConcerns: touched ? defaultConcerns : reportedConcerns(input),
+});
 
 const dataGroups = ({ desired }: SettingsInput): readonly Group[] =>
   groupsOf(desired).filter(({ role }) => role !== 'router');
@@ -115,9 +124,9 @@ function sourceSettings({ desired }: SettingsInput, { source, clusterSettings }:
 }
 
 /** A restore with PBM keeps the default concerns that an existing database has set. */
-function keptConcerns(input: SettingsInput, { source, defaultConcerns, touched }: Request): ClusterSettings {
-  const concerns = touched ? defaultConcerns : reportedConcerns(input);
-  if (source?.snapshot !== undefined || awaitsClone(input.state)) return {};
+function keptConcerns(input: SettingsInput, request: Request): ClusterSettings {
+  const concerns = keptSettings(input, request).defaultConcerns;
+  if (request.source?.snapshot !== undefined || awaitsClone(input.state)) return {};
   return Object.fromEntries(
     Object.entries(concerns ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
   );

@@ -96,7 +96,7 @@ function pbmAgentsPending(input: PlannerInput, restore: ActiveRestore): string |
 }
 
 /** An agent is still reading a large backup, or the metadata of a large cluster. */
-const isCheckRunning = ({ state }: PlannerInput): boolean =>
+export const isCheckRunning = ({ state }: PlannerInput): boolean =>
   state.retries.some(
     ({ action, code }) => action === state.restore?.active?.stage && code === 'CheckInProgress',
   );
@@ -110,7 +110,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
       namespaces.length > 0
         ? onEndpoint(input)
         : [{ target: input.desired.name, via: workingRouter(input.all) ?? input.all[0] ?? null }],
-    busy: isCheckRunning,
   },
   freezeWrites: {
     description: 'block user writes',
@@ -135,7 +134,7 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     limit: MINUTE,
     tasks: onEndpoint,
     awaits: ({ state }) => (runningBackup(state) === null ? null : 'waiting for a PBM job to finish'),
-    busy: (input) => isCheckRunning(input) || runningBackup(input.state) !== null,
+    busy: ({ state }) => runningBackup(state) !== null,
   },
   // PBM uploads the last writes when it stops.
   saveOplog: {
@@ -305,7 +304,6 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'check the result',
     limit: 5 * MINUTE,
     tasks: onPrimariesAndRouter,
-    busy: isCheckRunning,
   },
   // Unlike a write block, this works before the routers start.
   revokeAccess: {

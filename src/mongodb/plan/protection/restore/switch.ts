@@ -24,7 +24,7 @@ import { endExclusion, finish, withHold } from './outcome.ts';
 import { configsOf, endPreparation, preparedDirectory, preparedMembers } from './preparation.ts';
 import { replacedPasswords } from './replacedPasswords.ts';
 import { beginStops } from './separation.ts';
-import { configSettings, reportedConcerns } from './settings.ts';
+import { keptSettings } from './settings.ts';
 import { withActive, withRestore } from './state.ts';
 import type { ActiveRestore, KeptDirectories, Preparation } from './types.ts';
 
@@ -49,8 +49,6 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
   const hosts = state.members.filter((member) => !prepared || keptMember(target, member)).map(memberHost);
   const listed = prepared ? configsOf(prepared).flatMap(({ members }) => members) : (target?.members ?? []);
   const gone = listed.flatMap(({ host }) => (host === null || hosts.includes(host) ? [] : host));
-  const settings = restore.settings ?? configSettings(input);
-  const defaultConcerns = restore.defaultConcerns ?? reportedConcerns(input);
   state = withRestore(
     withActive(endPreparation(state), {
       touched: true,
@@ -58,8 +56,7 @@ export function switchData(input: PlannerInput, restore: ActiveRestore, prepared
       // No client may write to one shard while another can still fail to open a snapshot's data.
       routersStopped: restore.routersStopped === true && source?.snapshot !== undefined,
       leftOut: [],
-      settings,
-      defaultConcerns,
+      ...keptSettings(input, restore),
     }),
     {
       epoch,

@@ -226,6 +226,8 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly completed: readonly string[];
   /** Since when this stage has been waiting or failing. Its time limit counts from then. */
   readonly waitingSince: Millis | null;
+  /** How often this stage's check has started again after an error. */
+  readonly restarts?: number | undefined;
   /** By target, what this stage last had left to drop. */
   readonly left?: Readonly<Record<string, string>> | undefined;
   /** This stage's PBM job. It is only ever sent to this service, and never again once accepted. */
@@ -238,9 +240,9 @@ export interface ActiveRestore extends AcceptedRestore {
   readonly blocked?: boolean;
   /** Members that did not start on their new directories in time. They join later, by initial sync. */
   readonly leftOut?: readonly string[];
-  /** By replica set, the `settings` of its config before the switch. */
+  /** By replica set, the `settings` of its config before the restore. */
   readonly settings?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
-  /** The default read and write concerns before the switch. */
+  /** The default read and write concerns before the restore. */
   readonly defaultConcerns?: Readonly<Record<string, unknown>> | undefined;
   /** The replicated settings that the source had at the target time, as the PBM job reports them. */
   readonly clusterSettings?: ClusterSettings | undefined;
