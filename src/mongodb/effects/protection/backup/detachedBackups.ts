@@ -8,7 +8,7 @@ import type { StoredObject } from '../../../../engine/store.ts';
 import type { StorageCommand, StorageResult } from '../../../../protocol/pbm.ts';
 import type { State } from '../../../plan/index.ts';
 import { isUnfinished, timeText, withChecks } from '../../../plan/protection/backup/catalog.ts';
-import { withListedRange, withRange } from '../../../plan/protection/backup/ranges.ts';
+import { withListedRange, withRange, withReplayLimit } from '../../../plan/protection/backup/ranges.ts';
 import { expiryOf } from '../../../plan/protection/backup/retention.ts';
 import { completeStatus } from '../../../plan/protection/backup/status.ts';
 import type { BackupStatus } from '../../../plan/protection/backup/types.ts';
@@ -82,13 +82,9 @@ function detachedStatus(
   if (!isUnfinished(status)) {
     const storage = informer.get({ kind: 'BackupStorage', namespace, name: status.storage ?? '' });
     const checks = storage?.status ?? {};
-    return withRange(
-      withChecks({ uid, status, ...failuresOf(backup) }, checks),
-      withListedRange(
-        status,
-        checks.findings?.find((finding) => finding.uid === uid),
-      ),
-    );
+    const known = { uid, status, ...failuresOf(backup) };
+    const listed = checks.findings?.find((finding) => finding.uid === uid);
+    return withRange(withChecks(known, checks), withReplayLimit(withListedRange(status, listed), known));
   }
   const message = `MongoDB ${namespace}/${databaseKeyOf(backup).name} does not exist`;
   return annotations[CANCEL_ANNOTATION] === undefined && status.state !== 'Running'

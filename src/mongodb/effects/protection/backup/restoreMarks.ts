@@ -16,9 +16,12 @@ function markOf({ metadata }: Backup): RestoreMark | undefined {
   return text === undefined ? undefined : JSON.parse(text);
 }
 
-export const failuresOf = (backup: Backup): Pick<BackupRequest, 'drillFailure' | 'restoreFailure'> => ({
+export const failuresOf = (
+  backup: Backup,
+): Pick<BackupRequest, 'drillFailure' | 'restoreFailure' | 'replayLimit'> => ({
   drillFailure: backup.metadata.annotations[DRILL_FAILURE_ANNOTATION],
   restoreFailure: markOf(backup)?.failure?.message,
+  replayLimit: markOf(backup)?.replayLimit,
 });
 
 /** Returns whether the Backup has changed. The users of another namespace can only read it, so their restores do not count. */
@@ -36,6 +39,7 @@ export async function updateMark(
       name,
       spec,
       time: timeOf(spec.pointInTime),
+      restoreTo: timeOf(backup.status?.restoreTo),
       status: status ?? {},
     }));
   const text = JSON.stringify(markAfter(markOf(backup), results));

@@ -140,8 +140,13 @@ export const restoreStatuses = (
     const scene = { ...input, all: views(input.state, input.observed) };
     const copy = input.observed.collectionRestores?.find((request) => request.uid === uid);
     const status = copy ? collectionStatus(scene, copy) : restoreStatus(uid, scene, input.plan);
-    const next = input.observed.restores?.find((request) => request.uid === uid)?.nextBase;
-    const advice = adviceAfter({ spec: object.spec, status }, next);
+    const {
+      nextBase: next,
+      source,
+      time,
+    } = input.observed.restores?.find((request) => request.uid === uid) ?? {};
+    const restoreTo = source && 'restoreTo' in source ? source.restoreTo : 0;
+    const advice = adviceAfter({ spec: object.spec, status, time: time ?? 0, restoreTo }, next);
     const advised = advice !== null && { message: `${status.message}; ${advice}` };
     return { key: keyOf(object), uid, value: { observedGeneration: generation, ...status, ...advised } };
   }),

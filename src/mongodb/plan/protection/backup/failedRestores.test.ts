@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
+import { withoutDocuments } from '../../../../backup/redact.ts';
 import { timeText } from './catalog.ts';
 import { adviceAfter, markAfter, type RestoreResult, showsBadContents } from './failedRestores.ts';
 
-const DUPLICATE = 'could not restore the data: E11000 duplicate key error';
+const DUPLICATE = 'could not restore the data: mongorestore: E11000 duplicate key error';
 
 test.each([
   [true, DUPLICATE],
@@ -25,6 +26,7 @@ const result = (at: number, state: 'Failed' | 'Succeeded', time = 0, spec = {}):
   name: `r${at}`,
   spec: { namespaces: [], ...spec },
   time,
+  restoreTo: 10_000,
   status: { state, message: `${DUPLICATE}; rolled back`, finishedAt: timeText(at) },
 });
 
@@ -47,5 +49,36 @@ test.each([
   ['could not restore the data: no space left on device', null],
   ['could not block user writes: a new error', null],
 ])('the advice after "%s"', (message, advice) => {
-  expect(adviceAfter({ spec: { namespaces: [] }, status: { state: 'Failed', message } }, 'b')).toBe(advice);
+  expect(adviceAfter({ ...result(1, 'Failed'), status: { state: 'Failed', message } }, 'b')).toBe(advice);
+});
+
+const atEntry = (second: number): string =>
+  withoutDocuments(
+    `reply oplog: replay chunk 1.60: applying an entry: op: {"Timestamp":{"T":${second},"I":1},"Namespace":"shop.a"} | merr <nil>: applyOps: (DuplicateKey) E11000`,
+  );
+
+function failedWith(message: string, time = 50_000, at = 1): RestoreResult {
+  const failed = result(at, 'Failed', time);
+  return { ...failed, status: { ...failed.status, message } };
+}
+
+test.each([
+  [atEntry(30), 29_000],
+  ['restore indexes: E11000 duplicate key error', 49_000],
+  ['the restored data does not match the saved oplog: shop.a', 49_000],
+  ['reply oplog: replay chunk 20.60: s2: corrupt input, crc mismatch', 49_000],
+  [atEntry(9), undefined],
+  ['s2: corrupt input, crc mismatch', undefined],
+  ['b/rs/shop.orders.s2 is missing or damaged', undefined],
+  [DUPLICATE, undefined],
+])('after "%s", the range ends at %s or else the backup is marked', (message, until) => {
+  const mark = markAfter(undefined, [failedWith(message)]);
+  expect([mark?.replayLimit?.until, mark?.failure !== undefined]).toEqual([until, until === undefined]);
+  expect(adviceAfter(failedWith(message), 'b')).toContain(until ? 'an earlier time' : 'b instead');
+  expect(markAfter(undefined, [failedWith(message, 0)])?.failure).toBeDefined();
+});
+
+test('later restores do not extend a range that a restore has ended', () => {
+  const later = [failedWith('E11000', 50_000, 2), result(3, 'Failed'), result(4, 'Succeeded')];
+  expect(markAfter(undefined, [failedWith(atEntry(30)), ...later])?.replayLimit?.until).toBe(29_000);
 });

@@ -1,7 +1,8 @@
 /** What the result of a restore says about its backup. */
-import type { Millis } from '../../../../base/units.ts';
+import { type Millis, SECOND } from '../../../../base/units.ts';
 import type { Restore } from '../../../../model/kinds/backup.ts';
 import { timeOf } from './catalog.ts';
+import type { ReplayLimit } from './types.ts';
 
 /**
  * The errors that the same files would cause on any host. PBM reports only text. An unlisted error, such as a time limit, a
@@ -29,28 +30,47 @@ const hasOtherCause = (failure?: string): boolean =>
 export const showsBadContents = (failure?: string): boolean =>
   BAD_CONTENTS.some((error) => error.test(ownPart(failure))) && !hasOtherCause(failure);
 
+/** These come from the backup's own files. Any other error may come from the oplog after it, also in a later index build or check. */
+const IN_BACKUP = [
+  /is missing or damaged|deleted and inserted again|which PBM cannot load|mongorestore/,
+  /^(?!.*replay chunk).*(invalid BSONSize|crc mismatch)/is,
+];
+
+/**
+ * For a restore to `time` that failed on its contents, the last time that may still restore. Null if the fault is in the backup
+ * itself, whose data is as of `restoreTo`.
+ */
+export function lastReplayable(failure: string | undefined, time: Millis, restoreTo: Millis): Millis | null {
+  const text = ownPart(failure);
+  if (time === 0 || IN_BACKUP.some((error) => error.test(text))) return null;
+  const entry = timeOf(/\(document omitted\) on .*? at (\d{4}-\S+Z)/.exec(text)?.[1]) || time;
+  return entry < restoreTo ? null : (Math.floor(Math.min(entry, time) / SECOND) - 1) * SECOND;
+}
+
 export interface RestoreResult {
   readonly name: string;
   readonly spec: Pick<Restore['spec'], 'namespaces' | 'skipChecks'>;
   /** Its point in time; 0 without one. */
   readonly time: Millis;
+  /** That of its backup. */
+  readonly restoreTo: Millis;
   readonly status: Partial<NonNullable<Restore['status']>>;
 }
 
 const isFullTest = ({ namespaces, skipChecks }: RestoreResult['spec']): boolean =>
   namespaces.length === 0 && !skipChecks;
 
-const marksBackup = ({ spec, status }: Pick<RestoreResult, 'spec' | 'status'>): boolean =>
+const failedOnContents = ({ spec, status }: Pick<RestoreResult, 'spec' | 'status'>): boolean =>
   isFullTest(spec) && status.state === 'Failed' && showsBadContents(status.message);
 
 /** `next` is the best other backup. An unknown error may be due to the contents too, although it marks no backup. */
-export function adviceAfter(
-  restore: Pick<RestoreResult, 'spec' | 'status'>,
-  next: string | undefined,
-): string | null {
-  if (marksBackup(restore))
-    return next ? `restore from backup ${next} instead` : 'no other backup can replace this one';
+export function adviceAfter(restore: Omit<RestoreResult, 'name'>, next: string | undefined): string | null {
   const { state, message } = restore.status;
+  if (failedOnContents(restore)) {
+    if (lastReplayable(message, restore.time, restore.restoreTo) !== null)
+      return `restore to an earlier time or without a time${next ? `, or try backup ${next}` : ''}`;
+    return next ? `restore from backup ${next} instead` : 'no other backup can replace this one';
+  }
   const loading = /could not (restore the data|prepare the data|load the snapshot|check the result)/.test(
     ownPart(message),
   );
@@ -61,9 +81,10 @@ export function adviceAfter(
 
 /** Kept in an annotation of the Backup, so that it outlives the Restores. */
 export interface RestoreMark {
-  /** When the restore ended that set or removed the failure. */
+  /** When the restore ended that last changed the mark. */
   readonly at: Millis;
-  readonly failure?: { readonly message: string; readonly time: Millis };
+  readonly failure?: { readonly message: string; readonly time: Millis } | undefined;
+  readonly replayLimit?: ReplayLimit | undefined;
 }
 
 /** A restore that succeeds to the same or a later time removes the failure. */
@@ -75,10 +96,17 @@ export function markAfter(
   return restores
     .filter((restore) => isFullTest(restore.spec) && endOf(restore) > (before?.at ?? 0))
     .sort((a, b) => endOf(a) - endOf(b))
-    .reduce((mark, restore) => {
-      const [{ name, time, status }, at] = [restore, endOf(restore)];
+    .reduce<RestoreMark | undefined>((mark, restore) => {
+      const [{ name, time, restoreTo, status }, at] = [restore, endOf(restore)];
       const [cause] = (status.message ?? '').split('; ');
-      if (marksBackup(restore)) return { at, failure: { message: `restore ${name} failed: ${cause}`, time } };
-      return mark?.failure && status.state === 'Succeeded' && time >= mark.failure.time ? { at } : mark;
+      const { failure, replayLimit } = mark ?? {};
+      if (!failedOnContents(restore))
+        return failure && status.state === 'Succeeded' && time >= failure.time ? { at, replayLimit } : mark;
+      const message = `restore ${name} failed: ${cause}`;
+      const until = lastReplayable(status.message, time, restoreTo);
+      if (until === null) return { at, failure: { message, time }, replayLimit };
+      return replayLimit && replayLimit.until <= until
+        ? mark
+        : { at, failure, replayLimit: { until, message } };
     }, before);
 }

@@ -4,6 +4,7 @@ import { DAY, HOUR, MINUTE } from '../../../../base/units.ts';
 import type { PbmBackup, PbmRange } from '../../../../protocol/pbm.ts';
 import { backupsOf, timeText } from './catalog.ts';
 import { rangeOf, restorableRanges } from './ranges.ts';
+import { renewalReason } from './renewal.ts';
 import { selectBackup } from './selection.ts';
 import { withBackup } from './state.ts';
 import { backupCondition, backupWarnings } from './status.ts';
@@ -140,4 +141,15 @@ test.each([
   expect(
     rangeOf({ ranges: [{ start: 0, end: HOUR }] }, { type: 'physical', restoreTo: MINUTE, settings }),
   ).toEqual(expected);
+});
+
+test.each([5_000, 0])('a failed replay ends the range after %i ms, and its backup stays usable', (length) => {
+  const fixture = new BackupFixture({ pitr: true });
+  const until = fixture.now + length;
+  fixture.add('base', 'Succeeded', {}, { replayLimit: { until, message: 'failed' } });
+  fixture.configure();
+  addRange(fixture);
+  const scene = fixture.scene();
+  expect(restorableRanges(scene).map(({ to }) => to)).toEqual(length ? [timeText(until)] : []);
+  expect([backupsOf(scene)[0]?.status.problem, renewalReason(scene)]).toEqual([undefined, 'failed']);
 });

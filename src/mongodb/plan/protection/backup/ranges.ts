@@ -66,6 +66,18 @@ export function withListedRange(known: RangeEnd, listed: RangeEnd = {}): RangeEn
   return { ...(restorableUntil && { restorableUntil }), ...(rangeEndReason && { rangeEndReason }) };
 }
 
+export function withReplayLimit(
+  range: RangeEnd,
+  { status, replayLimit }: Pick<BackupRequest, 'status' | 'replayLimit'>,
+): RangeEnd {
+  if (replayLimit === undefined || timeOf(range.restorableUntil) <= replayLimit.until) return range;
+  const { until, message } = replayLimit;
+  return {
+    ...(until > timeOf(status.restoreTo) && { restorableUntil: timeText(until) }),
+    rangeEndReason: message,
+  };
+}
+
 export const withRange = (
   { restorableUntil: _, rangeEndReason: __, ...status }: Partial<BackupStatus>,
   range: RangeEnd,
@@ -80,7 +92,7 @@ export function inventoryOn(input: PlannerInput, storage: string | undefined): P
 }
 
 export function rangeEndOf(input: PlannerInput, backup: BackupRequest): RangeEnd {
-  const range = reportedRangeEnd(input, backup);
+  const range = withReplayLimit(reportedRangeEnd(input, backup), backup);
   if (range.rangeEndReason !== OPLOG_NOT_SAVED) return range;
   const end = timeOf(range.restorableUntil ?? backup.status.restoreTo);
   const restore = backupState(input.state).restores?.find((time) => time >= end);

@@ -20,6 +20,12 @@ export interface DesiredBackup
   readonly oplogSpan: Millis;
 }
 
+/** A restore to a later time has failed on the oplog, so the backup's range ends here. */
+export interface ReplayLimit {
+  readonly until: Millis;
+  readonly message: string;
+}
+
 /** A Backup object of the database. */
 export interface BackupRequest {
   readonly uid: string;
@@ -33,6 +39,7 @@ export interface BackupRequest {
   readonly drillFailure?: string | undefined;
   /** Why its contents made a restore fail. */
   readonly restoreFailure?: string | undefined;
+  readonly replayLimit?: ReplayLimit | undefined;
   /** The unfinished restore or clone that depends on it. */
   readonly neededBy: string | null;
 }

@@ -28,7 +28,7 @@ import {
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
 import { timeOf, timeText } from '../backup/catalog.ts';
-import { showsBadContents } from '../backup/failedRestores.ts';
+import { lastReplayable, showsBadContents } from '../backup/failedRestores.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
 import { cloneSeries, specForBackup } from '../restore/cloneSpec.ts';
 
@@ -237,6 +237,12 @@ function largestShardStorage(spec: ShardedClusterSpec): ShardedClusterSpec['shar
   );
 }
 
+/** After a failure in the oplog, the drill's Restore ends the backup's range instead. */
+function failedOnBackup({ restore: { message }, status, backups }: DrillInput): boolean {
+  const restoreTo = timeOf(backups.find(({ name }) => name === status.backup)?.status.restoreTo);
+  return showsBadContents(message) && lastReplayable(message, timeOf(status.pointInTime), restoreTo) === null;
+}
+
 function awaitRestore(input: DrillInput, { status, createdAt }: Database): DrillAction {
   const ready = status.conditions?.find(({ type }) => type === 'Ready');
   // The scratch database's own message advises deleting "this database", which must not show in the source's status.
@@ -244,7 +250,7 @@ function awaitRestore(input: DrillInput, { status, createdAt }: Database): Drill
     return report(
       input,
       concluded(input, {
-        ...(showsBadContents(input.restore.message) && { unrestorable: true }),
+        ...(failedOnBackup(input) && { unrestorable: true }),
         failure: `the restore of ${input.status.backup} did not succeed: ${input.restore.message}`,
       }),
     );
