@@ -16,6 +16,9 @@ export function snappyChecksum(data: Buffer): number {
 /** Both formats limit a block to this size. */
 export const MAX_BLOCK = 4 << 20;
 
+/** A loop copies fewer bytes faster than a call into Node does. */
+const NATIVE_COPY = 128;
+
 class Block {
   readonly #input: Buffer;
   #output = Buffer.alloc(0);
@@ -52,15 +55,16 @@ class Block {
 
   match(offset: number, length: number): void {
     if (offset === 0 || offset > this.#written) throw new RangeError('match before the start');
-    this.#append(this.#output, this.#written - offset, length);
+    this.#append(this.#output, this.#written - offset, length, Math.min(offset, length));
   }
 
-  /** Byte by byte, because a match may overlap its own output. */
-  #append(source: Buffer, from: number, length: number): void {
+  /** A match that overlaps its own output repeats the `period` bytes before it. */
+  #append(source: Buffer, from: number, length: number, period = length): void {
     const output = this.#output;
     const to = this.#written;
     if (to + length > output.length) throw new RangeError('block longer than declared');
-    for (let i = 0; i < length; i++) output[to + i] = source[from + i]!;
+    if (length >= NATIVE_COPY) output.fill(source.subarray(from, from + period), to, to + length);
+    else for (let i = 0; i < length; i++) output[to + i] = source[from + i]!;
     this.#written += length;
   }
 }
