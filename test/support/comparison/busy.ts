@@ -70,8 +70,8 @@ export class BusyWorkload {
   /** Writes until `work` ends. */
   async during<T>(work: Promise<T>): Promise<T> {
     const ended = new AbortController();
-    const repeat = async (write: () => Promise<unknown>, first: number, growth = 0): Promise<void> => {
-      for (let pause = first; !ended.signal.aborted; pause += growth) {
+    const repeat = async (write: () => Promise<unknown>, first: number, growth = 1): Promise<void> => {
+      for (let pause = first; !ended.signal.aborted; pause *= growth) {
         await write();
         await sleep(pause, undefined, ended).catch(() => {});
       }
@@ -81,7 +81,7 @@ export class BusyWorkload {
       this.#workload.writeDuring(work, 4 * PAUSE, operations),
       repeat(() => this.#reuse(), PAUSE),
       // Otherwise a slow machine, on which the backup lasts longer, also has many more of these to replay.
-      repeat(() => this.#writeLargest(), 60 * PAUSE, 40 * PAUSE),
+      repeat(() => this.#writeLargest(), 60 * PAUSE, 2),
       work.finally(() => ended.abort()),
     ]).finally(() => ended.abort());
     return result;
