@@ -41,6 +41,8 @@ beforeAll(async () => {
   await withDeployment(db, age);
   await db.apply({ backup: { ...WITH_PITR.backup, storage: 'disk' } });
   const logical = await nextBackup(db);
+  // PBM begins to save the oplog from the newest backup, which must not be the second.
+  await untilSaved(db, logical, await nextSecond());
   atBackup = await dumpOf(db);
   await withDeployment(db, async (deployment) => {
     const [admin, hidden] = [deployment.client.db('admin'), deployment.sets[0]!.members[1]!.client];
