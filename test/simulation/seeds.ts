@@ -365,4 +365,9 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     found: 'a frozen member lost its host after its restart was requested',
   },
   { seed: 15_275_184, found: 'a database stayed Ready while it refused the password of userAdmin' },
+  {
+    seed: 202_612_625,
+    found: 'the A13 check gave no time to detect that an isolated primary had stepped down',
+  },
+  { seed: 202_612_852, found: 'the A13 check required the restart of a replaced member' },
 ];

@@ -34,7 +34,7 @@ interface Before {
 export const operations: Checker = ({ sim, injector }) => {
   const before = new Map<string, Before>();
   const ended = new Map<string, State>();
-  /** When a primary's process last ended, by address. */
+  /** When a primary's process last ended, or last ran where no control plane reached it, by address. */
   const primaryAt = new Map<string, Millis>();
   const check = (): void => {
     for (const operation of objectsOf(sim, 'Operation')) {
@@ -62,7 +62,16 @@ export const operations: Checker = ({ sim, injector }) => {
     }
   };
   return {
-    second: check,
+    second: () => {
+      for (const { metadata } of objectsOf(sim, 'MongoDB'))
+        for (const { mongod, machine } of membersOf(sim, metadata.uid))
+          if (
+            mongod?.state === 'PRIMARY' &&
+            !sim.planes.some(({ name }) => sim.network.reaches(name, machine.name))
+          )
+            primaryAt.set(mongod.host, sim.timeline.now);
+      check();
+    },
     committed: check,
     member: ({ phase, machine, host }) => {
       if (phase === 'gone' && machine.leader !== null) primaryAt.set(host, sim.timeline.now);
@@ -105,7 +114,14 @@ function unfinishedWork(sim: Simulation, operation: StoredObject, before: Before
         const process = mongod ?? router;
         // A member that is leaving needs no restart, but the result must say so.
         const skipped = !completedMembers.includes(name) && message.includes(name);
-        return asked && !skipped && process !== null && before.processes.get(name) === process;
+        // A replaced member still runs if its cleanup has failed.
+        return (
+          asked &&
+          !skipped &&
+          !isRemoved(mongod) &&
+          process !== null &&
+          before.processes.get(name) === process
+        );
       });
       return idle === undefined ? null : `${idle.record.hostname} was not restarted`;
     }
