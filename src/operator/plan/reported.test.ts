@@ -30,3 +30,11 @@ test.each([
 ])('a condition is announced once for each reason (%#)', (before, count) =>
   expect(newlyFailing(reportedIn(before), reportedIn(FAILED))).toHaveLength(count),
 );
+
+test('the message of a Running database reports missing data until it is restored', () => {
+  const conditions = [{ type: 'DataMissing', status: 'True', reason: 'StartedEmpty', message: 'empty' }];
+  const empty = statusOf(resourceOf(), ready('Running'), { conditions }, 0);
+  expect(empty['message']).toBe('empty');
+  const restored = statusOf({ ...resourceOf(), status: empty }, ready('Running'), { conditions: [] }, 0);
+  expect(restored['message']).toBeUndefined();
+});

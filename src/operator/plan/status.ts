@@ -55,11 +55,13 @@ export function statusOf(
   const progressing = { ...readiness, status: 'True' };
   const health = healthIn({ ...status, ...fields });
   const risk = riskCondition({ ...status, ...fields });
+  const reported = reportedIn({ ...status, ...fields }).conditions;
+  const missing = reported.find((one) => one.type === 'DataMissing' && one.status === 'True');
   return {
     ...status,
     ...fields,
     phase,
-    message,
+    message: message ?? missing?.message,
     observedGeneration,
     lastTransition: since(status?.phase === phase, status?.lastTransition),
     conditions: [
@@ -67,9 +69,7 @@ export function statusOf(
       ...(health === undefined ? [] : [condition('Available', availability(health))]),
       ...(risk === undefined ? [] : [condition('DataAtRisk', risk)]),
       ...(progress === undefined ? [] : [condition(progress, progressing)]),
-      ...reportedIn({ ...status, ...fields }).conditions.map((reported) =>
-        condition(reported.type, reported),
-      ),
+      ...reported.map((one) => condition(one.type, one)),
     ],
   };
 }

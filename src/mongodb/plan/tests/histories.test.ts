@@ -5,7 +5,7 @@ import { applyOutcome } from '../index.ts';
 import { timeText } from '../protection/backup/catalog.ts';
 import { historyWarnings, isDeletedWithDatabase, withNewHistory } from '../protection/backup/histories.ts';
 import { missingDataConditions, searchWarnings } from '../protection/backup/missingData.ts';
-import { backupCondition, backupSummary } from '../protection/backup/status.ts';
+import { backupCondition, backupSummary, backupWarnings } from '../protection/backup/status.ts';
 import { finish } from '../protection/restore/outcome.ts';
 import type { ActiveRestore } from '../protection/restore/types.ts';
 
@@ -129,6 +129,15 @@ test('missing data is reported, and none of it expires, until it is restored', (
   expect(isDeletedWithDatabase(f.state, directory)).toBe(true);
   expect(missingDataConditions(f.scene())).toEqual([]);
   expect(f.expired()).toEqual(['old']);
+});
+
+test('no backup is advised while earlier data is missing', () => {
+  const f = new BackupFixture();
+  const noBackup = expect.objectContaining({ reason: 'NoBackup' });
+  expect(backupWarnings(f.scene())).toContainEqual(noBackup);
+  const point = { directory: f.state.backupPrefix, backup: 'old', time: f.now, replaysOplog: false };
+  search(f, { kind: 'done', result: { recoveryPoints: [point] } });
+  expect(backupWarnings(f.scene())).not.toContainEqual(noBackup);
 });
 
 test('a failed search warns, and holds up no backup', () => {

@@ -26,5 +26,15 @@ export function recordExpiry(
   return record(deps, subject, 'BackupExpired', `retention deletes backup ${metadata.name}, ${contents}`);
 }
 
-export const recordPruning = (deps: Deps, database: StoredObject, olderThan: Millis): Promise<void> =>
-  record(deps, database, 'OplogExpired', `retention deletes the oplog before ${formatMoment(olderThan)}`);
+export const recordPruning = (
+  deps: Deps,
+  database: StoredObject,
+  directory: string,
+  olderThan: Millis,
+): Promise<void> =>
+  record(
+    deps,
+    database,
+    'OplogExpired',
+    `retention deletes the oplog before ${formatMoment(olderThan)} in ${directory}`,
+  );

@@ -25,7 +25,8 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   pbmGoal: async (work, step) =>
     command(work, step.member, { kind: 'pbmGoal', goal: await goalOf(work, step) }),
   pbmJob: async (work, { via, requestId, task }) => {
-    if (task.kind === 'deletePitr') await recordPruning(work, work.object, task.olderThan);
+    if (task.kind === 'deletePitr')
+      await recordPruning(work, work.object, work.state.backupPrefix, task.olderThan);
     return command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) });
   },
   lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),

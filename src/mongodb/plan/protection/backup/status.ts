@@ -247,6 +247,8 @@ function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
   const { backup, name, deleting } = input.desired;
   if (backup === undefined || deleting !== null) return [];
   if (goodBackups(input).length > 0) return snapshotWarnings(input);
+  // The advice to take a backup would come before the restore of the missing data.
+  if (input.state.earlierData?.missing !== undefined) return [];
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
   const backupType = prefersSnapshots(input) ? 'snapshot' : 'logical';
   const remedy = { action: 'CreateBackup', backupType, description: 'take a backup' } as const;

@@ -81,6 +81,12 @@ describe('several histories of one name', () => {
       {},
       /set directory/,
     ],
+    [
+      "the database's own namespace comes before newer data in another",
+      [backup('b', 'test/orders-5e6f7a8b', 7), lost],
+      {},
+      /set directory to shop.* or test/,
+    ],
   ])('%s', (_, all, fields, expected) => {
     expect(chosen(all, fields)).toMatch(expected);
   });

@@ -43,7 +43,12 @@ export function latestHistories<T extends Candidate>(
   const own = histories.filter(({ directory }) => directory.startsWith(`${namespace}/`));
   return histories
     .filter((history) => !own.some((later) => replaces(later, history)))
-    .sort((a, b) => Number(isUnrestored(a.directory)) - Number(isUnrestored(b.directory)) || b.time - a.time);
+    .sort(
+      (a, b) =>
+        Number(isUnrestored(a.directory)) - Number(isUnrestored(b.directory)) ||
+        Number(own.includes(b)) - Number(own.includes(a)) ||
+        b.time - a.time,
+    );
 }
 
 /** Without a backup or a time, this is the latest state that can be restored. It never guesses between two databases. */
