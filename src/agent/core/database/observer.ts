@@ -158,8 +158,8 @@ export class Observer {
   /** Tries to log in after the users have changed. An attempt that began before the change must end first. */
   async retryLogin(): Promise<void> {
     if (this.#loggedIn) return;
-    await this.observe();
-    this.poke();
+    if (this.#refreshing) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.#loginAt = 0;
     await this.observe();
   }
 
