@@ -11,7 +11,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
-import { isArchiveError } from './archive.ts';
+import { isArchiveError } from './coldStorage.ts';
 import type { StorageFiles } from './files.ts';
 import { uploadStream, withChecksum } from './s3Upload.ts';
 

@@ -15,7 +15,7 @@ import { Redactor } from '../redact.ts';
 import { REPOSITORY } from '../restic/cli.ts';
 import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
 import { describeSnapshot, type Verdict } from '../restic/stored.ts';
-import { archivedText, sampleArchived } from '../storage/archive.ts';
+import { archivedText, sampleArchived } from '../storage/coldStorage.ts';
 import { DamagedFile } from '../storage/documents.ts';
 import type { StorageFiles, StoredFile } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from '../storage/layout.ts';

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { DAY, type Millis } from '../../base/units.ts';
 import type { PbmBackup } from '../../protocol/pbm.ts';
-import { archivedText, firstArchived, isArchiveError } from '../storage/archive.ts';
+import { archivedText, firstArchived, isArchiveError } from '../storage/coldStorage.ts';
 import type { StorageFiles, StoredFile } from '../storage/files.ts';
 import { listFiles, sizesByKey } from '../storage/layout.ts';
 

@@ -6,7 +6,7 @@ import type { StorageCommand, StorageResult } from '../../protocol/pbm.ts';
 import { isBuckets, publicName } from '../oplog/operation.ts';
 import { rangesOf } from '../pbmMetadata.ts';
 import { inspectRestore, isRefusal, isSelected, type RestoreTarget } from '../replay/inspect.ts';
-import { archivedText, firstArchived } from '../storage/archive.ts';
+import { archivedText, firstArchived } from '../storage/coldStorage.ts';
 import { DamagedFile, documentsOf } from '../storage/documents.ts';
 import { readDumpIndex } from '../storage/dumpIndex.ts';
 import type { StorageFiles } from '../storage/files.ts';

@@ -5,7 +5,7 @@
 
 import { type Db, type Document, Timestamp } from 'mongodb';
 import { backupMetadata } from '../../../backup/pbmMetadata.ts';
-import { isArchiveError } from '../../../backup/storage/archive.ts';
+import { isArchiveError } from '../../../backup/storage/coldStorage.ts';
 import { DamagedFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import {

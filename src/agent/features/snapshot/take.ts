@@ -15,7 +15,7 @@ import {
 import { readSnapshotMetadata, writeSnapshotMetadata } from '../../../backup/restic/metadata.ts';
 import { forget, hasFailed, repairRepository, runUnlocked } from '../../../backup/restic/repository.ts';
 import { WRONG_PASSWORD } from '../../../backup/restic/stored.ts';
-import { archivedText, sampleArchived } from '../../../backup/storage/archive.ts';
+import { archivedText, sampleArchived } from '../../../backup/storage/coldStorage.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { listFiles } from '../../../backup/storage/layout.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
