@@ -56,6 +56,8 @@ export const FEATURES = [
   'rehearsals',
   /** Disables the replaced passwords in restored data. */
   'replacedPasswords',
+  /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */
+  'oplogArchive',
 ] as const;
 
 export type Feature = (typeof FEATURES)[number];

@@ -166,7 +166,7 @@ const databaseCommands = {
   /** Like `reconcileUsers`, but logs in as a member. */
   resetUsers: { roles: list(managedRole), users: list(managedUser), drop: userRefs },
   setDefaultConcerns: { as: login, concerns: record(z.unknown()) },
-  clearPbmConfig: {},
+  clearPbmConfig: { sameData: flag.exactOptional() },
   /** Removes these hosts, and raises the term and the config version to `epoch`. */
   reopenReplicaSet: { remove: list(text), epoch: z.int() },
   /** Reports as `conflict` why restoring only these collections would damage others. Changes nothing. */

@@ -1,6 +1,7 @@
 /** The contract between the control plane and an agent for Percona Backup for MongoDB (PBM). Times are Unix milliseconds. */
 
 import { z } from 'zod';
+import { archiveFacts, archiveGoal, oplogRange } from './archive.ts';
 import { backupOrigin } from './backupOrigin.ts';
 import { login } from './login.ts';
 import { clusterSettings, databaseSettings } from './recordedSettings.ts';
@@ -55,6 +56,9 @@ export const pbmGoal = object({
   physicalRestore: optionalFlag,
   /** The physical restore replays no oplog, so every restored member has all of the data. */
   withoutReplay: optionalFlag,
+  /** With `run`, only snapshots are taken. PBM is neither installed nor started. */
+  withoutPbm: optionalFlag,
+  archive: archiveGoal.exactOptional(),
 });
 export type PbmGoal = z.output<typeof pbmGoal>;
 
@@ -175,21 +179,16 @@ const pbmRequest = object({
 });
 export type PbmRequest = z.output<typeof pbmRequest>;
 
-/** Oplog without a gap on every replica set. A time is restorable if `start <= base.restoreTo < time <= end`. */
-const pbmRange = object({
-  start: number,
-  end: number,
-  /** Why later oplog does not extend the range. */
-  endReason: optionalText,
-});
-export type PbmRange = z.output<typeof pbmRange>;
+export type PbmRange = z.output<typeof oplogRange>;
 
 const checkedRanges = {
-  ranges: list(pbmRange),
+  ranges: list(oplogRange),
   /** Present if the oplog has operations that mongod can replay onto a snapshot, and PBM cannot. */
-  snapshotRanges: list(pbmRange).exactOptional(),
+  snapshotRanges: list(oplogRange).exactOptional(),
   /** Present if it has operations that PBM cannot replay onto a physical backup. */
-  physicalRanges: list(pbmRange).exactOptional(),
+  physicalRanges: list(oplogRange).exactOptional(),
+  /** Only in the listing of a storage: the ranges of the oplog archive, by replica set. */
+  archiveRanges: record(list(oplogRange)).exactOptional(),
 };
 export type CheckedRanges = ObjectOf<typeof checkedRanges>;
 
@@ -253,6 +252,9 @@ export const pbmFacts = object({
   requests: list(pbmRequest),
   /** Reported by the primary of the replica set or of the config servers. Null elsewhere, and when it cannot be read. */
   inventory: pbmInventory.nullable(),
+  /** As in the inventory, for a goal without PBM. */
+  resharding: optionalFlag,
+  archive: archiveFacts.exactOptional(),
 });
 export type PbmFacts = z.output<typeof pbmFacts>;
 
@@ -288,7 +290,16 @@ export const storageCommand = union('kind', {
     ...withoutSnapshots,
   },
   /** Estimates the disk space for replaying the saved oplog of the replica set that has the most. */
-  measureOplog: { storage, replicaSets: list(text), from: number, to: number, ...withoutSnapshots },
+  measureOplog: {
+    storage,
+    replicaSets: list(text),
+    from: number,
+    to: number,
+    continuous: optionalFlag,
+    ...withoutSnapshots,
+  },
+  /** Deletes the segments of the oplog archive, and PBM's chunks, that end before these times. */
+  pruneOplog: { storage, before: number, chunksBefore: number, ...withoutSnapshots },
   /** Deletes one backup's files, also those of an unfinished one. */
   deleteBackup: { storage, snapshots, backup: name },
   /** Deletes the backups, snapshots, oplog chunks and markers directly at the prefix, and no other files. */

@@ -41,6 +41,8 @@ const recoverySource = object({
   fileLayout: record(text).exactOptional(),
   /** Only for a replica set of a sharded cluster: restic's id of the oplog that reaches `restoreTo`. */
   oplog: text.regex(/^[0-9a-f]{8,64}$/).exactOptional(),
+  /** As in `SnapshotSource`. */
+  continuous: flag.exactOptional(),
 });
 export type RecoverySource = z.output<typeof recoverySource>;
 

@@ -66,6 +66,8 @@ const snapshotSource = object({
   /** The non-default options that determine the format of the data files. */
   fileLayout: record(text),
   origin: backupOrigin.exactOptional(),
+  /** The oplog archive continues the snapshot, instead of PBM's chunks. */
+  continuous: flag.exactOptional(),
 });
 export type SnapshotSource = z.output<typeof snapshotSource>;
 

@@ -9,5 +9,5 @@ export const resticBuild = (): Promise<ResticBuild> =>
 /** The variables with which an agent finds restic. */
 export async function resticEnvironment(): Promise<Record<string, string>> {
   await resticBuild();
-  return { BELAY_RESTIC_DIR: String(installer.directories[0]) };
+  return { BELAY_RESTIC_DIR: String(installer.directories[0]), AWS_EC2_METADATA_DISABLED: 'true' };
 }

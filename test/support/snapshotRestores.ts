@@ -2,7 +2,7 @@
 import { globSync } from 'node:fs';
 import { Backups, documentOf } from './backups.ts';
 import type { Database, Fields } from './database.ts';
-import { pbmEnvironment } from './pbm.ts';
+import { pbmEnvironment, usesArchive } from './pbm.ts';
 import { applyPassword, ENCRYPTION } from './snapshots.ts';
 import { Stack } from './stack.ts';
 
@@ -10,7 +10,9 @@ import { Stack } from './stack.ts';
 export const snapshotPolicy = (storage: string, pitr: boolean, oplogSpan = '3s'): Fields => ({
   backup: {
     storage,
-    pitr: { enabled: pitr, oplogSpan },
+    ...(usesArchive()
+      ? { recoveryWindow: '14d', archiveInterval: '2s' }
+      : { pitr: { enabled: pitr, oplogSpan } }),
     schedules: [{ name: 'rare', cron: '0 0 29 2 *', type: 'snapshot' }],
   },
 });

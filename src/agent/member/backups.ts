@@ -1,4 +1,4 @@
-/** Composes a member's backup queue, snapshots and PBM. A member that never had a goal has no files, timers or facts. */
+/** Composes a member's backup queue, snapshots, oplog archive and PBM. A member that never had a goal has no files, timers or facts. */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { asBelayError } from '../../base/error.ts';
@@ -8,6 +8,7 @@ import type { PbmCommand, PbmFacts, PbmGoal, PbmJob } from '../../protocol/pbm.t
 import { pbmGoal } from '../../protocol/pbm.ts';
 import { makeFolder, PRIVATE, readJson, writeJson } from '../../system/files.ts';
 import { done } from '../core/database/commandContext.ts';
+import { MemberArchive } from '../features/archive/memberArchive.ts';
 import { refusedHere } from '../features/commands/localRefusals.ts';
 import { KeptConfig } from '../features/pbm/keptConfig.ts';
 import { runPbmJob } from '../features/pbm/run.ts';
@@ -36,6 +37,7 @@ export class MemberBackups {
   readonly #path: string;
   readonly #lock: FsyncLock;
   readonly #clone: DataClone;
+  readonly #archive: MemberArchive;
   readonly #keptConfig: KeptConfig;
   #puttingBack: { readonly abort: AbortController; readonly ended: Promise<void> } | null = null;
   #goal: PbmGoal | null = null;
@@ -48,6 +50,7 @@ export class MemberBackups {
     this.#path = join(options.directory, 'goal.json');
     this.#lock = new FsyncLock({ ...options, path: join(options.directory, 'fsync-lock') });
     this.#keptConfig = new KeptConfig(options.directory);
+    this.#archive = new MemberArchive(options);
     this.#clone = new DataClone(options.dataPath);
   }
 
@@ -67,7 +70,7 @@ export class MemberBackups {
   }
 
   get facts(): { readonly pbm?: PbmFacts } {
-    return this.#sidecar === null ? {} : { pbm: this.#sidecar.facts };
+    return this.#sidecar === null ? {} : { pbm: { ...this.#sidecar.facts, ...this.#archive.facts } };
   }
 
   redact(text: string): string {
@@ -112,6 +115,7 @@ export class MemberBackups {
     if (owned && !this.ownsMongod) this.#options.released();
     this.#sidecar ??= this.#openSidecar(goal);
     this.#sidecar.setGoal(goal);
+    this.#archive.follow(goal.archive);
   }
 
   #openSidecar(goal: PbmGoal): Sidecar {
@@ -133,7 +137,7 @@ export class MemberBackups {
     const cluster = {
       shards: () => tools.collections.shards(),
       isResharding: () => tools.collections.isResharding(),
-      withPrimary: tools.access.withPrimary,
+      withPrimary: tools.access.withClusterPrimary,
     };
     return completeSnapshot({ ...context, ...cluster, member }, job);
   }
@@ -156,6 +160,7 @@ export class MemberBackups {
   }
 
   async #stopProcesses(): Promise<void> {
+    this.#archive.close();
     this.#puttingBack?.abort.abort();
     await this.#puttingBack?.ended;
     await this.#sidecar?.stop();
@@ -191,6 +196,7 @@ export class MemberBackups {
   /** Resolves when a member that a snapshot had locked is unlocked, or does not answer. */
   close(): Promise<void> {
     this.#closed = true;
+    this.#archive.close();
     this.#puttingBack?.abort.abort();
     this.#sidecar?.close();
     return this.#lock.close();

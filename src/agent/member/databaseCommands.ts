@@ -118,7 +118,7 @@ function dispatch(context: CommandContext, command: DatabaseCommand): Promise<Co
     case 'reopenReplicaSet':
       return reopenReplicaSet(context, command);
     case 'clearPbmConfig':
-      return clearPbmConfig(context);
+      return clearPbmConfig(context, command);
     case 'claimPbm':
       return claimPbm(context, command);
     case 'returnPbm':

@@ -1,5 +1,6 @@
 /** The parts of an oplog entry that describe what it changes, and which entries no restore can replay. */
 import { type Bytes, MIB } from '../../base/units.ts';
+import { EPOCH_STEP } from '../../protocol/dataDirectory.ts';
 import type { RawDocument } from '../rawDocument.ts';
 
 export interface Operation {
@@ -75,32 +76,48 @@ export const SHARD_LIST_CHANGES: ReadonlyMap<string, string> = new Map([
   ['removeShardCommit', 'a shard was being removed'],
 ]);
 
-const firstReason = (entry: RawDocument, reasonOf: (operation: Operation) => string | null): string | null =>
+const firstReason = <T>(entry: RawDocument, reasonOf: (operation: Operation) => T | null): T | null =>
   operationsOf(entry)
     .map(operationOf)
     .filter(({ op }) => op !== 'n')
     .map(reasonOf)
     .find(Boolean) ?? null;
 
-function ownClusterBreak({ entry, op, db, collection }: Operation): string | null {
-  const resharded = (name: string): string =>
-    `a collection of ${name} was resharded or moved, which no restore can replay`;
+interface ClusterChange {
+  readonly kind: 'shards' | 'resharding' | 'fcv';
+  readonly reason: string;
+}
+
+export const FCV_CHANGED = 'the feature compatibility version changed';
+
+/** Every entry that `clusterChangeOf`, `startsRestore` or `reopensData` finds contains one of these texts. */
+export const BREAK_HINTS: readonly string[] = ['resharding', 'config.s', 'admin.system.version', 'admin.pbm'];
+
+function ownClusterBreak({ entry, op, db, collection }: Operation): ClusterChange | null {
+  const resharded = (name: string): ClusterChange => ({
+    kind: 'resharding',
+    reason: `a collection of ${name} was resharded or moved, which no restore can replay`,
+  });
+  const ofShards = (reason?: string): ClusterChange | null => (reason ? { kind: 'shards', reason } : null);
   if (db === 'config' && collection === 'shards')
-    return op === 'i' ? 'a shard was added' : op === 'd' ? 'a shard was removed' : null;
+    return ofShards({ i: 'a shard was added', d: 'a shard was removed' }[op]);
   if (db === 'config' && collection === DDL_COORDINATORS && op === 'i')
-    return SHARD_LIST_CHANGES.get(entry.document('o').document('_id').text('operationType')) ?? null;
+    return ofShards(SHARD_LIST_CHANGES.get(entry.document('o').document('_id').text('operationType')));
   if (db === 'config' && collection === 'reshardingOperations' && op === 'i')
     return resharded(splitNamespace(entry.document('o').text('ns'))[0]);
   if (db !== 'config' && /^system\.(buckets\.)?resharding\./.test(collection)) return resharded(db);
   return db === 'admin' &&
     collection === 'system.version' &&
     entry.document('o2').text('_id') === 'featureCompatibilityVersion'
-    ? 'the feature compatibility version changed'
+    ? { kind: 'fcv', reason: FCV_CHANGED }
     : null;
 }
 
+export const clusterChangeOf = (entry: RawDocument): ClusterChange | null =>
+  firstReason(entry, ownClusterBreak);
+
 /** Why not even mongod's own recovery can take a sharded cluster across this entry; null if it can. */
-export const clusterBreakOf = (entry: RawDocument): string | null => firstReason(entry, ownClusterBreak);
+export const clusterBreakOf = (entry: RawDocument): string | null => clusterChangeOf(entry)?.reason ?? null;
 
 /** A shard of MongoDB 8.3 writes these when it gains or loses a database. */
 const SHARD_COMMANDS: ReadonlySet<string> = new Set(['createDatabaseMetadata', 'dropDatabaseMetadata']);
@@ -118,7 +135,7 @@ export const viewlessSeriesReason = (db: string, name: string, options: RawDocum
 
 /** Why a restore across this entry would fail or differ from the source; null if it is safe. Unknown entries are unsafe. */
 export const unsupportedReason = (entry: RawDocument, replayer: 'pbm' | 'mongod' = 'pbm'): string | null =>
-  firstReason(entry, (operation) => ownClusterBreak(operation) ?? replayerLimit(operation, replayer));
+  firstReason(entry, (operation) => ownClusterBreak(operation)?.reason ?? replayerLimit(operation, replayer));
 
 function replayerLimit(
   { entry, op, command, db, collection }: Operation,
@@ -158,3 +175,7 @@ export const RESTORED = 'the database was restored';
 /** Belay deletes PBM's configuration when a database returns to the data that a restore kept. */
 export const reopensData = (entry: RawDocument): boolean =>
   entry.text('ns') === 'admin.pbmConfig' && entry.text('op') === 'd';
+
+/** Every restore raises the term to its epoch. */
+export const isAnotherHistory = (from: bigint, to: bigint): boolean =>
+  to < from || to - from >= EPOCH_STEP / 2;

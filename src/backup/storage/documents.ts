@@ -12,14 +12,17 @@ const LZ4_MAGIC = 0x184d2204;
 
 /** Unlike an error of the storage, a retry does not help. */
 export class DamagedFile extends Error {
+  readonly key: string;
+
   constructor(key: string) {
     super(`${key} is missing or damaged`);
+    this.key = key;
   }
 }
 
 export class MissingFile extends DamagedFile {}
 
-class Reader {
+export class Reader {
   readonly #source: AsyncIterator<Buffer>;
   #buffer: Buffer = Buffer.alloc(0);
 
@@ -106,7 +109,7 @@ function decompressed(
 }
 
 /** Node and zlib report a lack of memory with the same classes of error. */
-const showsDamage = (error: NodeJS.ErrnoException): boolean =>
+export const showsDamage = (error: NodeJS.ErrnoException): boolean =>
   /^(RangeError|\w+ Z(STD)?_)/.test(`${error.name} ${error.code}`) &&
   !/allocat|Z_MEM_ERROR/i.test(`${error.code} ${error.message}`);
 

@@ -108,3 +108,12 @@ export const withReadProgress = (files: StorageFiles, advance: () => void): Stor
   // A listener would start a stream that is not paused, before its reader is there.
   stream: async (key) => (await files.stream(key))?.pause().on('data', advance) ?? null,
 });
+
+const PARALLEL = 16;
+
+export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
+  const results: T[] = [];
+  for (let at = 0; at < keys.length; at += PARALLEL)
+    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
+  return results;
+}

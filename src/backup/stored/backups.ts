@@ -1,7 +1,9 @@
 /** Lists and deletes the backups on a storage. */
 
 import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
-import type { PbmBackup, StoredBackups } from '../../protocol/pbm.ts';
+import type { PbmBackup, PbmRange, StoredBackups } from '../../protocol/pbm.ts';
+import { archiveRanges } from '../archive/chains.ts';
+import { ARCHIVE_FILE, segmentsAmong } from '../archive/layout.ts';
 import {
   checkChunk,
   checkedRanges,
@@ -17,7 +19,7 @@ import { resticIdsOf, SNAPSHOT_FILE } from '../restic/metadata.ts';
 import { describeSnapshot, type Verdict } from '../restic/stored.ts';
 import { archivedText, sampleArchived } from '../storage/coldStorage.ts';
 import { DamagedFile } from '../storage/documents.ts';
-import type { StorageFiles, StoredFile } from '../storage/files.ts';
+import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';
 import { type OplogFile, parseOplogFiles, readMetadata, sizesByKey } from '../storage/layout.ts';
 import { changedFiles, readManifest } from '../storage/manifest.ts';
 import { archivedBackup, ListingCache } from './listingCache.ts';
@@ -30,19 +32,12 @@ const OWNED_BY_PBM = new RegExp(
 );
 const OF_SNAPSHOTS =
   /^(?:restic\/(?:config$|(?:data|index|keys|locks|snapshots)\/)|snapshot-[\w-]+\.snapshot\.json$)/;
+const OF_ARCHIVE = /^oplog\/[^/]+\/(?:key-|\d{10}\/)[^/]+\.age\b/;
 const BACKUP_DIRECTORY = new RegExp(String.raw`(?:^|/)(?:${NAME}|\.pbm\.restore)/$`);
 /** One request for each subdirectory would cost more than it saves here, and below the directories of databases. */
-const LISTED_WHOLE = /(?:^|\/)(?:pbmPitr|restic)\/$|^(?:[^/]*\/){4}/;
-const PARALLEL = 16;
+const LISTED_WHOLE = /(?:^|\/)(?:pbmPitr|restic|oplog)\/$|^(?:[^/]*\/){4}/;
 /** A listing reads no more oplog than this. A restore checks its own in any case. */
 const UNREAD_LIMIT: Bytes = 256 * MIB;
-
-export async function inBatches<K, T>(keys: readonly K[], action: (key: K) => Promise<T>): Promise<T[]> {
-  const results: T[] = [];
-  for (let at = 0; at < keys.length; at += PARALLEL)
-    results.push(...(await Promise.all(keys.slice(at, at + PARALLEL).map(action))));
-  return results;
-}
 
 export const storedBackup = (meta: BackupMetadata): PbmBackup =>
   backupOf({ ...meta, store: undefined }, Number.POSITIVE_INFINITY, new Redactor());
@@ -67,7 +62,7 @@ export async function listBackups(
   cache.begin(listed);
   const sizes = sizesByKey([...listed.values()]);
   const match = (key: string): RegExpExecArray | null =>
-    METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key);
+    METADATA.exec(key) ?? SNAPSHOT_FILE.exec(key) ?? CHUNK.exec(key) ?? ARCHIVE_FILE.exec(key);
   const cold = [...listed.values()].filter((file) => file.cold);
   const found: StoredBackups[] = [];
   for (const [prefix, keys] of Map.groupBy(
@@ -113,9 +108,25 @@ export async function listBackups(
       prefix,
       backups,
       ...checkedRanges(ranges, await withArchivedChunks(files, oplog, matching(CHUNK))),
+      ...(backups.some(({ snapshot }) => snapshot?.source.continuous) && {
+        archiveRanges: await rangesOfArchive(files, matching(ARCHIVE_FILE)),
+      }),
     });
   }
   return found;
+}
+
+async function rangesOfArchive(
+  files: StorageFiles,
+  listed: readonly StoredFile[],
+): Promise<Readonly<Record<string, readonly PbmRange[]>>> {
+  const unreadable = await sampleArchived(
+    files,
+    listed.filter(({ cold }) => cold),
+  );
+  const readable = listed.filter(({ cold }) => !(cold && unreadable));
+  const bySet = Map.groupBy(readable, ({ key }) => ARCHIVE_FILE.exec(key)?.[2]);
+  return Object.fromEntries([...bySet].map(([set, own]) => [set, archiveRanges(segmentsAmong(own))]));
 }
 
 /** Lifecycle rules select by age, so the newest cold chunk stands for the earlier ones. */
@@ -191,7 +202,8 @@ async function describeBackup(
 export async function deleteBackups(files: StorageFiles, name?: string): Promise<void> {
   const keys = name === undefined ? [] : [`${name}.pbm.json`];
   for await (const { key } of files.list(name === undefined ? '' : `${name}/`))
-    if (OWNED_BY_PBM.test(key) || OF_SNAPSHOTS.test(key) || key === OPLOG_CHECK_FILE) keys.push(key);
+    if ([OWNED_BY_PBM, OF_SNAPSHOTS, OF_ARCHIVE].some((own) => own.test(key)) || key === OPLOG_CHECK_FILE)
+      keys.push(key);
   for (const metadata of [true, false])
     await inBatches(
       keys.filter((key) => (METADATA.test(key) || SNAPSHOT_FILE.test(key)) === metadata),

@@ -13,13 +13,13 @@ import {
 import { isSnapshotName } from '../../protocol/snapshot.ts';
 import { bounded, systemClock } from '../../system/clock.ts';
 import { childActivity, whileProgressing } from '../../system/progress.ts';
-import { savedSpace } from '../oplog/space.ts';
+import { pruneOplog, savedSpace } from '../archive/saved.ts';
 import { Redactor } from '../redact.ts';
 import type { ResticRun } from '../restic/cli.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
-import { directoryFiles, type StorageFiles, withReadProgress } from '../storage/files.ts';
+import { directoryFiles, inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
-import { deleteBackups, inBatches, listBackups } from './backups.ts';
+import { deleteBackups, listBackups } from './backups.ts';
 import { listingCacheOf } from './listingCache.ts';
 import { verifyBackup } from './verify.ts';
 
@@ -134,8 +134,8 @@ async function dispatch(
   if (command.kind === 'marker') return runMarkerCommand(files, command);
   if (command.kind === 'verify') return verifyBackup(files, command);
   if (command.kind === 'measureOplog') {
-    const sizes = await inBatches(command.replicaSets, (set) =>
-      savedSpace(files, set, command.from, command.to),
+    const sizes = await inBatches(command.replicaSets, (replicaSet) =>
+      savedSpace(files, { ...command, replicaSet }, command.from, command.to),
     );
     return { ok: true, found: [], replayBytes: Math.max(0, ...sizes) };
   }
@@ -150,6 +150,7 @@ async function dispatch(
       ),
     };
   if (command.kind === 'check') await check(files);
+  else if (command.kind === 'pruneOplog') await pruneOplog(files, command.before, command.chunksBefore);
   else if (command.kind === 'deleteBackup' && isSnapshotName(command.backup))
     await deleteSnapshot(tools, files, repository ?? null, command.backup, resticRun);
   else await deleteBackups(files, command.kind === 'purge' ? undefined : command.backup);

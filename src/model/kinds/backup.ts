@@ -51,7 +51,7 @@ const encryption = z
   })
   .optional()
   .describe(
-    'Encryption of snapshots, which require it. Other backups and the oplog are not encrypted with it.',
+    'Encryption of snapshots and of the oplog archive, which require it. The backups and oplog of PBM are not encrypted with it.',
   );
 
 const requireEncryptedClones = z
@@ -283,6 +283,10 @@ const backupStatus = z.strictObject({
     })
     .optional()
     .describe('Details of a successful snapshot.'),
+  continuous: z
+    .boolean()
+    .optional()
+    .describe('The snapshot was taken under a recoveryWindow, so its oplog is in the archive.'),
   startedAt: timestampText().optional().describe('Start time.'),
   finishedAt: timestampText().optional().describe('Completion time.'),
   restoreTo: timestampText().optional().describe('Point in time at which the backup is consistent.'),

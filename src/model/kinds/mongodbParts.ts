@@ -137,6 +137,14 @@ export const backupSchema = z.strictObject({
     .default(true)
     .describe('Set to false to stop all backups and oplog slicing. Existing backups stay.'),
   storage: nameText('minio').describe('Name of the main BackupStorage of this namespace.'),
+  recoveryWindow: durationWithin({ least: 10 * SECOND, most: 3_650 * DAY, text: 'must be from 10s to 3650d' })
+    .optional()
+    .describe(
+      'Any moment of this period, such as "14d", can be restored. Belay takes daily snapshots and archives the oplog, both encrypted and without PBM. The storage needs a password.',
+    ),
+  archiveInterval: durationWithin({ least: SECOND, most: 10 * MINUTE, text: 'must be from 1s to 10m' })
+    .optional()
+    .describe('With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.'),
   schedules: z.array(scheduleSchema).default([]).describe('Backup schedules and retention.'),
   compression: z.enum(COMPRESSIONS).default('s2').describe('Compression method for backups.'),
   pitr: z
@@ -145,7 +153,7 @@ export const backupSchema = z.strictObject({
       oplogSpan: durationText().default('10m').describe('Time span of each oplog slice.'),
     })
     .prefault({})
-    .describe('Point-in-time recovery.'),
+    .describe('Point-in-time recovery with PBM. recoveryWindow takes its place.'),
   drill: drillPolicySchema
     .optional()
     .describe('Scheduled restore drills, and the defaults of belay backup drill.'),

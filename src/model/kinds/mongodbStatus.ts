@@ -201,6 +201,13 @@ const backupSummarySchema = z.strictObject({
   pitr: z
     .enum(['Disabled', 'WaitingForBase', 'Starting', 'Running'])
     .describe('Whether the oplog is being saved.'),
+  archive: z
+    .strictObject({
+      savedUntil: timestampText().optional().describe('The archive has the writes before this time.'),
+      members: z.array(z.string()).describe('Members that upload the oplog, one for each replica set.'),
+    })
+    .optional()
+    .describe('The oplog archive of a recoveryWindow.'),
   schedules: z
     .array(
       z.strictObject({

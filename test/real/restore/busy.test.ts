@@ -11,11 +11,12 @@ import { Backups } from '../../support/backups.ts';
 import { BUSY_MEMBER, BusyWorkload } from '../../support/comparison/busy.ts';
 import { EQUAL, restoreAndCompare, SEED } from '../../support/comparison/restores.ts';
 import { Database, type Fields } from '../../support/database.ts';
+import { usesArchive } from '../../support/pbm.ts';
 import { ONE_MEMBER, range } from '../../support/restores.ts';
 import { snapshotPolicy, startWithPassword } from '../../support/snapshotRestores.ts';
 import type { Stack } from '../../support/stack.ts';
 
-const TYPES = ['snapshot', 'logical'] as const;
+const TYPES = usesArchive() ? ['snapshot'] : ['snapshot', 'logical'];
 const COMPRESSIONS = ['none', 's2', 'lz4', 'snappy', 'zstd', 'gzip'];
 const SEEDS = range(Number(process.env['BELAY_SEEDS'] ?? 1)).map((n) => SEED + n);
 const version = process.env['BELAY_TEST_VERSION'] ?? ONE_MEMBER.version;
@@ -76,7 +77,7 @@ async function pointsOf(workload: BusyWorkload, backup: string, status: BackupSt
 
 const points = new Map<string, readonly Point[]>();
 
-test.for(SEEDS)('seed %i: both backups succeed and offer a range', async (seed) => {
+test.for(SEEDS)('seed %i: each backup succeeds and offers a range', async (seed) => {
   const workload = await BusyWorkload.create(client, seed);
   for (const type of TYPES) {
     const status = await workload.during(backUp(type, seed));

@@ -53,7 +53,7 @@ spec:
                     algorithm: {description: AES256 or aws:kms., type: string, enum: [AES256, aws:kms]}
                     kmsKeyId: {description: KMS key ID for aws:kms., type: string}
                 encryption:
-                  description: Encryption of snapshots, which require it. Other backups and the oplog are not encrypted with it.
+                  description: Encryption of snapshots and of the oplog archive, which require it. The backups and oplog of PBM are not encrypted with it.
                   type: object
                   required: [passwordSecretKeyRef]
                   x-kubernetes-preserve-unknown-fields: true

@@ -297,9 +297,11 @@ spec:
                     mode: {type: string, enum: [enabled, disabled, terminated]}
                     enabled: {description: Set to false to stop all backups and oplog slicing. Existing backups stay., x-kubernetes-preserve-unknown-fields: true}
                     storage: {description: Name of the main BackupStorage of this namespace., x-kubernetes-preserve-unknown-fields: true}
+                    recoveryWindow: {description: 'Any moment of this period, such as "14d", can be restored. Belay takes daily snapshots and archives the oplog, both encrypted and without PBM. The storage needs a password.', x-kubernetes-preserve-unknown-fields: true}
+                    archiveInterval: {description: "With recoveryWindow, how often the oplog is uploaded. Defaults to 10s.", x-kubernetes-preserve-unknown-fields: true}
                     schedules: {description: Backup schedules and retention., x-kubernetes-preserve-unknown-fields: true}
                     compression: {description: Compression method for backups., x-kubernetes-preserve-unknown-fields: true}
-                    pitr: {description: Point-in-time recovery., x-kubernetes-preserve-unknown-fields: true}
+                    pitr: {description: Point-in-time recovery with PBM. recoveryWindow takes its place., x-kubernetes-preserve-unknown-fields: true}
                     drill: {description: "Scheduled restore drills, and the defaults of belay backup drill.", x-kubernetes-preserve-unknown-fields: true}
                     maxWriteStall: {description: "Let a snapshot stall writes for at most this long, from 1s to 1m, when they need the member that it locks, for example while another is down. Needs data volumes with reflinks, such as XFS. If omitted, 10s with maintenance.interruption Allowed, and otherwise no stall.", x-kubernetes-preserve-unknown-fields: true}
                     replacePbmConfig: {description: "Let Belay replace the configuration of a PBM installation that an adopted replica set already has. Without it, Belay takes no backups of such a set.", x-kubernetes-preserve-unknown-fields: true}

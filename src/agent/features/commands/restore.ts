@@ -149,7 +149,14 @@ export function resetUsers(context: CommandContext, command: Of<'resetUsers'>): 
 }
 
 /** PBM cannot unset its storage, and stores the keys in clear text in its config and its list of backups. */
-export async function clearPbmConfig(context: CommandContext): Promise<CommandOutcome> {
+export async function clearPbmConfig(
+  context: CommandContext,
+  { sameData }: Of<'clearPbmConfig'>,
+): Promise<CommandOutcome> {
+  // In the oplog, deleting the config marks the return to other data, and dropping it does not.
+  const drop = { drop: 'pbmConfig', ...MAJORITY };
+  if (sameData)
+    await unless([NAMESPACE_NOT_FOUND], admin(context, internalLogin(context.config)).command(drop));
   for (const name of ['pbmConfig', 'pbmBackups', 'pbmPITRChunks', 'pbmLock', 'pbmLockOp'])
     await admin(context, internalLogin(context.config)).collection(name).deleteMany({}, MAJORITY);
   return done();

@@ -4,7 +4,7 @@ import type { MongoClient } from 'mongodb';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { requireMarker } from '../../../backup/storage/marker.ts';
 import { withStorage } from '../../../backup/stored/run.ts';
-import { MINUTE } from '../../../base/units.ts';
+import { MINUTE, SECOND } from '../../../base/units.ts';
 import { type StorageMarker, storageLocation } from '../../../protocol/pbm.ts';
 import { dropClient } from '../../core/database/mongo.ts';
 import type { PbmCollections } from './collections.ts';
@@ -12,6 +12,8 @@ import type { PbmCollections } from './collections.ts';
 export interface PbmAccess {
   withStorage<T>(work: (files: StorageFiles) => Promise<T>, profile?: string): Promise<T>;
   withPrimary<T>(replicaSet: string, work: (client: MongoClient) => Promise<T>): Promise<T>;
+  /** Asks the cluster for the primary, instead of the pbm-agents. */
+  readonly withClusterPrimary: PbmAccess['withPrimary'];
 }
 
 interface Options {
@@ -48,20 +50,40 @@ export const pbmAccess = ({
       (one) => one.replicaSet === replicaSet && one.alive && one.primary,
     );
     if (node === undefined) throw new Error(`replica set ${replicaSet} has no primary`);
-    const client = connect(node.host);
-    const close = (): void => dropClient(client);
-    signal.addEventListener('abort', close);
-    // An index build has no time limit, so a second connection notices a frozen server.
-    const ping = (): unknown =>
-      client
-        .db('admin')
-        .command({ ping: 1 }, { timeoutMS: 2 * MINUTE })
-        .catch(close);
-    const watchdog = setInterval(ping, MINUTE).unref();
-    return work(client).finally(() => {
-      clearInterval(watchdog);
-      signal.removeEventListener('abort', close);
-      close();
-    });
+    return watched(connect(node.host), signal, work);
+  },
+  async withClusterPrimary(replicaSet, work) {
+    const ifPrimary = (host: string): Promise<string> =>
+      watched(connect(host), signal, async (client) => {
+        const hello = await client.db('admin').command({ hello: 1 }, { timeoutMS: 10 * SECOND });
+        return hello['isWritablePrimary'] ? host : Promise.reject();
+      });
+    const primary = await Promise.any((await collections.hostsOf(replicaSet)).map(ifPrimary)).catch(
+      () => null,
+    );
+    if (primary === null) throw new Error(`replica set ${replicaSet} has no primary`);
+    return watched(connect(primary), signal, work);
   },
 });
+
+/** Closes the client in the end. */
+function watched<T>(
+  client: MongoClient,
+  signal: AbortSignal,
+  work: (client: MongoClient) => Promise<T>,
+): Promise<T> {
+  const close = (): void => dropClient(client);
+  signal.addEventListener('abort', close);
+  // An index build has no time limit, so a second connection notices a frozen server.
+  const ping = (): unknown =>
+    client
+      .db('admin')
+      .command({ ping: 1 }, { timeoutMS: 2 * MINUTE })
+      .catch(close);
+  const watchdog = setInterval(ping, MINUTE).unref();
+  return work(client).finally(() => {
+    clearInterval(watchdog);
+    signal.removeEventListener('abort', close);
+    close();
+  });
+}

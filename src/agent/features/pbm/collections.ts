@@ -244,6 +244,19 @@ export class PbmCollections {
     return [...(await this.#shardsAdded()).keys()];
   }
 
+  /** The addresses of a shard's members, or of this replica set's. */
+  async hostsOf(replicaSet: string): Promise<readonly string[]> {
+    const { setName, hosts } = await this.#primary().db('admin').command({ hello: 1 }, BOUNDED);
+    if (setName === replicaSet) return hosts;
+    const shards = await this.#find<{ host: string }>('shards', {}, {}, 'config');
+    return (
+      shards
+        .map(({ host }) => host.split(/[/,]/))
+        .find(([name]) => name === replicaSet)
+        ?.slice(1) ?? []
+    );
+  }
+
   async #shardsAdded(): Promise<ReadonlyMap<string, Millis>> {
     const shards = await this.#find<{ host: string; topologyTime?: Timestamp }>('shards', {}, {}, 'config');
     return new Map(

@@ -8,6 +8,7 @@ import { backupMetadata } from '../../../backup/pbmMetadata.ts';
 import { isArchiveError } from '../../../backup/storage/coldStorage.ts';
 import { DamagedFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
+import { inBatches } from '../../../backup/storage/files.ts';
 import {
   chunkSizes,
   parseOplogFiles,
@@ -15,7 +16,6 @@ import {
   SUFFIXES,
   sizesOf,
 } from '../../../backup/storage/layout.ts';
-import { inBatches } from '../../../backup/stored/backups.ts';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { compareSeries, PBM_VERSION } from '../../../model/index.ts';
 

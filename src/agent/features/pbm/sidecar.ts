@@ -72,6 +72,7 @@ export class Sidecar {
   #acknowledged = 0;
   #rejected: Login | null = null;
   #inventory: PbmInventory | null = null;
+  #resharding = false;
   #inventoryDue: Millis = 0;
   #foreign: { readonly found: readonly string[]; readonly due: Millis } = { found: [], due: 0 };
   #refreshing: Promise<void> = Promise.resolve();
@@ -117,6 +118,7 @@ export class Sidecar {
       ...(this.#goal.storageMarkers && { unmounted: this.#unmounted.map(({ path }) => path) }),
       requests: this.queue.requests,
       inventory: this.#reportsInventory ? this.#inventory : null,
+      ...(this.#resharding && { resharding: true }),
     };
   }
 
@@ -168,6 +170,10 @@ export class Sidecar {
       await process.stop();
       process.status = { agent: 'stopped', message: '' };
       if (!goal.run && !this.queue.cancelSnapshots()) this.#acknowledged = goal.version;
+    } else if (goal.withoutPbm) {
+      await process.stop();
+      process.status = { agent: 'stopped', message: '' };
+      this.#acknowledged = goal.version;
     } else if (main !== undefined) {
       // pbm-agent would save backups and oplog on the local disk. Other members take over its work.
       await process.stop(SECOND);
@@ -282,7 +288,10 @@ export class Sidecar {
   }
 
   async #readInventory(): Promise<PbmInventory | null> {
-    const inventory = this.#reportsInventory ? await this.#collections.inventory() : null;
+    const { withoutPbm = false } = this.#goal;
+    const watches = withoutPbm && this.#reportsInventory && this.#options.config()?.role === 'configServer';
+    this.#resharding = watches && (await this.#collections.isResharding());
+    const inventory = this.#reportsInventory && !withoutPbm ? await this.#collections.inventory() : null;
     if (this.#rangeCheck?.storage !== inventory?.storage) this.#rangeCheck = null;
     if (inventory === null) return null;
     this.#rangeCheck ??= new RangeCheck(inventory.storage, this.#collections, this.#access, (error) =>

@@ -2,11 +2,12 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
+import { savedSpace } from '../../../backup/archive/saved.ts';
 import { type Cursor, entriesAfter } from '../../../backup/oplog/cursor.ts';
 import { transactionUntil } from '../../../backup/oplog/live.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
 import { outcomeOf } from '../../../backup/oplog/prepared.ts';
-import { replaySpace, savedSpace, timestampAt } from '../../../backup/oplog/space.ts';
+import { replaySpace, timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { OplogSample } from '../../../backup/replay/sample.ts';
 import { type CollectionName, checkSample } from '../../../backup/replay/sampleCheck.ts';
@@ -77,12 +78,12 @@ interface Recovered {
 
 export async function* saved(
   context: RecoveryContext,
-  { storage, replicaSet }: RecoverySource,
+  { storage, ...source }: RecoverySource,
   range: { readonly last: Cursor; readonly time: Millis; readonly needsMore?: () => boolean },
 ): AsyncGenerator<RawDocument> {
   const files = await openStorage(storage, context.signal);
   try {
-    yield* savedEntries(files, { replicaSet, ...range }, context);
+    yield* savedEntries(files, { ...source, ...range }, context);
   } finally {
     files.close?.();
   }
@@ -95,7 +96,7 @@ export async function spaceToReplay(
 ): Promise<Bytes> {
   if (time === undefined || skipChecks) return 0;
   return withStorage(source.storage, context.signal, (files) =>
-    savedSpace(files, source.replicaSet, source.restoreTo, time),
+    savedSpace(files, source, source.restoreTo, time),
   );
 }
 

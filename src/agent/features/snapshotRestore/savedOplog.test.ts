@@ -2,8 +2,8 @@ import { Readable } from 'node:stream';
 import { BSON, Long, Timestamp } from 'mongodb';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Scratch, scratch } from '../../../../test/support/agent/scratch.ts';
+import { savedSpace } from '../../../backup/archive/saved.ts';
 import { checkChunk, OPLOG_CHECK_FILE, UNCHECKED } from '../../../backup/oplog/breaks.ts';
-import { savedSpace } from '../../../backup/oplog/space.ts';
 import { directoryFiles, type StorageFiles } from '../../../backup/storage/files.ts';
 import { oplogFiles } from '../../../backup/storage/layout.ts';
 import { SECOND } from '../../../base/units.ts';
@@ -72,7 +72,9 @@ test.each([0, 10, 37, 80, 120])(
 
 test('only the chunks between the snapshot and the time need space', async () => {
   await save([10, 11], [11, 13, 15], [15, 20]);
-  expect(await savedSpace(files, 'rs', 12 * SECOND, 14 * SECOND)).toBe(2 * (await files.size(keyOf(11, 15))));
+  expect(await savedSpace(files, { replicaSet: 'rs' }, 12 * SECOND, 14 * SECOND)).toBe(
+    2 * (await files.size(keyOf(11, 15))),
+  );
 });
 
 test('overlapping chunks give each entry once', async () => {

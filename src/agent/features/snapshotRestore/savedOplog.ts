@@ -1,24 +1,21 @@
 /** Reads the saved oplog between a snapshot and the target time, and refuses any range that is not one complete history. */
 
-import { readOplogCheck } from '../../../backup/oplog/breaks.ts';
-import { type Cursor, Discontinuity, entriesAfter } from '../../../backup/oplog/cursor.ts';
-import { RESTORED, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
-import { chunksAfter, timestampAt } from '../../../backup/oplog/space.ts';
+import { SEGMENT_LOST } from '../../../backup/archive/chains.ts';
+import { WrongKey } from '../../../backup/archive/keys.ts';
+import { type SavedFile, type SavedOplog, savedFiles } from '../../../backup/archive/saved.ts';
+import { type Cursor, Discontinuity } from '../../../backup/oplog/cursor.ts';
+import { isAnotherHistory, RESTORED, reopensData, startsRestore } from '../../../backup/oplog/operation.ts';
+import { timestampAt } from '../../../backup/oplog/space.ts';
 import type { RawDocument } from '../../../backup/rawDocument.ts';
-import { DamagedFile } from '../../../backup/storage/documents.ts';
+import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
-import { type OplogFile, timeOf } from '../../../backup/storage/layout.ts';
+import { timeOf } from '../../../backup/storage/layout.ts';
 import { formatMoment, type Millis } from '../../../base/units.ts';
-import { EPOCH_STEP } from '../../../protocol/dataDirectory.ts';
 import { pause, systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
 
-/** Every restore raises the term to its epoch. */
-const isAnotherHistory = (from: bigint, to: bigint): boolean => to < from || to - from >= EPOCH_STEP / 2;
-
-interface Range {
-  readonly replicaSet: string;
+interface Range extends SavedOplog {
   readonly last: Cursor;
   readonly time: Millis;
   /** While this is true, the entries after `time` are read too, as far as they are saved. */
@@ -33,7 +30,8 @@ type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
 /** Refused keys end the job, because only its next attempt gets new ones. */
 function mayPass(error: unknown): boolean {
   const { code, $metadata } = error as { code?: string; $metadata?: { httpStatusCode?: number } };
-  const refused = code === 'EACCES' || [401, 403].includes($metadata?.httpStatusCode ?? 0);
+  const refused =
+    error instanceof WrongKey || code === 'EACCES' || [401, 403].includes($metadata?.httpStatusCode ?? 0);
   return !refused && !(error instanceof DamagedFile) && faultOf(error) === 'transient';
 }
 
@@ -65,7 +63,7 @@ async function retried<T>(reader: Reader, read: () => Promise<T>): Promise<T> {
 /** Yields the entries after `last` and before `time`, and advances `last`. Without a term, `last` is only a lower bound. */
 export async function* savedEntries(
   files: StorageFiles,
-  { replicaSet, last, time, needsMore }: Range,
+  { last, time, needsMore, ...oplog }: Range,
   reader: Reader,
 ): AsyncGenerator<RawDocument> {
   const limit = timestampAt(time);
@@ -74,21 +72,21 @@ export async function* savedEntries(
   if (last.ts >= limit && !needsMore?.())
     throw cannotRestore(time, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
   const until = needsMore === undefined ? time : Number.POSITIVE_INFINITY;
-  const chunks = await retried(reader, () => chunksAfter(files, replicaSet, last.ts, until));
-  const recorded = new Map((await retried(reader, () => readOplogCheck(files))).sizes);
-  const isBefore = ({ start_ts }: OplogFile): boolean => start_ts.toBigInt() < limit;
+  const list = (): Promise<readonly SavedFile[]> =>
+    retried(reader, () => savedFiles(files, oplog, last, until));
+  let chunks = (await list()).toReversed();
+  const isBefore = ({ start }: SavedFile): boolean => start < limit;
   const total = chunks.filter(isBefore).reduce((sum, { size }) => sum + size, 0);
   const cursor = last.term === 0n ? { ts: 0n, term: 0n } : { ...last };
   let covered = last.term === 0n ? last.ts | 0xffff_ffffn : last.ts;
   let done = 0;
-  try {
-    for (const chunk of chunks) {
-      if (!isBefore(chunk) && !needsMore?.()) break;
-      const { size } = chunk;
-      if (chunk.start_ts.toBigInt() > covered) throw after('the saved oplog has a gap');
-      if ((recorded.get(chunk.key) ?? size) !== size) throw new DamagedFile(chunk.key);
-      reader.progress('oplog', Math.min(done, total), total);
-      for await (const entry of resuming(reader, () => entriesAfter(files, chunk, cursor))) {
+  for (let chunk = chunks.pop(); chunk !== undefined; chunk = chunks.pop()) {
+    if (!isBefore(chunk) && !needsMore?.()) break;
+    const { key, start, end, size, entries } = chunk;
+    if (start > covered) throw after(oplog.continuous ? SEGMENT_LOST : 'the saved oplog has a gap');
+    reader.progress('oplog', Math.min(done, total), total);
+    try {
+      for await (const entry of resuming(reader, () => entries(cursor))) {
         if (cursor.ts >= limit && !needsMore?.()) return;
         if (last.term === 0n && cursor.ts <= (last.ts | 0xffff_ffffn)) continue;
         const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
@@ -96,11 +94,16 @@ export async function* savedEntries(
         Object.assign(last, cursor);
         yield entry;
       }
-      done += size;
-      if (chunk.end_ts.toBigInt() > covered) covered = chunk.end_ts.toBigInt();
+    } catch (error) {
+      if (oplog.continuous && error instanceof MissingFile) {
+        // The segment may have been merged into another since it was listed.
+        chunks = (await list()).toReversed();
+        if (!chunks.some((other) => other.key === key)) continue;
+      }
+      throw error instanceof Discontinuity || error instanceof DamagedFile ? after(error.message) : error;
     }
-  } catch (error) {
-    throw error instanceof Discontinuity || error instanceof DamagedFile ? after(error.message) : error;
+    done += size;
+    if (end > covered) covered = end;
   }
   if (covered < limit) throw after('no oplog is saved');
 }

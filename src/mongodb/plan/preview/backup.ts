@@ -5,7 +5,7 @@ import type { PlannerInput } from '../core/planner.ts';
 import { NO_IMPACT } from '../core/stepDefinition.ts';
 import type { Desired } from '../core/types.ts';
 import { claimSteps, mayUsePbm, withPbmClaim } from '../protection/backup/existingPbm.ts';
-import { goalSteps } from '../protection/backup/goals.ts';
+import { goalSteps, goalText } from '../protection/backup/goals.ts';
 import { BASE_ATTEMPTS, needsBase } from '../protection/backup/schedules.ts';
 import { plannedStall, prefersSnapshots } from '../protection/backup/snapshots.ts';
 import { backupState } from '../protection/backup/state.ts';
@@ -19,7 +19,8 @@ export function withBackupPreview(preview: DetailedPreview, desired: Desired, no
     return preview;
   const before = { observed, desired, state, now, all: views(state, observed) };
   const claim = claimDrafts(before);
-  if (claim.length === 0 && desired.backup !== undefined && !mayUsePbm(before)) return preview;
+  if (claim.length === 0 && desired.backup !== undefined && !desired.backup.continuous && !mayUsePbm(before))
+    return preview;
   const input = claim.length === 0 ? before : { ...before, state: withPbmClaim(state, 'held') };
   const added = [...claim, ...agentSteps(input), ...policySteps(input)].map(
     (draft, i): PreviewStep => ({
@@ -47,25 +48,33 @@ const claimDrafts = (input: PlannerInput): readonly Draft[] =>
 function agentSteps(input: PlannerInput): readonly Draft[] {
   const goals = goalSteps(input);
   if (goals[0] === undefined) return [];
-  const detail = goals[0].run ? 'start pbm-agent' : 'stop pbm-agent; existing backups are kept';
+  const detail =
+    goals[0].run && goals[0].withoutPbm
+      ? 'archive the oplog, without PBM'
+      : `${goalText(goals[0])}${goals[0].run ? '' : '; existing backups are kept'}`;
   return [{ verb: 'pbmGoal', targets: goals.map(({ member }) => member), detail }];
 }
 
 function policySteps(input: PlannerInput): readonly Draft[] {
   if (input.desired.backup === undefined) return [];
-  const { storage, compression, oplogSpan, pitr } = input.desired.backup;
-  const { applied, base } = backupState(input.state);
+  const { storage, compression, oplogSpan, pitr, continuous } = input.desired.backup;
+  const { applied, base, withoutPbm } = backupState(input.state);
   const steps: Draft[] = [];
   const add = (verb: Draft['verb'], detail: string): number =>
     steps.push({ verb, targets: [storage], detail });
   const oplog = applied?.config.storage === storage ? applied.config.pitr : undefined;
-  if (oplog?.compression !== compression || oplog.oplogSpanMin !== oplogSpan / MINUTE)
+  if (!withoutPbm && (oplog?.compression !== compression || oplog.oplogSpanMin !== oplogSpan / MINUTE))
     add('pbmJob', `configure PBM for BackupStorage ${storage}`);
   if (needsBase(input)) {
-    if ((base?.attempts ?? 0) >= BASE_ATTEMPTS) return steps;
+    if (!continuous && (base?.attempts ?? 0) >= BASE_ATTEMPTS) return steps;
     const stall = prefersSnapshots(input) ? plannedStall(input, storage) : null;
-    add('createBackup', `take a base backup${stall === null ? '' : `; ${stall}`}`);
+    add(
+      'createBackup',
+      `take a base ${continuous ? 'snapshot' : 'backup'}${stall === null ? '' : `; ${stall}`}`,
+    );
   }
-  if (pitr !== (oplog?.enabled ?? false)) add('pbmJob', `${pitr ? 'start' : 'stop'} saving the oplog`);
+  if (continuous && oplog?.enabled) add('pbmJob', 'stop saving the oplog with PBM');
+  if (!continuous && pitr !== (oplog?.enabled ?? false))
+    add('pbmJob', `${pitr ? 'start' : 'stop'} saving the oplog`);
   return steps;
 }

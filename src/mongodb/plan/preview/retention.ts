@@ -2,9 +2,9 @@
 import { formatCount, formatMoment, type Millis } from '../../../base/units.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { Desired } from '../core/types.ts';
-import { goodBackups, mainBackups, storedBackups, timeOf } from '../protection/backup/catalog.ts';
+import { goodBackups, hasArchive, mainBackups, storedBackups, timeOf } from '../protection/backup/catalog.ts';
 import { rangeEndOf } from '../protection/backup/ranges.ts';
-import { expiredBackups, oldestBase } from '../protection/backup/retention.ts';
+import { archiveStart, expiredBackups, oldestBase } from '../protection/backup/retention.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
 
 const NAMED = 20;
@@ -23,12 +23,16 @@ function retained(input: PlannerInput): {
   const newest = [main.at(-1), main.findLast(({ status }) => status.problem === undefined)];
   const safeguards = { confirmed: goodBackups(input), held: input.desired.backup?.pitr ? newest : [] };
   const expired = new Set(expiredBackups(input, safeguards));
-  const oplogStart = timeOf(oldestBase(input, safeguards)?.status.restoreTo);
+  const archivedFrom = archiveStart(input, safeguards);
+  const oplogStart = input.desired.backup?.continuous
+    ? 0
+    : timeOf(oldestBase(input, safeguards)?.status.restoreTo);
   const backups = storedBackups(input).filter((backup) => !expired.has(backup));
   const spans: Span[] = [];
   for (const backup of backups) {
     const [from, to] = [timeOf(backup.status.restoreTo), timeOf(rangeEndOf(input, backup).restorableUntil)];
-    if (to <= from || backup.status.problem || (from < oplogStart && main.includes(backup))) continue;
+    const pruned = hasArchive(backup) ? from < archivedFrom : from < oplogStart && main.includes(backup);
+    if (to <= from || backup.status.problem || pruned) continue;
     const joined = from <= (spans.at(-1)?.to ?? 0) ? spans.pop() : undefined;
     spans.push({ from: joined?.from ?? from, to: Math.max(to, joined?.to ?? 0) });
   }

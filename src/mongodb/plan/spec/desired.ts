@@ -94,7 +94,7 @@ export function desiredFrom(source: DesiredSource): Desired {
       metadata.deletionTimestamp === null
         ? null
         : { keepVolumes: false, ...keepsBackups(metadata.annotations) },
-    ...desiredBackup(spec),
+    ...desiredBackup(spec, metadata.name),
     ...desiredExposure(spec),
     ...(spec.dataAccess?.enabled ? { dataAccess: spec.dataAccess } : {}),
   };

@@ -54,7 +54,7 @@ function writeStallWarning(spec: MongoDBSpec): Warning | null {
         ? spec.members
         : 1;
   // In a smaller replica set, the setting permits a stall of any length.
-  return members >= 3 && schedules.some(({ type }) => type === 'snapshot')
+  return members >= 3 && (spec.backup?.recoveryWindow || schedules.some(({ type }) => type === 'snapshot'))
     ? { path: 'spec.maintenance.interruption', message }
     : null;
 }

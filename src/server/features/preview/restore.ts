@@ -38,9 +38,12 @@ async function measureOplog(
     replicaSets: source.replicaSets.map(({ name }) => name),
     from: source.restoreTo,
     to: time,
+    ...(source.continuous && { continuous: true }),
   } as const;
   const hosts = await storages.hostsFor(command, storageHosts({ users: [cluster] }));
-  const host = hosts.find((name) => supports(agents.host(name)?.facts, 'measureOplog'));
+  const host = hosts.find((name) =>
+    supports(agents.host(name)?.facts, source.continuous ? 'oplogArchive' : 'measureOplog'),
+  );
   return host === undefined
     ? undefined
     : succeeded(await storages.runOn(host, command, MEASURE_LIMIT)).replayBytes;

@@ -154,6 +154,7 @@ async function observeStorage(
     location: storageLocation(folderOf(storage.spec, prefix)),
     revision: await storages.revision(storage),
     encrypted: storage.spec.encryption !== undefined,
+    passwordRevision: await storages.passwordRevision(storage),
     checkedAt:
       observedGeneration === storage.metadata.generation && lastChecked !== undefined
         ? Date.parse(lastChecked)

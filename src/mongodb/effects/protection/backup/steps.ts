@@ -3,6 +3,7 @@ import { keyOf } from '../../../../engine/informer.ts';
 import type { ObjectChange, StoredObject } from '../../../../engine/store.ts';
 import { profileName } from '../../../../model/mongodb/pbmSupport.ts';
 import { type PbmGoal, type PbmJob, storageLocation } from '../../../../protocol/pbm.ts';
+import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
 import { leavesMongodToPbm, recoveryLogin } from '../../../plan/core/activity/restore.ts';
 import type { StepOf } from '../../../plan/index.ts';
 import { discoveredBackups } from '../../../plan/protection/backup/discovery.ts';
@@ -29,6 +30,8 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
       await recordPruning(work, work.object, work.state.backupPrefix, task.olderThan);
     return command(work, via, { kind: 'pbmStart', requestId, job: await jobOf(work, task) });
   },
+  removeStorageKeys: (work, { via }) => command(work, via, { kind: 'clearPbmConfig', sameData: true }),
+  pruneOplog,
   lockSnapshot: (work, { member, requestId }) => command(work, member, { kind: 'pbmLock', requestId }),
   cancelBackup: (work, { via, requestId }) => command(work, via, { kind: 'pbmCancel', requestId }),
   findEarlierData,
@@ -43,7 +46,10 @@ export const BACKUP_EFFECTS: EffectTable<BackupStep> = {
   purgeBackups,
 };
 
-async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<PbmGoal> {
+async function goalOf(
+  work: Work,
+  { version, run, withoutPbm, archive }: StepOf<'pbmGoal'>,
+): Promise<PbmGoal> {
   const { state, credentials } = work;
   const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(state);
   const nextLogin = rotation?.staged === true ? await credentials.stagedLogin(state.uid, 'backup') : null;
@@ -58,7 +64,26 @@ async function goalOf(work: Work, { version, run }: StepOf<'pbmGoal'>): Promise<
     ...(caPem === '' ? {} : { storageCaPem: caPem }),
     ...(storagePaths && { storagePaths }),
     ...(storageMarkers.length > 0 && { storageMarkers }),
+    ...(withoutPbm && { withoutPbm }),
+    ...(archive && {
+      archive: { ...(await repositoryOf(work, archive.storage)), intervalMillis: archive.interval },
+    }),
   };
+}
+
+async function repositoryOf({ storages, desired, state }: Work, name: string): Promise<SnapshotRepository> {
+  const repository = await storages.resolveRepository(desired.namespace, name, state.backupPrefix);
+  usableOn(desired.platform, repository.storage);
+  return repository;
+}
+
+/** An attempt that runs out of time leaves less for the next one. */
+async function pruneOplog(work: Work, step: StepOf<'pruneOplog'>): Promise<Effect> {
+  const { storages, desired, state } = work;
+  await recordPruning(work, work.object, state.backupPrefix, step.before);
+  const storage = await storages.resolve(desired.namespace, step.storage, state.backupPrefix);
+  succeeded(await storages.run({ ...step, storage }, storageHosts({ state })));
+  return done({});
 }
 
 async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGoal['login']> {
@@ -70,7 +95,8 @@ async function loginOf({ state, credentials, userSecrets }: Work): Promise<PbmGo
   return { user: recovery.user, db: 'admin', password };
 }
 
-async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise<PbmJob> {
+async function jobOf(work: Work, task: PbmTask): Promise<PbmJob> {
+  const { storages, desired, state } = work;
   switch (task.kind) {
     case 'configure': {
       const storage = usableOn(
@@ -95,12 +121,7 @@ async function jobOf({ storages, desired, state }: Work, task: PbmTask): Promise
       if (task.snapshot !== undefined) {
         const { member: _, ...snapshot } = task.snapshot;
         const source = { ...snapshot.source, ...origin };
-        const repository = await storages.resolveRepository(
-          desired.namespace,
-          task.storage,
-          state.backupPrefix,
-        );
-        usableOn(desired.platform, repository.storage);
+        const repository = await repositoryOf(work, task.storage);
         const { taken: parts = [], balancer = false } = task.cluster ?? {};
         if (parts.length === 0) return { kind: 'snapshot', repository, ...snapshot, source };
         const { name } = snapshot;

@@ -10,7 +10,7 @@ import { lacks, supports } from '../../../../protocol/features.ts';
 import type { PbmStorage, StorageResult, StoredBackups } from '../../../../protocol/pbm.ts';
 import { isUnfinished, timeOf, timeText, wasCompleted } from '../../../plan/protection/backup/catalog.ts';
 import { NOT_MOUNTED, notMountedText } from '../../../plan/protection/backup/mounts.ts';
-import { rangeOf } from '../../../plan/protection/backup/ranges.ts';
+import { listedRangeOf } from '../../../plan/protection/backup/ranges.ts';
 import type { StorageFinding } from '../../../plan/protection/backup/types.ts';
 import { backupsAmong, databaseKeyOf, hasSnapshots, type StorageUser } from './objects.ts';
 import type { ReconcilerDeps } from './observe.ts';
@@ -343,7 +343,7 @@ function compare(
     const { uid } = object.metadata;
     const { pbmName = '', restorableUntil } = object.status ?? {};
     const backup = stored.get(pbmName);
-    const range = backup && folder && rangeOf(folder, backup);
+    const range = backup && folder && listedRangeOf(folder, backup);
     if (backup === undefined) missing.push(uid);
     else if (
       backup.problem ||

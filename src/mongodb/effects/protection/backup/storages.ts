@@ -203,8 +203,9 @@ export class Storages {
     const { storage, snapshots } = command;
     const excluded = this.#withoutMarker.get(storage) ?? [];
     const rank = (facts: HostFacts): number =>
-      (['snapshots', 'storageMarker', 'shardedSnapshots'] as const).filter((name) => supports(facts, name))
-        .length;
+      (['snapshots', 'storageMarker', 'shardedSnapshots', 'oplogArchive'] as const).filter((name) =>
+        supports(facts, name),
+      ).length;
     const usable = this.#agents
       .hosts()
       .flatMap(({ connected, facts }) => (connected && supports(facts, 'backups') ? facts : []))
@@ -212,6 +213,7 @@ export class Storages {
         (facts) =>
           (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
       )
+      .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
       .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
       .map(({ name }) => name);
     const own = usable.filter((name) => preferred.includes(name));

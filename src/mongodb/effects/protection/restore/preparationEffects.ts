@@ -33,6 +33,7 @@ export async function recoverySource(
     replicaSet: set.name,
     restoreTo,
     ...(set.fileLayout && { fileLayout: { ...set.fileLayout, ...journalOption(source, set) } }),
+    ...(source.continuous && { continuous: true }),
     ...(set.part && { oplog: set.part.oplog }),
   };
 }

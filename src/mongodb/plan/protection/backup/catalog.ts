@@ -6,7 +6,7 @@ import type { PbmBackup } from '../../../../protocol/pbm.ts';
 import { methodFieldsOf, type SnapshotMetadata, type SnapshotPart } from '../../../../protocol/snapshot.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { inventoryOf } from './goals.ts';
-import { policyOf } from './policy.ts';
+import { isContinuous, policyOf } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus, ObservedStorage } from './types.ts';
 
@@ -19,6 +19,9 @@ export const isUnfinished = ({ state }: Partial<BackupStatus>): boolean =>
 /** It succeeded, whether or not its files still exist. */
 export const wasCompleted = ({ state }: Partial<BackupStatus>): boolean =>
   state === 'Succeeded' || state === 'Missing';
+
+/** The oplog archive continues it. */
+export const hasArchive = ({ status }: BackupRequest): boolean => status.continuous === true;
 
 export const timeOf = (text: string | undefined): Millis => (text === undefined ? 0 : Date.parse(text));
 export const timeText = (time: Millis): string => new Date(time).toISOString();
@@ -84,6 +87,7 @@ export const succeededStatus = (backup: PbmBackup): Partial<BackupStatus> => ({
   replicaSets: backup.replicaSets.map(({ name }) => name),
   ...(backup.settings && { settings: backup.settings }),
   ...(backup.snapshot && { snapshot: snapshotStatus(backup.snapshot) }),
+  ...(backup.snapshot?.source.continuous && { continuous: true }),
   ...(backup.problem && { problem: { reason: 'Inconsistent', message: backup.problem } }),
 });
 
@@ -170,7 +174,10 @@ export function baseBackups(input: PlannerInput): readonly BackupRequest[] {
   const { base } = backupState(input.state);
   return base === null
     ? []
-    : mainBackups(input).filter(({ status }) => timeOf(status.startedAt) >= base.since);
+    : mainBackups(input).filter(
+        (backup) =>
+          timeOf(backup.status.startedAt) >= base.since && hasArchive(backup) === isContinuous(input),
+      );
 }
 
 export const hasBase = (input: PlannerInput): boolean => baseBackups(input).length > 0;

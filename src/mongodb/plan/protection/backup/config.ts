@@ -5,8 +5,8 @@ import { profileName, storageOfProfile } from '../../../../model/mongodb/pbmSupp
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
 import { backupsOf, hasBase, mainBackups, storageOf } from './catalog.ts';
-import { inventoryOf } from './goals.ts';
-import { policyOf } from './policy.ts';
+import { inventoryOf, usesPbm } from './goals.ts';
+import { isContinuous, policyOf } from './policy.ts';
 import { isSnapshot, savesOplogOnly } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, Obstacle, PbmConfig, PbmTask } from './types.ts';
@@ -30,7 +30,16 @@ export function configTask(input: PlannerInput): PbmTask | null {
   const policy = policyOf(input);
   const storage = storageOf(input, policy?.storage);
   const inventory = inventoryOf(input);
-  if (policy === undefined || storage === undefined || inventory === null) return null;
+  if (policy === undefined || storage === undefined || inventory === null || !usesPbm(input)) return null;
+  const { applied } = backupState(input.state);
+  // PBM saves the oplog until the archive has its first snapshot.
+  if (
+    isContinuous(input) &&
+    !hasBase(input) &&
+    applied?.config.pitr.enabled &&
+    applied.config.revision === storage.revision
+  )
+    return null;
   const profile = inventory.profiles.find((name) => storageOfProfile(name) === policy.storage);
   if (profile !== undefined) return { kind: 'removeProfile', name: profile };
   const oplogOnly = savesOplogOnly(input);
@@ -39,14 +48,13 @@ export function configTask(input: PlannerInput): PbmTask | null {
     storage: policy.storage,
     revision: storage.revision,
     pitr: {
-      enabled: oplogOnly || (policy.pitr && hasBase(input)),
+      enabled: oplogOnly || (policy.pitr && !isContinuous(input) && hasBase(input)),
       oplogSpanMin: policy.oplogSpan / MINUTE,
       compression: policy.compression,
     },
     ...(oplogOnly && { oplogOnly }),
     ...(oplogOnly && shards > 0 && { shards }),
   };
-  const { applied } = backupState(input.state);
   const emptied = wasEmptied(input, policy.storage);
   // PBM keeps a copy of the keys in each backup's record, which only a resync replaces.
   const resync =
@@ -92,7 +100,7 @@ export function isRepeatedRepair({ state, now }: PlannerInput, task: PbmTask): b
 
 export function profileTask(input: PlannerInput, name: string): PbmTask | null {
   const revision = storageOf(input, name)?.revision;
-  if (revision === undefined || name === policyOf(input)?.storage) return null;
+  if (revision === undefined || name === policyOf(input)?.storage || !usesPbm(input)) return null;
   const current =
     backupState(input.state).profiles[name] === revision &&
     inventoryOf(input)?.profiles.includes(profileName(name));

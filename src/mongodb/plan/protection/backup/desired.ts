@@ -1,5 +1,6 @@
-import { MINUTE } from '../../../../base/units.ts';
-import { type MongoDBSpec, parseDuration } from '../../../../model/index.ts';
+import { hash } from '../../../../base/rng.ts';
+import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { type BackupPolicy, type MongoDBSpec, parseDuration } from '../../../../model/index.ts';
 import type { DesiredBackup } from './types.ts';
 
 /** On a MongoDB that is being deleted: its backups stay. */
@@ -10,11 +11,30 @@ export const keepsBackups = (
 ): { readonly keepBackups?: true } =>
   annotations[KEEP_BACKUPS_ANNOTATION] === undefined ? {} : { keepBackups: true };
 
-export function desiredBackup({ backup }: MongoDBSpec): { readonly backup?: DesiredBackup } {
+/** The snapshots of a recovery window, if no schedule takes any. No user's schedule can have this name. */
+export const DAILY_SCHEDULE = '@daily';
+
+function millisOf(text: string | undefined, otherwise: Millis): Millis {
+  const duration = parseDuration(text ?? '');
+  return duration.ok ? duration.value : otherwise;
+}
+
+/** The name spreads the databases over the first six hours of the day. */
+function withDailySnapshot(
+  { storage: main, schedules }: BackupPolicy,
+  name: string,
+): BackupPolicy['schedules'] {
+  if (schedules.some(({ type, storage = main }) => type === 'snapshot' && storage === main)) return schedules;
+  const minutes = hash(name) % 360;
+  const cron = `${minutes % 60} ${Math.floor(minutes / 60)} * * *`;
+  return [...schedules, { name: DAILY_SCHEDULE, cron, type: 'snapshot', keep: 1 }];
+}
+
+export function desiredBackup({ backup }: MongoDBSpec, name: string): { readonly backup?: DesiredBackup } {
   if (backup?.enabled !== true) return {};
   const { storage, schedules, compression, pitr, maxWriteStall, replacePbmConfig } = backup;
-  const span = parseDuration(pitr.oplogSpan);
-  const oplogSpan = span.ok ? span.value : 10 * MINUTE;
+  const oplogSpan = millisOf(pitr.oplogSpan, 10 * MINUTE);
+  const window = millisOf(backup.recoveryWindow, 0);
   return {
     backup: {
       storage,
@@ -24,6 +44,11 @@ export function desiredBackup({ backup }: MongoDBSpec): { readonly backup?: Desi
       oplogSpan,
       ...(maxWriteStall && { maxWriteStall }),
       ...(replacePbmConfig && { replacePbmConfig }),
+      ...(window > 0 && {
+        pitr: true,
+        schedules: withDailySnapshot(backup, name),
+        continuous: { window, interval: millisOf(backup.archiveInterval, 10 * SECOND) },
+      }),
     },
   };
 }

@@ -7,7 +7,7 @@ import { BACKUP_TYPES } from '../../../../model/kinds/mongodbParts.ts';
 import { isDnsName } from '../../../../model/schema/network.ts';
 import type { PbmBackup, StoredBackups } from '../../../../protocol/pbm.ts';
 import { succeededStatus, timeText, withChecks } from './catalog.ts';
-import { rangeOf } from './ranges.ts';
+import { listedRangeOf } from './ranges.ts';
 import { completeStatus } from './status.ts';
 import type { BackupStatus } from './types.ts';
 
@@ -38,7 +38,7 @@ export function discoveredBackups(
       destination,
       startedAt: timeText(backup.startedAt),
       finishedAt: timeText(backup.finishedAt),
-      ...rangeOf(ranges, backup),
+      ...listedRangeOf(ranges, backup),
       replicaSets: source.replicaSets.map(({ name }) => name),
     };
     return {

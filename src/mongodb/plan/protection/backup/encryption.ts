@@ -30,7 +30,7 @@ export function encryptionWarnings(input: PlannerInput): readonly string[] {
         schedules.every((schedule) => schedule.name !== backup.spec.schedule),
     );
     const exposed = [
-      ...(policy?.pitr && policy.storage === name ? ['the oplog'] : []),
+      ...(policy?.pitr && !policy.continuous && policy.storage === name ? ['the oplog'] : []),
       ...schedules.map((schedule) => `the ${schedule.type} backups of schedule ${schedule.name}`),
       ...backups.slice(-1).map((backup) => `${backup.spec.type} backup ${backup.name}`),
       ...(backups.length > 1 ? [`${backups.length - 1} more`] : []),

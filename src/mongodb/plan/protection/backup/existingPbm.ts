@@ -26,7 +26,7 @@ export const withPbmClaim = (state: State, pbm: Claim): State =>
 /** Earlier releases, older agents and restores start pbm-agents without a claim. */
 export const ownsPbm = (state: State): boolean =>
   state.adoption?.pbm === undefined
-    ? state.adoption === undefined || Object.keys(backupState(state).goals).length > 0
+    ? state.adoption === undefined || Object.values(backupState(state).goals).some((goal) => !goal.withoutPbm)
     : state.adoption.pbm === 'held';
 
 /** The storage of a configuration that is not Belay's; undefined if none is known. */
@@ -36,10 +36,13 @@ function foreignStorage(state: State): string | undefined {
   return retry?.code === PBM_CONFIG_EXISTS ? retry.message : state.adoption?.record?.pbm?.storage;
 }
 
+/** Belay's members serve the database. */
+export const hasTakenOver = (state: State): boolean =>
+  state.adoption === undefined ||
+  (isAdoptionAt(state, 'AwaitingFinish', 'Finishing', 'Finished') && state.replicaSets[0]?.stage === 'ready');
+
 const leaderOf = ({ state, all }: PlannerInput): MemberView | null =>
-  isAdoptionAt(state, 'AwaitingFinish', 'Finishing', 'Finished') && state.replicaSets[0]?.stage === 'ready'
-    ? primaryOf(all)
-    : null;
+  state.adoption !== undefined && hasTakenOver(state) ? primaryOf(all) : null;
 
 export function mayUsePbm(input: PlannerInput): boolean {
   const { state } = input;
@@ -53,6 +56,7 @@ export function claimSteps(input: PlannerInput): readonly ClaimStep[] {
   const leader = leaderOf(input);
   if (desired.backup === undefined || leader === null || mayUsePbm(input)) return [];
   const replace = desired.backup.replacePbmConfig === true;
+  if (!replace && backupState(state).withoutPbm !== undefined) return [];
   if (!supports(leader.facts, 'claimPbm') || (!replace && state.adoption?.record?.pbm !== undefined))
     return [];
   return [{ kind: 'claimPbm', via: leader.member.name, replace }];

@@ -1,4 +1,5 @@
-/** Which members run pbm-agent, and with which credentials. */
+/** Which members run pbm-agent or archive the oplog, and with which credentials. */
+
 import { hash } from '../../../../base/rng.ts';
 import { supports } from '../../../../protocol/features.ts';
 import type { PbmInventory } from '../../../../protocol/pbm.ts';
@@ -12,9 +13,10 @@ import { stable } from '../../core/configInputs.ts';
 import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { act, backingOff, type Planner, type PlannerInput, verdict } from '../../core/planner.ts';
 import { pendingOf } from '../../core/state.ts';
-import { mayUsePbm } from './existingPbm.ts';
+import { agentWithoutArchive, archiveTarget, isArchiving } from './archive.ts';
+import { hasTakenOver, mayUsePbm } from './existingPbm.ts';
 import { mountObstacle } from './mounts.ts';
-import { policyOf } from './policy.ts';
+import { isContinuous, policyOf } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupStep, Obstacle } from './types.ts';
 
@@ -23,11 +25,25 @@ type GoalStep = Extract<BackupStep, { kind: 'pbmGoal' }>;
 const shouldRun = (input: PlannerInput): boolean =>
   input.desired.deleting === null &&
   !stopsPbmAgents(input.state) &&
-  mayUsePbm(input) &&
+  (mayUsePbm(input) || (isContinuous(input) && hasTakenOver(input.state))) &&
   (policyOf(input) !== undefined || restoreOwnsPbm(input.state));
 
-function goalHash(input: PlannerInput, { facts }: MemberView): number {
-  if (!shouldRun(input)) return 0;
+export const usesPbm = (input: PlannerInput): boolean =>
+  backupState(input.state).withoutPbm === undefined && (!isContinuous(input) || mayUsePbm(input));
+
+/** An older agent would start PBM for any goal that runs. */
+const runsOn = (input: PlannerInput, { facts }: MemberView): boolean =>
+  shouldRun(input) && (usesPbm(input) || supports(facts, 'oplogArchive'));
+
+/** Empty for a database without a recovery window. */
+function continuousFields(input: PlannerInput, view: MemberView): Pick<GoalStep, 'withoutPbm' | 'archive'> {
+  const archive = runsOn(input, view) && archiveTarget(input, view);
+  return { ...(!usesPbm(input) && { withoutPbm: true }), ...(archive && { archive }) };
+}
+
+function goalHash(input: PlannerInput, view: MemberView): number {
+  const { facts } = view;
+  if (!runsOn(input, view)) return 0;
   const { rotation, caPem, storagePaths, storageMarkers = [] } = backupState(input.state);
   return hash(
     stable([
@@ -38,6 +54,7 @@ function goalHash(input: PlannerInput, { facts }: MemberView): number {
       ...(storagePaths ? [storagePaths] : []),
       // An older agent may drop them from its goal, so it gets the goal again after its upgrade.
       ...(supports(facts, 'storageMarker') ? storageMarkers : []),
+      ...Object.entries(continuousFields(input, view)),
     ]),
   );
 }
@@ -71,15 +88,29 @@ export function goalSteps(input: PlannerInput): readonly GoalStep[] {
         ? sent.version
         : Math.max(sent?.version ?? 0, onDisk) + 1;
     if (version === onDisk) return [];
-    return [{ kind: 'pbmGoal', member: member.name, version, hash: wanted, run: shouldRun(input) }];
+    return [
+      {
+        kind: 'pbmGoal',
+        member: member.name,
+        version,
+        hash: wanted,
+        run: runsOn(input, view),
+        ...continuousFields(input, view),
+      },
+    ];
   });
 }
+
+export const goalText = (goal: GoalStep | undefined): string =>
+  goal?.withoutPbm || goal?.archive
+    ? `${goal.archive ? 'start' : 'stop'} archiving the oplog`
+    : `${goal?.run ? 'start' : 'stop'} pbm-agent`;
 
 export const planPbmGoals: Planner = (input) => {
   const steps = goalSteps(input);
   const waits = steps.map(({ member }) => backingOff(input, 'pbmGoal', member));
   const due = steps.filter((_, i) => waits[i] === null);
-  const detail = `${shouldRun(input) ? 'start' : 'stop'} pbm-agent on ${due.map(({ member }) => member).join(', ')}`;
+  const detail = `${goalText(steps[0])} on ${due.map(({ member }) => member).join(', ')}`;
   return verdict([due.length === 0 ? null : act('Backup', due, detail), ...waits], false);
 };
 
@@ -95,7 +126,9 @@ export function hasAcknowledged(input: PlannerInput, view: MemberView): boolean 
   return (
     sent?.hash === goalHash(input, view) &&
     facts?.pbm?.acknowledged === sent.version &&
-    facts.pbm.agent === (shouldRun(input) && !lacksPbmStorage(input, view) ? 'running' : 'stopped')
+    (!isArchiving(view) || continuousFields(input, view).archive !== undefined) &&
+    facts.pbm.agent ===
+      (shouldRun(input) && usesPbm(input) && !lacksPbmStorage(input, view) ? 'running' : 'stopped')
   );
 }
 
@@ -110,8 +143,11 @@ export const pbmLeader = ({ all }: PlannerInput): MemberView | null =>
 export const inventoryOf = (input: PlannerInput): PbmInventory | null =>
   pbmLeader(input)?.facts?.pbm?.inventory ?? null;
 
-/** Why PBM cannot run a job. A secondary without pbm-agent is no obstacle. */
-export function agentObstacle(input: PlannerInput): Obstacle | null {
+export const isResharding = (input: PlannerInput): boolean =>
+  (inventoryOf(input) ?? pbmLeader(input)?.facts?.pbm)?.resharding === true;
+
+/** Why the agents cannot run a job, with PBM or without. A secondary without pbm-agent is no obstacle. */
+export function agentObstacle(input: PlannerInput, withPbm = usesPbm(input)): Obstacle | null {
   const starting = (message: string): Obstacle => ({ reason: 'Starting', message });
   const sets = input.state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered);
   const formed =
@@ -120,6 +156,7 @@ export function agentObstacle(input: PlannerInput): Obstacle | null {
   for (const { name } of sets) {
     const primary = primaryOf(input.all.filter(({ member }) => member.replicaSet === name));
     if (primary === null) return { reason: 'NoPrimary', message: `no primary of ${name} is known` };
+    if (!withPbm) continue;
     const unmounted = mountObstacle(input, policyOf(input)?.storage ?? '', [primary]);
     if (unmounted !== null)
       return {
@@ -138,5 +175,6 @@ export function agentObstacle(input: PlannerInput): Obstacle | null {
       ? { reason: 'AgentFailed', message: `pbm-agent of ${member.name} failed${detail}` }
       : starting(`pbm-agent of ${member.name} is starting${detail}`);
   }
+  if (!withPbm) return agentWithoutArchive(input);
   return inventoryOf(input) === null ? starting('PBM has not reported its state') : null;
 }

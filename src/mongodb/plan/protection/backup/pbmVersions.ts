@@ -42,7 +42,7 @@ export const pbmVersionWarnings = ({ desired, all }: Input): readonly string[] =
 export function pbmPolicyRefusal({ desired: { backup, version }, all }: Input): string | null {
   if (backup === undefined) return null;
   const kinds = [
-    ...backupKinds(false, backup.pitr),
+    ...(backup.continuous ? [] : backupKinds(false, backup.pitr)),
     ...backup.schedules.flatMap(({ type }) => (type === 'snapshot' ? [] : type)),
   ];
   return pbmRefusal(runningPbm(all), version, kinds);

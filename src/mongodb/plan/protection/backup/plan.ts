@@ -11,6 +11,7 @@ import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
+import { releaseSteps } from './continuous.ts';
 import { claimSteps } from './existingPbm.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { goalSteps, inventoryOf, pbmLeader } from './goals.ts';
@@ -26,10 +27,10 @@ import {
   otherWork,
   queueReason,
 } from './queue.ts';
-import { expiredBackups, oplogPruning } from './retention.ts';
+import { archivePruning, expiredBackups, oplogPruning } from './retention.ts';
 import { creationSteps } from './schedules.ts';
 import { requestedLock } from './snapshotLock.ts';
-import { isSnapshot, snapshotTask } from './snapshots.ts';
+import { isSnapshot, needsPbm, snapshotTask } from './snapshots.ts';
 import { backupState, FAILED_JOB, taskTarget } from './state.ts';
 import type { BackupRequest, BackupStep, BackupTask, PbmTask, RunningJob } from './types.ts';
 import { unknownBackups } from './uncatalogued.ts';
@@ -96,6 +97,8 @@ function backupSteps(input: QueueInput, busy: string | null): readonly BackupSte
     ...following,
     ...claimSteps(input),
     ...goals,
+    ...releaseSteps(input),
+    ...archivePruning(input),
     ...(job === null && goals.length === 0 ? nextJob(input, busy) : []),
     ...creationSteps(input),
     ...(unknownBackups(input) ?? []).slice(0, 1).map(
@@ -133,8 +136,12 @@ const RESEND_AFTER = 3_000;
 function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[] {
   const via = pbmLeader(input)?.member.name;
   const main = policyOf(input)?.storage ?? '';
-  if (via === undefined || (databaseObstacle(input) ?? storageObstacle(input, main)) !== null) return [];
-  const task = candidateTasks(input, busy)
+  if (via === undefined) return [];
+  const snapshots = unfinishedBackups(input)
+    .filter((backup) => !needsPbm(input, backup) && queueReason(input, backup, busy) === null)
+    .map((backup) => backupTask(input, backup));
+  const pbmWorks = (databaseObstacle(input, true) ?? storageObstacle(input, main)) === null;
+  const task = [...snapshots, ...(pbmWorks ? candidateTasks(input, busy) : [])]
     .filter((candidate) => candidate !== null)
     .find((candidate) =>
       ['pbmJob', FAILED_JOB].every((action) => backingOff(input, action, taskTarget(candidate)) === null),
@@ -153,9 +160,11 @@ function candidateTasks(input: PlannerInput, busy: string | null): readonly (Pbm
     const storage = storageNameOf(input, backup);
     return storageObstacle(input, storage) === null ? (profileTask(input, storage) ?? task) : null;
   };
-  const backups = unfinishedBackups(input).map((backup) =>
-    on(backup, queueReason(input, backup, busy) === null ? backupTask(input, backup) : null),
-  );
+  const backups = unfinishedBackups(input)
+    .filter((backup) => needsPbm(input, backup))
+    .map((backup) =>
+      on(backup, queueReason(input, backup, busy) === null ? backupTask(input, backup) : null),
+    );
   const cleanup = [
     ...backupsOf(input)
       .filter(isDeletable)

@@ -11,3 +11,6 @@ export function policyOf({ desired, state }: PlannerInput): DesiredBackup | unde
     ? { storage, schedules: [], compression: 's2', pitr: false, oplogSpan: 10 * MINUTE }
     : undefined;
 }
+
+export const isContinuous = ({ desired }: Pick<PlannerInput, 'desired'>): boolean =>
+  desired.backup?.continuous !== undefined;

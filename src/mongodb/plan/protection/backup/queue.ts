@@ -2,6 +2,7 @@
  * Orders backups and other work. Disruptive steps wait for a running backup, which waits for nothing. A queued backup
  * waits for other work, but only for a limited time, so that a stuck rollout cannot stop backups.
  */
+
 import { HOUR, type Millis } from '../../../../base/units.ts';
 import { awaitsSafetyBackup, restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { Plan, Step } from '../../core/decisions.ts';
@@ -9,13 +10,14 @@ import { hasEnded } from '../../core/interpret.ts';
 import { busyText } from '../../core/operations/busy.ts';
 import { type PlannerInput, soon } from '../../core/planner.ts';
 import type { DefinitionOf } from '../../core/stepDefinition.ts';
-import { storageNameOf } from './catalog.ts';
-import { configObstacle } from './config.ts';
-import { claimObstacle } from './existingPbm.ts';
-import { agentObstacle, inventoryOf } from './goals.ts';
+import { archiveObstacle, reportedArchive } from './archive.ts';
+import { storageNameOf, storageOf } from './catalog.ts';
+import { configObstacle, storageObstacle } from './config.ts';
+import { claimObstacle, hasTakenOver } from './existingPbm.ts';
+import { agentObstacle, isResharding } from './goals.ts';
 import { pbmMountObstacle } from './mounts.ts';
 import { policyOf } from './policy.ts';
-import { isSnapshot, snapshotWait } from './snapshots.ts';
+import { isSnapshot, needsPbm, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, Obstacle } from './types.ts';
 
@@ -86,8 +88,11 @@ export function otherWork(input: QueueInput, plan: Plan): string | null {
 export const waitedFor = ({ state, now }: PlannerInput, { createdAt }: BackupRequest): Millis =>
   now - Math.max(createdAt, backupState(state).idleSince);
 
-/** Why the database can run no PBM job of the backup planner. */
-export function databaseObstacle(input: PlannerInput): Obstacle | null {
+/** Why the database can run no job of the backup planner, with PBM or without. */
+export function databaseObstacle(
+  input: PlannerInput,
+  withPbm = backupState(input.state).withoutPbm === undefined,
+): Obstacle | null {
   const { desired, state } = input;
   if (policyOf(input) === undefined)
     return { reason: 'NotConfigured', message: `set spec.backup of ${desired.name} to enable backups` };
@@ -95,7 +100,7 @@ export function databaseObstacle(input: PlannerInput): Obstacle | null {
   if (desired.paused) return { reason: 'Paused', message: 'the database is paused' };
   if (desired.suspend) return { reason: 'Suspended', message: 'the database is suspended' };
   if (restoreOwnsPbm(state)) return { reason: 'Restoring', message: 'a restore is in progress' };
-  return claimObstacle(input) ?? agentObstacle(input);
+  return (withPbm || !hasTakenOver(state) ? claimObstacle(input) : null) ?? agentObstacle(input, withPbm);
 }
 
 /** Why a queued backup does not start; null if it can. */
@@ -104,9 +109,17 @@ export function queueReason(input: PlannerInput, backup: BackupRequest, busy: st
   if (task?.kind === 'backup') return `waiting for backup ${task.name}`;
   if (busy !== null && waitedFor(input, backup) < YIELD_LIMIT) return `waiting for ${busy}`;
   const storage = storageNameOf(input, backup);
-  const obstacle = databaseObstacle(input) ?? configObstacle(input, storage);
+  const obstacle = needsPbm(input, backup)
+    ? (databaseObstacle(input) ?? configObstacle(input, storage))
+    : (databaseObstacle(input, false) ?? storageObstacle(input, storage) ?? archiveWait(input, backup));
   if (obstacle !== null) return obstacle.message;
   if (!isSnapshot(backup)) return pbmMountObstacle(input, storage)?.message ?? null;
   // It would fail, but only after copying every shard.
-  return inventoryOf(input)?.resharding ? 'waiting for resharding to finish' : snapshotWait(input, storage);
+  return isResharding(input) ? 'waiting for resharding to finish' : snapshotWait(input, storage);
+}
+
+/** The archive must begin before the snapshot that it is to continue. If it does not, a snapshot alone is better than none. */
+function archiveWait(input: PlannerInput, backup: BackupRequest): Obstacle | null {
+  const begun = reportedArchive(input, storageOf(input, policyOf(input)?.storage)?.location) !== undefined;
+  return begun || waitedFor(input, backup) > SNAPSHOT_PATIENCE ? null : archiveObstacle(input);
 }

@@ -1,4 +1,5 @@
 /** The times to which a database can be restored. */
+
 import type { Millis } from '../../../../base/units.ts';
 import type { MongoDBStatus } from '../../../../model/index.ts';
 import { defaultWriteConcern } from '../../../../protocol/databaseSettings.ts';
@@ -10,7 +11,8 @@ import {
   type PbmRange,
 } from '../../../../protocol/pbm.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { allStoredBackups, isEarlier, storageOf, timeOf, timeText } from './catalog.ts';
+import { reportedArchive } from './archive.ts';
+import { allStoredBackups, hasArchive, isEarlier, storageOf, timeOf, timeText } from './catalog.ts';
 import { inventoryOf } from './goals.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
@@ -40,6 +42,31 @@ export function physicalReplayProblem(settings: PbmBackup['settings']): string |
   return w === '1' || w === 'majority'
     ? null
     : `PBM cannot replay the oplog onto a physical backup whose default write concern is ${w}`;
+}
+
+const NOT_ARCHIVED = 'the archive lacks the oplog after the snapshot';
+
+/** It ends with the replica set whose archive ends first. */
+function archiveRange(
+  { archiveRanges = {} }: CheckedRanges,
+  sets: readonly string[],
+  restoreTo: Millis,
+): RangeEnd {
+  const ends = sets.map((set): RangeEnd => {
+    const ranges = archiveRanges[set] ?? [];
+    return ranges.some(({ start }) => start <= restoreTo)
+      ? rangeAfter(ranges, restoreTo)
+      : { rangeEndReason: NOT_ARCHIVED };
+  });
+  const order = (end: RangeEnd): number => timeOf(end.restorableUntil) + Number(!end.rangeEndReason);
+  return ends.sort((a, b) => order(a) - order(b))[0] ?? {};
+}
+
+/** Of a backup in the listing of a storage. An older agent does not list the archive. */
+export function listedRangeOf(folder: CheckedRanges, backup: PbmBackup): RangeEnd {
+  if (!backup.snapshot?.source.continuous) return rangeOf(folder, backup);
+  const sets = backup.replicaSets.map(({ name }) => name);
+  return folder.archiveRanges === undefined ? {} : archiveRange(folder, sets, backup.restoreTo);
 }
 
 export function rangeOf(
@@ -110,6 +137,7 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   if (status.state !== 'Succeeded') return {};
   const pitr = isEarlier(input, backup) ? undefined : inventoryOn(input, status.storage)?.pitr;
   const listed = storageOf(input, status.storage)?.findings?.find((finding) => finding.uid === uid);
+  if (hasArchive(backup)) return archivedRangeEnd(input, backup, listed);
   if (pitr === undefined || pitr.unchecked) return withListedRange(status, listed);
   const reported = rangeOf(pitr, {
     type: spec.type,
@@ -126,6 +154,18 @@ function reportedRangeEnd(input: PlannerInput, backup: BackupRequest): RangeEnd 
   return timeOf(listed?.restorableUntil) > timeOf(reported.restorableUntil)
     ? reported
     : withListedRange(reported, listed);
+}
+
+function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: RangeEnd = {}): RangeEnd {
+  const { status } = backup;
+  if (isEarlier(input, backup)) return withListedRange(status, listed);
+  const restoreTo = timeOf(status.restoreTo);
+  if (restoreTo < (backupState(input.state).archive?.pruned[status.storage ?? '']?.before ?? 0)) return {};
+  const ranges = reportedArchive(input, storageOf(input, status.storage)?.location);
+  const sets = status.replicaSets ?? [];
+  const reported =
+    ranges && sets.every((set) => ranges.archiveRanges?.[set]) && archiveRange(ranges, sets, restoreTo);
+  return withListedRange(reported || status, listed);
 }
 
 /** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */

@@ -1,28 +1,34 @@
 /** Which backups and how much oplog are no longer kept. */
 
-import { DAY, type Millis } from '../../../../base/units.ts';
+import { DAY, MINUTE, type Millis } from '../../../../base/units.ts';
 import { parseDuration } from '../../../../model/index.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import {
   BASE_SCHEDULE,
   backupsOf,
   goodBackups,
+  hasArchive,
   isEarlier,
   mainBackups,
+  storageOf,
   storedBackups,
   timeOf,
   wasChecked,
 } from './catalog.ts';
+import { DAILY_SCHEDULE } from './desired.ts';
 import { inventoryOf } from './goals.ts';
+import { isContinuous } from './policy.ts';
 import { rangeEndOf } from './ranges.ts';
 import { failedRuns } from './scheduleResults.ts';
 import { isSnapshot, outdatedAgent } from './snapshots.ts';
 import { backupState } from './state.ts';
-import type { BackupRequest, PbmTask } from './types.ts';
+import type { BackupRequest, BackupStep, PbmTask } from './types.ts';
+import { recoveryWindow } from './window.ts';
 
 /** Failed and cancelled runs of schedules stay for diagnosis, up to this age and number. */
 const FAILED_AGE: Millis = 7 * DAY;
 const FAILED_KEPT = 10;
+const AUTOMATIC: readonly unknown[] = [BASE_SCHEDULE, DAILY_SCHEDULE];
 
 /** When `spec.expireAfter` ends; infinite if it is not set or the backup is unfinished. */
 export function expiryOf({ spec, status }: Pick<BackupRequest, 'spec' | 'status'>): Millis {
@@ -61,6 +67,7 @@ export function expiredBackups(
       spec.schedule !== undefined && (status.state === 'Failed' || status.state === 'Cancelled'),
   );
   const start = windowStart(input, confirmed);
+  const window = recoveryWindow(input, confirmed);
   const expired = new Set([
     ...live.filter((backup) => expiryOf(backup) <= input.now),
     ...live.filter(({ name }) =>
@@ -78,11 +85,13 @@ export function expiredBackups(
       ),
     ]),
     ...storedBackups(input).filter(
-      ({ spec, status }) => spec.schedule === BASE_SCHEDULE && timeOf(status.restoreTo) < start,
+      (backup) =>
+        AUTOMATIC.includes(backup.spec.schedule) &&
+        timeOf(backup.status.restoreTo) < (window && hasArchive(backup) ? window.start : start),
     ),
   ]);
-  const unresolved = failedRuns(input);
-  return [...expired].filter((backup) => !held.includes(backup) && !unresolved.includes(backup));
+  const kept = new Set([...held, ...failedRuns(input), ...(window?.needed ?? [])]);
+  return [...expired].filter((backup) => !kept.has(backup));
 }
 
 function scheduleRuns(
@@ -128,6 +137,7 @@ export function oldestBase(input: PlannerInput, { confirmed, held }: Safeguards)
 }
 
 export function oplogPruning(input: PlannerInput): PbmTask | null {
+  if (isContinuous(input)) return null;
   const oldest = oldestBase(input, safeguardsOf(input));
   const olderThan = timeOf(oldest?.status.restoreTo);
   const first = inventoryOf(input)?.pitr.ranges[0];
@@ -137,4 +147,32 @@ export function oplogPruning(input: PlannerInput): PbmTask | null {
   if (backupsOf(input).some(({ deleting, neededBy }) => deleting && neededBy !== null)) return null;
   if (oldest === undefined || !isSnapshot(oldest)) return { kind: 'deletePitr', olderThan };
   return outdatedAgent(input) === null ? { kind: 'deletePitr', olderThan, snapshot: true } : null;
+}
+
+/** The time from which the archive is kept. An older snapshot stays restorable, but loses its oplog. */
+export const archiveStart = (input: PlannerInput, { confirmed, held }: Safeguards): Millis =>
+  Math.min(
+    recoveryWindow(input, confirmed)?.start ?? 0,
+    ...held.flatMap((backup) =>
+      backup && hasArchive(backup) && !isEarlier(input, backup) ? timeOf(backup.status.restoreTo) : [],
+    ),
+  );
+
+/** PBM's chunks from before the archive stay as long as a backup that they continue. */
+export function archivePruning(input: PlannerInput): readonly BackupStep[] {
+  const { archive } = backupState(input.state);
+  if (archive === undefined || input.desired.backup === undefined) return [];
+  const before = archiveStart(input, safeguardsOf(input));
+  const ofPbm = backupsOf(input).flatMap((backup) =>
+    backup.status.restorableUntil && !hasArchive(backup) && !isEarlier(input, backup)
+      ? timeOf(backup.status.startedAt) - MINUTE
+      : [],
+  );
+  const chunksBefore = isContinuous(input) ? Math.min(before, ...ofPbm) : 0;
+  return Object.entries(archive.pruned).flatMap(([storage, pruned]) =>
+    storageOf(input, storage)?.problem === null &&
+    (before > pruned.before || (before === pruned.before && !pruned.done))
+      ? { kind: 'pruneOplog', storage, before, chunksBefore }
+      : [],
+  );
 }

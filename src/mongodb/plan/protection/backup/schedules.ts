@@ -1,7 +1,7 @@
 /** Creates Backup objects: for schedules, and as the base for the oplog or after a restore. */
 
 import { hash } from '../../../../base/rng.ts';
-import { formatMoment, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import { isTakingSnapshot } from '../../core/activity/backup.ts';
 import { stable } from '../../core/configInputs.ts';
 import { hasEnded } from '../../core/interpret.ts';
@@ -17,8 +17,10 @@ import {
   unfinishedBackups,
   wasChecked,
 } from './catalog.ts';
-import { configObstacle } from './config.ts';
-import { agentObstacle, inventoryOf } from './goals.ts';
+import { configObstacle, storageObstacle } from './config.ts';
+import { agentObstacle, inventoryOf, isResharding } from './goals.ts';
+import { isContinuous } from './policy.ts';
+import { databaseObstacle } from './queue.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
 import { isSnapshot, prefersSnapshots, SNAPSHOT_PATIENCE, snapshotWait } from './snapshots.ts';
 import { backupState, withBackup } from './state.ts';
@@ -27,6 +29,7 @@ import type { BackupStep, ScheduleState } from './types.ts';
 /** The first base backup and three replacements. */
 export const BASE_ATTEMPTS = 4;
 const BASE_RETRY: Millis = MINUTE;
+const LONGEST_RETRY: Millis = 4 * HOUR;
 /** How long a base snapshot waits for a member that shows no sign of coming back. */
 const DOWN_MEMBER_WAIT: Millis = 20 * SECOND;
 /** PBM keeps showing an old slicing error, so one counts only when slicing has had this long to start. */
@@ -76,6 +79,7 @@ export function updateBase(input: PlannerInput): State {
     state.replicaSets.filter((set) => set.role !== 'shardServer' || set.registered).map(({ name }) => name),
     // A new shard reports the previous FCV for a while after it has joined.
     state.replicaSets.find(({ role }) => role !== 'shardServer')?.fcv ?? null,
+    ...(isContinuous(input) ? ['continuous'] : []),
   ]);
   const { base } = backupState(state);
   if (base?.timeline !== timeline) return withBackup(state, { base: { timeline, since: now, attempts: 0 } });
@@ -94,6 +98,7 @@ export const awaitsBaseCheck = (input: PlannerInput): boolean =>
 function hasOplogGap(input: PlannerInput): boolean {
   const { applied, job } = backupState(input.state);
   const pitr = inventoryOf(input)?.pitr;
+  if (isContinuous(input)) return false;
   if (applied?.config.pitr.enabled !== true || job !== null || input.now - applied.at < SLICING_START)
     return false;
   return pitr?.running === false && pitr.needsBase === true;
@@ -134,6 +139,7 @@ export function creationSteps(input: PlannerInput): readonly BackupStep[] {
 /** A logical backup takes the place of a snapshot that keeps failing or cannot start. Null while it may yet start. */
 function baseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' | null {
   const { since = 0, attempts = 0 } = backupState(input.state).base ?? {};
+  if (isContinuous(input)) return prefersSnapshots(input) ? 'snapshot' : null;
   if (!prefersSnapshots(input) || attempts >= BASE_ATTEMPTS / 2) return 'logical';
   if (snapshotWait(input, storage) === null) return 'snapshot';
   const anyDown = input.all.some((view) => view.facts === null || hasEnded(view));
@@ -143,10 +149,19 @@ function baseType(input: PlannerInput, storage: string): 'snapshot' | 'logical' 
 function isBaseDue(input: PlannerInput, storage: string): boolean {
   const { base, idleSince } = backupState(input.state);
   const renews = input.now >= nextRenewal(input.state) && renewalReason(input) !== null;
-  if (base === null || base.attempts >= BASE_ATTEMPTS || !(needsBase(input) || renews)) return false;
+  if (base === null || !(needsBase(input) || renews)) return false;
   // The backup would be inconsistent, and would use up an attempt.
-  if (inventoryOf(input)?.resharding) return false;
-  if (input.now < idleSince + base.attempts * BASE_RETRY) return false;
+  if (isResharding(input)) return false;
+  // Only a snapshot can be the base of the archive, so the attempts never end.
+  if (isContinuous(input))
+    return (
+      input.now >= idleSince + Math.min((2 ** base.attempts - 1) * BASE_RETRY, LONGEST_RETRY) &&
+      !unfinishedBackups(input).some(
+        (backup) => isSnapshot(backup) && storageNameOf(input, backup) === storage,
+      ) &&
+      (databaseObstacle(input, false) ?? storageObstacle(input, storage)) === null
+    );
+  if (base.attempts >= BASE_ATTEMPTS || input.now < idleSince + base.attempts * BASE_RETRY) return false;
   // A snapshot that waits for a member does not stand in for the base.
   const stuck = !isTakingSnapshot(input.state) && snapshotWait(input, storage) !== null;
   const coming = unfinishedBackups(input).filter((backup) => !(stuck && isSnapshot(backup)));

@@ -13,6 +13,7 @@ import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedB
 import { fileLayoutOf } from './fileLayout.ts';
 import { inventoryOf } from './goals.ts';
 import { mountObstacle } from './mounts.ts';
+import { isContinuous } from './policy.ts';
 import { plannedLock, stallLimitOf } from './snapshotLock.ts';
 import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.ts';
 
@@ -20,6 +21,10 @@ import type { BackupRequest, BackupTask, Obstacle, SnapshotTask } from './types.
 export const SNAPSHOT_PATIENCE: Millis = 5 * MINUTE;
 
 export const isSnapshot = ({ spec }: BackupRequest): boolean => spec.type === 'snapshot';
+
+/** With a recovery window, a snapshot does not depend on PBM, even while other backups use it. */
+export const needsPbm = (input: PlannerInput, backup: BackupRequest): boolean =>
+  !(isSnapshot(backup) && isContinuous(input));
 
 /** The replica set, or the config servers and then the shards that have been added. */
 const setsToCopy = ({ state }: PlannerInput): readonly ReplicaSetState[] =>
@@ -213,6 +218,7 @@ function memberTask(input: PlannerInput, backup: BackupRequest, set: ReplicaSetS
       name: desired.name,
       type: desired.type,
       fileLayout: fileLayoutOf(componentOf(desired, set)?.mongodConfig),
+      ...(isContinuous(input) && storage === desired.backup?.storage && { continuous: true }),
     },
     interrupts,
     ...(stallLimit !== null && { stallLimit }),
@@ -233,7 +239,7 @@ function schedulesSnapshots({ desired: { backup } }: PlannerInput): boolean {
 /** The oplog may have to follow a snapshot, which PBM does not know as a base backup. */
 export function savesOplogOnly(input: PlannerInput): boolean {
   const policy = input.desired.backup;
-  if (policy?.pitr !== true) return false;
+  if (policy?.pitr !== true || isContinuous(input)) return false;
   if (mainBackups(input).some(isSnapshot)) return true;
   const requested = backupsOf(input).some(
     (backup) =>

@@ -50,6 +50,8 @@ const ACTIONS: ReadonlySet<string> = new Set<BackupStep['kind'] | typeof FAILED_
   'claimPbm',
   'pbmGoal',
   'pbmJob',
+  'removeStorageKeys',
+  'pruneOplog',
   'lockSnapshot',
   'cancelBackup',
   'createBackup',

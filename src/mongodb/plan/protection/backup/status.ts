@@ -1,6 +1,6 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
-import { formatMoment, SECOND } from '../../../../base/units.ts';
+import { formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
@@ -9,13 +9,16 @@ import type { Plan } from '../../core/decisions.ts';
 import type { EventDraft } from '../../core/events.ts';
 import { type ConditionDraft, type Notice, type StatusWarning, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { archiveObstacle, archiveSummary, oplogRunningOut } from './archive.ts';
 import {
   backupsOf,
   goodBackups,
+  hasArchive,
   hasBase,
   isEarlier,
   isUnfinished,
   storageNameOf,
+  storageOf,
   timeOf,
   timeText,
   unfinishedBackups,
@@ -23,13 +26,14 @@ import {
 import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
 import { foreignAgents } from './existingPbm.ts';
-import { inventoryOf } from './goals.ts';
+import { inventoryOf, isResharding, usesPbm } from './goals.ts';
 import { historyWarnings } from './histories.ts';
 import { reportOf, startedStatus } from './jobs.ts';
 import { missingDataConditions, searchWarnings, sourceWarnings } from './missingData.ts';
 import { mountObstacles, NOT_MOUNTED } from './mounts.ts';
 import { pbmPolicyRefusal } from './pbmVersions.ts';
 import { activeBackup, deletionTask } from './plan.ts';
+import { isContinuous } from './policy.ts';
 import { databaseObstacle, queueReason } from './queue.ts';
 import { rangeEndOf, restorableRanges, withRange } from './ranges.ts';
 import { nextRenewal, renewalReason } from './renewal.ts';
@@ -99,8 +103,27 @@ function statusOf(input: PlannerInput, plan: Plan, backup: BackupRequest): Parti
       ? { ...backup.status, state: 'Deleting', message: 'deleting its files' }
       : { ...backup.status, message: `deletion is pending: ${reason}` };
   }
-  return withRange(backup.status, rangeEndOf(input, backup));
+  const status = withRange(backup.status, rangeEndOf(input, backup));
+  return isMinorAdvance(input, backup, status) ? backup.status : status;
 }
+
+/** The archive advances every few seconds. A snapshot that has long had a successor shows that only every ten minutes. */
+function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partial<BackupStatus>): boolean {
+  if (!hasArchive(backup) || (next.rangeEndReason ?? backup.status.rangeEndReason) !== undefined)
+    return false;
+  const shown = timeOf(backup.status.restorableUntil);
+  const advance = timeOf(next.restorableUntil) - shown;
+  const succeeds = (other: BackupRequest): boolean => {
+    const { state, problem, restoreTo } = other.status;
+    const later = timeOf(restoreTo) > timeOf(next.restoreTo) && timeOf(restoreTo) < shown - HOUR;
+    return later && hasArchive(other) && state === 'Succeeded' && problem === undefined && !other.deleting;
+  };
+  return advance > 0 && advance < 10 * MINUTE && backupsOf(input).findLast(succeeds) !== undefined;
+}
+
+/** The end of the archive, as the Backups have recorded it. */
+const recordedArchiveEnd = (input: PlannerInput): Millis =>
+  timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
 
 /** Of the running backup. */
 function progressOf(input: PlannerInput): { progress: string; doneBytes: number; totalBytes: number } {
@@ -121,7 +144,8 @@ function progressOf(input: PlannerInput): { progress: string; doneBytes: number;
 
 function deletionWait(input: PlannerInput, backup: BackupRequest): string | null {
   if (backup.neededBy !== null) return `${backup.neededBy} needs it`;
-  if (isSnapshot(backup) || isEarlier(input, backup) || bypassesPbm(input, backup)) return null;
+  if (isSnapshot(backup) || isEarlier(input, backup) || bypassesPbm(input, backup) || !usesPbm(input))
+    return null;
   if (backup.status.pbmName === undefined || input.desired.backup === undefined || input.state.suspended)
     return null;
   const obstacle = databaseObstacle(input) ?? configObstacle(input, input.desired.backup.storage);
@@ -153,6 +177,7 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable: restorableRanges(input),
       pitr: pitrState(input),
+      ...(isContinuous(input) && { archive: archiveSummary(input, recordedArchiveEnd(input)) }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
         return {
@@ -176,17 +201,20 @@ function impliedStallLimit(input: PlannerInput): string | null {
 function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['pitr'] {
   if (input.desired.backup?.pitr !== true) return 'Disabled';
   if (!hasBase(input) || awaitsBaseCheck(input)) return 'WaitingForBase';
-  return inventoryOf(input)?.pitr.running === true ? 'Running' : 'Starting';
+  const running = isContinuous(input) ? archiveObstacle(input) === null : inventoryOf(input)?.pitr.running;
+  return running ? 'Running' : 'Starting';
 }
 
 export function backupCondition(input: PlannerInput): ConditionDraft {
   const type = 'BackupReady';
   const obstacle =
+    (isContinuous(input) ? oplogRunningOut(input, recordedArchiveEnd(input)) : null) ??
     unreachableStorage(input) ??
     databaseObstacle(input) ??
     foreignAgents(inventoryOf(input)?.foreignAgents?.join(', ')) ??
     mountObstacles(input)[0] ??
     policyObstacle(input) ??
+    continuousObstacle(input) ??
     failingUpload(input) ??
     backupObstacle(finishedBackups(input).at(-1)) ??
     pitrObstacle(input) ??
@@ -302,12 +330,33 @@ function policyObstacle(input: PlannerInput): Notice | null {
   const unsupported = pbmPolicyRefusal(input);
   if (unsupported !== null) return { reason: 'PbmTooOld', message: unsupported };
   const attempts = backupState(input.state).base?.attempts ?? 0;
-  return needsBase(input) && attempts >= BASE_ATTEMPTS && unfinishedBackups(input).length === 0
+  return needsBase(input) &&
+    !isContinuous(input) &&
+    attempts >= BASE_ATTEMPTS &&
+    unfinishedBackups(input).length === 0
     ? {
         reason: 'BaseBackupFailed',
         message: `${attempts} base backups in a row did not succeed; no oplog is saved until a backup to ${main} does`,
       }
     : null;
+}
+
+function continuousObstacle(input: PlannerInput): Notice | null {
+  const { storage = '', continuous } = input.desired.backup ?? {};
+  if (continuous === undefined) return null;
+  if (storageOf(input, storage)?.passwordRevision === null)
+    return {
+      reason: 'SecretMissing',
+      message: `the Secret in spec.encryption of BackupStorage ${storage} does not exist or lacks the key; apply it`,
+    };
+  const stopping = hasBase(input) && inventoryOf(input)?.pitr.running;
+  return (
+    archiveObstacle(input) ??
+    (needsBase(input) ? snapshotObstacle(input) : null) ??
+    (stopping || backupState(input.state).withoutPbm === 'hasKeys'
+      ? { reason: 'Starting', message: 'PBM is being stopped' }
+      : null)
+  );
 }
 
 function scheduleObstacle(input: PlannerInput): Obstacle | null {
@@ -337,7 +386,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
     const when =
       next > input.now && unfinishedBackups(input).length === 0
         ? `is due at ${formatMoment(next)}; any earlier backup also starts a new range`
-        : inventoryOf(input)?.resharding
+        : isResharding(input)
           ? 'follows when resharding has finished'
           : 'is being taken';
     return {
@@ -356,7 +405,7 @@ function pitrObstacle(input: PlannerInput): Obstacle | null {
 }
 
 /** Reasons of BackupReady that need an operator's attention. */
-const ALARMING = /^(Storage|Secret|Agent|Configuration|Base|LastBackup|Pitr|Pbm|Snapshot)/;
+const ALARMING = /^(Storage|Secret|Agent|Archive|Configuration|Base|LastBackup|Pitr|Pbm|Snapshot)/;
 
 export function backupEvents(
   input: PlannerInput,

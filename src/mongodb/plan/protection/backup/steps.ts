@@ -1,3 +1,4 @@
+import { equalValues } from '../../../../base/equal.ts';
 import { MINUTE } from '../../../../base/units.ts';
 import type { PbmFacts } from '../../../../protocol/pbm.ts';
 import { SNAPSHOT_LOCK_LIMIT } from '../../../../protocol/snapshot.ts';
@@ -25,9 +26,9 @@ import { CLAIM_TARGET, claimSteps, withPbmClaim } from './existingPbm.ts';
 import { inventoryOf } from './goals.ts';
 import { isDeletedWithDatabase } from './histories.ts';
 import { withSearchResult } from './missingData.ts';
-import { policyOf } from './policy.ts';
+import { isContinuous, policyOf } from './policy.ts';
 import { withRenewal } from './renewal.ts';
-import { expiredBackups, oplogPruning } from './retention.ts';
+import { archivePruning, expiredBackups, oplogPruning } from './retention.ts';
 import { withBackupCreated } from './schedules.ts';
 import { requestedLock } from './snapshotLock.ts';
 import { backupState, taskTarget, withBackup, withSentJob, withUsedStorage } from './state.ts';
@@ -53,6 +54,14 @@ const withoutUnsentJob = (state: State, { resend }: StepOf<'pbmJob'>): State =>
 const withoutUnsentLock = (state: State, { member, resend }: StepOf<'lockSnapshot'>): State =>
   resend ? state : withSentJob(state, member, { locked: false });
 
+function withPruned(state: State, { storage, before }: StepOf<'pruneOplog'>, done: boolean): State {
+  const { archive } = backupState(state);
+  if (archive === undefined) return state;
+  return withBackup(state, {
+    archive: { ...archive, pruned: { ...archive.pruned, [storage]: { before, done } } },
+  });
+}
+
 export const BACKUP_STEPS: StepTable<BackupStep> = {
   findEarlierData: {
     ...COMMON,
@@ -71,9 +80,31 @@ export const BACKUP_STEPS: StepTable<BackupStep> = {
   pbmGoal: {
     ...COMMON,
     target: memberTarget,
-    onIntent: (state, { member, version, hash }) =>
-      withBackup(state, { goals: { ...backupState(state).goals, [member]: { version, hash } } }),
+    onIntent: (state, { member, version, hash, withoutPbm }) => {
+      const { goals } = backupState(state);
+      const never = withoutPbm && (goals[member] === undefined || goals[member].withoutPbm);
+      return withBackup(state, {
+        goals: { ...goals, [member]: { version, hash, ...(never && { withoutPbm }) } },
+      });
+    },
     predict: predictGoal,
+  },
+  removeStorageKeys: {
+    ...COMMON,
+    target: clusterTarget,
+    guard: (_, { state }) =>
+      backupState(state).withoutPbm === undefined ? refuse('Stale', 'PBM is needed again') : null,
+    onSuccess: (state) => withBackup(state, { withoutPbm: 'clean' }),
+  },
+  pruneOplog: {
+    ...COMMON,
+    target: ({ storage }) => storage,
+    guard: (step, input) =>
+      archivePruning(sceneOf(input)).some((allowed) => equalValues(allowed, step))
+        ? null
+        : refuse('Stale', 'the oplog is still needed'),
+    onIntent: (state, step) => withPruned(state, step, false),
+    onSuccess: (state, step) => withPruned(state, step, true),
   },
   pbmJob: {
     ...COMMON,
@@ -171,6 +202,12 @@ function guardLock({ member, stallsWrites }: StepOf<'lockSnapshot'>, input: Guar
 
 function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null {
   if (task.kind === 'configure' || task.kind === 'removeProfile') return null;
+  if (
+    task.kind === 'backup' &&
+    task.snapshot !== undefined &&
+    (isContinuous(input) || task.snapshot.source.continuous)
+  )
+    return null;
   const plannerInput = sceneOf(input);
   const own = storageOf(plannerInput, policyOf(plannerInput)?.storage);
   if (own === undefined || inventoryOf(plannerInput)?.storage !== own.location)
@@ -187,7 +224,7 @@ function guardJob({ task }: StepOf<'pbmJob'>, input: GuardInput): Refusal | null
   return needed ? refuse('Stale', `a restore needs backup ${task.name}`) : null;
 }
 
-function predictGoal(model: Model, { member, version, run }: StepOf<'pbmGoal'>): Model {
+function predictGoal(model: Model, { member, version, run, withoutPbm, archive }: StepOf<'pbmGoal'>): Model {
   const members = model.observed.members.map((seen) => {
     if (seen.name !== member || seen.facts === null) return seen;
     const pbm: PbmFacts = {
@@ -197,7 +234,9 @@ function predictGoal(model: Model, { member, version, run }: StepOf<'pbmGoal'>):
       ...seen.facts.pbm,
       goalVersion: version,
       acknowledged: version,
-      agent: run ? 'running' : 'stopped',
+      agent: run && !withoutPbm ? 'running' : 'stopped',
+      ...(seen.facts.pbm?.archive &&
+        !archive && { archive: { ...seen.facts.pbm.archive, state: 'stopped' } }),
       message: '',
     };
     return { ...seen, facts: { ...seen.facts, pbm } };

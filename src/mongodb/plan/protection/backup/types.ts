@@ -18,6 +18,8 @@ export interface DesiredBackup
   extends Pick<BackupPolicy, 'storage' | 'schedules' | 'compression' | 'maxWriteStall' | 'replacePbmConfig'> {
   readonly pitr: boolean;
   readonly oplogSpan: Millis;
+  /** The agents archive the oplog, instead of PBM. It implies `pitr`. */
+  readonly continuous?: { readonly window: Millis; readonly interval: Millis };
 }
 
 /** A restore to a later time has failed on the oplog, so the backup's range ends here. */
@@ -51,6 +53,8 @@ export interface ObservedStorage {
   readonly revision: string;
   /** It names a password for snapshots. */
   readonly encrypted?: boolean;
+  /** Changes with that password; null while its Secret is missing. */
+  readonly passwordRevision?: string | null;
   /** When the last check of the current spec began; null before the first. */
   readonly checkedAt: Millis | null;
   readonly problem: Obstacle | null;
@@ -183,9 +187,35 @@ export interface BaseState {
   readonly attempts: number;
 }
 
+export interface ArchiveTarget {
+  readonly storage: string;
+  readonly location: string;
+  /** Changes with the storage's spec, credentials and password. */
+  readonly revision: string;
+  readonly interval: Millis;
+}
+
+/** It stays after `recoveryWindow` is removed, so that the snapshots and their oplog still expire. */
+interface ArchiveState {
+  readonly window: Millis;
+  readonly target?: ArchiveTarget;
+  /** For each storage that has been a target: the time before which the oplog is deleted. */
+  readonly pruned: Readonly<Record<string, { readonly before: Millis; readonly done: boolean }>>;
+}
+
+interface SentGoal {
+  readonly version: number;
+  readonly hash: number;
+  /** The member has never been told to run PBM. */
+  readonly withoutPbm?: true;
+}
+
 export interface BackupState {
   /** The goal last sent to each member. */
-  readonly goals: Readonly<Record<string, { readonly version: number; readonly hash: number }>>;
+  readonly goals: Readonly<Record<string, SentGoal>>;
+  readonly archive?: ArchiveState;
+  /** The database needs no PBM. With `hasKeys`, PBM's collections still hold the storage's keys. */
+  readonly withoutPbm?: 'hasKeys' | 'clean';
   /** The last rotation of the backup user's password. */
   readonly rotation: { readonly uid: string; readonly staged: boolean } | null;
   readonly caPem: string;
@@ -244,6 +274,16 @@ export type BackupStep =
       readonly version: number;
       readonly hash: number;
       readonly run: boolean;
+      readonly withoutPbm?: true;
+      readonly archive?: ArchiveTarget;
+    }
+  | { readonly kind: 'removeStorageKeys'; readonly via: string }
+  /** As the storage command of this name. */
+  | {
+      readonly kind: 'pruneOplog';
+      readonly storage: string;
+      readonly before: Millis;
+      readonly chunksBefore: Millis;
     }
   | {
       readonly kind: 'pbmJob';

@@ -9,6 +9,7 @@ import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
 import { bypassesPbm } from './config.ts';
+import { updateArchive, updatePbmUse } from './continuous.ts';
 import { leaveMixedDirectory } from './histories.ts';
 import { followJob, withResult } from './jobs.ts';
 import { policyOf } from './policy.ts';
@@ -36,6 +37,8 @@ const UPDATES = [
   updateSchedules,
   recordRestore,
   updateBase,
+  updateArchive,
+  updatePbmUse,
 ];
 
 export function updateBackups(state: State, desired: Desired, observed: Observed, now: Millis): State {

@@ -44,7 +44,12 @@ export const planActiveRestore: Planner = (input) => {
   const own = steps.length > 0 ? act('Restoring', steps, detail) : wait('RestoreInProgress', until, detail);
   const usesPbm = isPast(restore, restore.switches ? 'initiateSets' : 'verifySafetyBackup');
   return verdict(
-    [block, own, ...(usesPbm ? pbmGoals(input) : []), ...runtimes(input, restore)],
+    [
+      block,
+      own,
+      ...(usesPbm || restore.stage === 'saveArchive' ? pbmGoals(input) : []),
+      ...runtimes(input, restore),
+    ],
     restore.exclusive,
   );
 };

@@ -5,7 +5,9 @@ import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter, memberHost } from '../../core/topology.ts';
+import { archiveObstacle, isArchiving } from '../backup/archive.ts';
 import { inventoryOf, pbmLeader } from '../backup/goals.ts';
+import { isContinuous } from '../backup/policy.ts';
 import { hasPrimaries } from './members.ts';
 import { reportedBalancer } from './settings.ts';
 import type { ActiveRestore, RestoreStage } from './types.ts';
@@ -108,7 +110,10 @@ const SAFETY_BACKUP = when(
   'verifySafetyBackup',
 );
 
-const SAVE_OPLOG = when(canSaveOplog, 'saveOplog');
+const canSaveArchive: Condition = (_, input) =>
+  input.all.some(isArchiving) && hasPrimaries(input) && archiveObstacle(input)?.reason !== 'ArchiveBehind';
+
+const SAVE_OPLOG = [...when(canSaveArchive, 'saveArchive'), ...when(canSaveOplog, 'saveOplog')];
 
 const START_EMPTY: Stages = [
   ...SAVE_OPLOG,
@@ -343,6 +348,8 @@ export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore)
   !awaitsClone(input.state) &&
   restore.switches &&
   restore.failure === undefined &&
-  !(canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
+  !(isContinuous(input)
+    ? restore.stage === 'saveArchive'
+    : canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
     ? 'the latest writes before the restore may be missing from the saved oplog'
     : null;

@@ -7,6 +7,7 @@ import { JOB_MEMORY } from '../../../../protocol/recovery.ts';
 import { awaitsClone, damageOf } from '../../core/activity/restore.ts';
 import { type MemberView, majority } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
+import { agentWithoutArchive } from '../backup/archive.ts';
 import type { RestoreProblem } from './checks.ts';
 import {
   availableMemory,
@@ -129,6 +130,8 @@ export function snapshotMethod(
       field: 'backup',
       message: `the agent on ${outdated.host} cannot restore snapshots; upgrade it, or restore a logical backup`,
     });
+  const unread = source.continuous && time !== null && agentWithoutArchive(input);
+  if (unread) return err({ field: 'pointInTime', message: unread.message });
   const preparation = preparationOf(state, uid);
   const load = { source, time, replayBytes: measuredReplay(preparation) };
   // A running preparation itself uses up the space.

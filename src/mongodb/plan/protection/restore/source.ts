@@ -51,6 +51,7 @@ export function sourceOf(
     pbmName,
     physical: backup.spec.type === 'physical',
     ...(snapshot && { snapshot: { id: snapshot.id, filesBytes: snapshot.restoredBytes } }),
+    ...(status.continuous && { continuous: true }),
     storage,
     prefix,
     database: source.name,

@@ -1,4 +1,5 @@
 /** What each stage of a restore does. `procedures.ts` orders them, `progress.ts` moves through them, and `planner.ts` plans their steps. */
+
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
 import type { PbmRequest } from '../../../../protocol/pbm.ts';
 import { planUsers } from '../../changes/users/users.ts';
@@ -17,6 +18,7 @@ import {
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
+import { isArchiving } from '../backup/archive.ts';
 import { backupsOf } from '../backup/catalog.ts';
 import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
 import {
@@ -135,6 +137,16 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     tasks: onEndpoint,
     awaits: ({ state }) => (runningBackup(state) === null ? null : 'waiting for a PBM job to finish'),
     busy: ({ state }) => runningBackup(state) !== null,
+  },
+  // A member uploads the last writes when its goal no longer has the archive.
+  saveArchive: {
+    description: 'archive the rest of the oplog',
+    limit: 40 * SECOND,
+    optional: true,
+    awaits: ({ all }) => {
+      const late = all.find((view) => isArchiving(view) || view.facts?.pbm?.archive?.error);
+      return late ? `${late.member.name}: ${late.facts?.pbm?.archive?.error ?? 'uploading'}` : null;
+    },
   },
   // PBM uploads the last writes when it stops.
   saveOplog: {

@@ -17,6 +17,8 @@ export interface RestoreSource {
   readonly physical: boolean;
   /** restic's id of a snapshot, and the size of its files. */
   readonly snapshot?: { readonly id: string; readonly filesBytes: Bytes };
+  /** Its oplog is in the archive. */
+  readonly continuous?: true;
   /** The BackupStorage, and the source database's directory on it. */
   readonly storage: string;
   readonly prefix: string;
@@ -169,6 +171,7 @@ export type RestoreStage =
   | 'freezeWrites'
   | 'takeSafetyBackup'
   | 'verifySafetyBackup'
+  | 'saveArchive'
   | 'saveOplog'
   | 'switchData'
   | 'loadSnapshot'
@@ -319,6 +322,7 @@ export interface RestoreState {
 /** The other stages only wait. */
 export type StageStepKind = Exclude<
   RestoreStage,
+  | 'saveArchive'
   | 'switchData'
   | 'loadSnapshot'
   | 'openSnapshot'

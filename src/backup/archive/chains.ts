@@ -1,0 +1,68 @@
+/** Which segments continue each other, and which times they can restore. */
+import { OPLOG_NOT_SAVED, type PbmRange } from '../../protocol/pbm.ts';
+import { splitRanges, UNCHECKED } from '../oplog/breaks.ts';
+import { FCV_CHANGED, RESTORED } from '../oplog/operation.ts';
+import { timeOf } from '../storage/layout.ts';
+import { type Position, type Segment, samePosition } from './layout.ts';
+
+export const SEGMENT_LOST = 'a segment of the oplog archive is missing or damaged';
+
+const BREAK_REASONS: ReadonlyMap<string, string> = new Map([
+  ['restore', RESTORED],
+  ['fcv', FCV_CHANGED],
+  ['shards', 'a shard was added or removed'],
+  ['resharding', 'a collection was resharded or moved, which no restore can replay'],
+]);
+
+/** Each segment ends later than the one before it. They overlap where two members have uploaded at once. */
+export type Chain = readonly Segment[];
+
+const isAtOrBefore = (a: Position, b: Position): boolean =>
+  samePosition(a, b) || (a.ts < b.ts && a.term <= b.term);
+
+export const contains = (outer: Segment, inner: Segment): boolean =>
+  outer.timeline === inner.timeline &&
+  isAtOrBefore(outer.start, inner.start) &&
+  isAtOrBefore(inner.end, outer.end);
+
+/** Leaves out the segments that another contains. `segments` are in the order of `segmentsAmong`. */
+export function chainsOf(segments: readonly Segment[]): readonly Chain[] {
+  const chains: Segment[][] = [];
+  for (const segment of segments) {
+    const last = chains.at(-1)?.at(-1);
+    if (last !== undefined && contains(last, segment)) continue;
+    const continues =
+      last?.timeline === segment.timeline &&
+      isAtOrBefore(segment.start, last.end) &&
+      isAtOrBefore(last.end, segment.end);
+    if (continues) chains.at(-1)?.push(segment);
+    else chains.push([segment]);
+  }
+  return chains;
+}
+
+export const archiveRanges = (segments: readonly Segment[]): readonly PbmRange[] =>
+  chainsOf(segments).flatMap((chain, index, all) => {
+    const [start, last, next] = [timeOf(chain[0]!.start.ts), chain.at(-1)!, all[index + 1]?.[0]];
+    const breaks = chain
+      .flatMap((segment) => segment.break ?? [])
+      .map(({ kind, ...period }) => ({ ...period, reason: BREAK_REASONS.get(kind) ?? kind }));
+    const endReason = next && (next.timeline === last.timeline ? SEGMENT_LOST : OPLOG_NOT_SAVED);
+    const end = last.openSince ?? timeOf(last.end.ts);
+    return splitRanges([{ start, end }], { ...UNCHECKED, breaks }).map((range) => ({
+      ...(endReason && { endReason }),
+      ...range,
+    }));
+  });
+
+/** The segments after a position, in its timeline. Without a term, the position is anywhere in its second. */
+export function segmentsAfter(segments: readonly Segment[], from: Position): readonly Segment[] {
+  const all = chainsOf(segments).flat();
+  const first = all.findLast(({ start, end }) =>
+    from.term === 0n
+      ? timeOf(start.ts) <= timeOf(from.ts) && from.ts <= end.ts
+      : isAtOrBefore(start, from) && isAtOrBefore(from, end),
+  );
+  // Without such a segment, the reader reports the gap before the later ones.
+  return all.filter(({ timeline, end }) => end.ts > from.ts && timeline === (first?.timeline ?? timeline));
+}

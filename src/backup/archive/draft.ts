@@ -1,0 +1,62 @@
+/** Collects oplog batches for one segment, and finds the entries that its name must mention. */
+import { type Bytes, SECOND } from '../../base/units.ts';
+import {
+  BREAK_HINTS,
+  clusterChangeOf,
+  isAnotherHistory,
+  reopensData,
+  startsRestore,
+} from '../oplog/operation.ts';
+import { TRANSACTION_HINTS, trackPrepared } from '../oplog/prepared.ts';
+import { timeOf } from '../storage/layout.ts';
+import { type Batch, entriesOf, frameOf, positionOf } from './frames.ts';
+import type { Position, SegmentBreak, SegmentContents } from './layout.ts';
+
+const HINTS = [...BREAK_HINTS, ...TRANSACTION_HINTS].map((hint) => Buffer.from(hint));
+
+export class SegmentDraft implements SegmentContents {
+  readonly timeline: number;
+  readonly start: Position;
+  readonly frames: Buffer[] = [];
+  end: Position;
+  plainBytes: Bytes = 0;
+  break: SegmentBreak | undefined;
+  readonly #open: Set<bigint>;
+
+  /** `open` has the prepared transactions without an outcome at `start`, and is kept up to date. */
+  constructor(timeline: number, start: Position, open: Set<bigint>) {
+    this.timeline = timeline;
+    this.start = start;
+    this.end = start;
+    this.#open = open;
+  }
+
+  get openSince(): number | undefined {
+    const [oldest] = this.#open;
+    return oldest === undefined ? undefined : timeOf(oldest);
+  }
+
+  async add(batch: Batch): Promise<void> {
+    const { start, end, entries } = batch;
+    // Parsing every entry would cost more than compressing it.
+    if (start.term !== end.term || HINTS.some((hint) => entries.includes(hint))) this.#inspect(batch);
+    const frame = await frameOf(batch);
+    this.frames.push(frame);
+    this.plainBytes += frame.length;
+    this.end = end;
+  }
+
+  #inspect({ start, entries }: Batch): void {
+    let previous = start;
+    for (const entry of entriesOf(entries)) {
+      const position = positionOf(entry);
+      trackPrepared(this.#open, entry);
+      const restored =
+        isAnotherHistory(previous.term, position.term) || startsRestore(entry) || reopensData(entry);
+      const kind = restored ? 'restore' : clusterChangeOf(entry)?.kind;
+      const from = restored ? (this.openSince ?? timeOf(previous.ts)) : timeOf(position.ts);
+      if (kind !== undefined) this.break = { kind, from, ...this.break, to: timeOf(position.ts) + SECOND };
+      previous = position;
+    }
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * The contents of a segment: Zstandard frames of oplog entries. A skippable frame before each has its positions and its
+ * length. So `zstd -d` returns the plain oplog, and segments are merged by joining their contents.
+ */
+import { promisify } from 'node:util';
+import { constants, zstdCompress, zstdDecompress } from 'node:zlib';
+import { type Cursor, Discontinuity } from '../oplog/cursor.ts';
+import { RawDocument } from '../rawDocument.ts';
+import { DamagedFile, Reader, showsDamage } from '../storage/documents.ts';
+import type { StorageFiles } from '../storage/files.ts';
+import type { ArchiveKeys } from './keys.ts';
+import { type Position, type Segment, samePosition } from './layout.ts';
+
+const SKIPPABLE = 0x184d2a50;
+const [START, END, LENGTH, HEADER] = [8, 24, 40, 44];
+const OUTPUT = { chunkSize: 256 * 1024 };
+const COMPRESSION = { ...OUTPUT, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+
+/** Consecutive oplog entries. */
+export interface Batch {
+  /** The entry before the first. */
+  readonly start: Position;
+  readonly end: Position;
+  readonly entries: Buffer;
+}
+
+interface Frame extends Omit<Batch, 'entries'> {
+  readonly bytes: Buffer;
+}
+
+export const positionOf = (entry: RawDocument): Position => ({
+  ts: entry.uint64('ts'),
+  term: entry.uint64('t'),
+});
+
+export function* entriesOf(entries: Buffer): Generator<RawDocument> {
+  for (let at = 0; at < entries.length; at += entries.readInt32LE(at))
+    yield new RawDocument(entries.subarray(at, at + entries.readInt32LE(at)));
+}
+
+export async function frameOf({ start, end, entries }: Batch): Promise<Buffer> {
+  const data = await promisify(zstdCompress)(entries, COMPRESSION);
+  const header = Buffer.alloc(HEADER);
+  header.writeUInt32LE(SKIPPABLE);
+  header.writeUInt32LE(HEADER - START, 4);
+  for (const [i, value] of [start.ts, start.term, end.ts, end.term].entries())
+    header.writeBigUInt64LE(value, START + 8 * i);
+  header.writeUInt32LE(data.length, LENGTH);
+  return Buffer.concat([header, data]);
+}
+
+const positionAt = (header: Buffer, at: number): Position => ({
+  ts: header.readBigUInt64LE(at),
+  term: header.readBigUInt64LE(at + 8),
+});
+
+/** Throws `DamagedFile` unless the contents are those that the segment's name states. */
+export async function* framesOf(
+  files: StorageFiles,
+  keys: ArchiveKeys,
+  segment: Segment,
+): AsyncGenerator<Frame> {
+  const plain = keys.decrypt(files, segment.keyId, segment.key);
+  const reader = new Reader(plain);
+  let [end, size] = [segment.start, 0];
+  try {
+    for (let next = await reader.peek(HEADER); next.length > 0; next = await reader.peek(HEADER)) {
+      const start = positionAt(next, START);
+      if (next.readUInt32LE() !== SKIPPABLE || (size === 0 && !samePosition(start, end)))
+        throw new DamagedFile(segment.key);
+      end = positionAt(next, END);
+      const bytes = await reader.take(HEADER + next.readUInt32LE(LENGTH));
+      size += bytes.length;
+      yield { start, end, bytes };
+    }
+  } catch (error) {
+    throw showsDamage(error as Error) ? new DamagedFile(segment.key) : error;
+  } finally {
+    // A read that hangs would never let it end.
+    plain.return(null).catch(() => {});
+  }
+  if (size !== segment.plainBytes || !samePosition(end, segment.end)) throw new DamagedFile(segment.key);
+}
+
+/** Yields the entries after the cursor, and advances it. A cursor without a term is only a lower bound. */
+export async function* segmentEntries(
+  files: StorageFiles,
+  keys: ArchiveKeys,
+  segment: Segment,
+  cursor: Cursor,
+): AsyncGenerator<RawDocument> {
+  for await (const { start, end, bytes } of framesOf(files, keys, segment)) {
+    if (end.ts <= cursor.ts) continue;
+    let previous = start;
+    for (const entry of entriesOf(await promisify(zstdDecompress)(bytes.subarray(HEADER), OUTPUT))) {
+      const connected = cursor.term === 0n || samePosition(previous, cursor);
+      previous = positionOf(entry);
+      if (previous.ts <= cursor.ts) continue;
+      if (!connected) throw new Discontinuity();
+      cursor.ts = previous.ts;
+      cursor.term = previous.term;
+      yield entry;
+    }
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * The oplog archive on a storage: `oplog/SET/key-ID.age` and `oplog/SET/HOUR/SEGMENT.bson.zst.age`. A segment's name has
+ * all that the restorable ranges depend on, so they can be listed without the password.
+ */
+import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
+import type { Cursor } from '../oplog/cursor.ts';
+import type { StoredFile } from '../storage/files.ts';
+import { timeOf } from '../storage/layout.ts';
+
+export const ARCHIVE = 'oplog/';
+/** Captures the database's directory and the replica set. */
+export const ARCHIVE_FILE = /^(?:(.*)\/)?oplog\/([^/]+)\/(?:key-\w+|\d{10}\/[^/]+\.bson\.zst)\.age$/;
+const KEY_FILE = /\/key-(\w+)\.age$/;
+const POSITION = String.raw`(\d{10}\.\d{10}\.\d+)`;
+const SEGMENT = new RegExp(
+  String.raw`/(\d+)_${POSITION}_${POSITION}_([0-9a-f]+)_(\d+)_(\d+)(?:_open-(\d+))?(?:_([a-z]+)-(\d+)-(\d+))?\.bson\.zst\.age$`,
+);
+
+export type Position = Readonly<Cursor>;
+
+/** A period that no restore can cross. */
+export interface SegmentBreak {
+  readonly kind: string;
+  readonly from: Millis;
+  readonly to: Millis;
+}
+
+export interface SegmentContents {
+  /** Increases whenever the oplog does not continue the archive. */
+  readonly timeline: number;
+  /** The entry before its first. */
+  readonly start: Position;
+  readonly end: Position;
+  /** When the oldest transaction was prepared that has no outcome at `end`. */
+  readonly openSince?: Millis | undefined;
+  readonly break?: SegmentBreak | undefined;
+  /** Its size before the encryption. */
+  readonly plainBytes: Bytes;
+}
+
+export interface Segment extends SegmentContents, StoredFile {
+  readonly keyId: string;
+}
+
+export const directoryOf = (set: string): string => `${ARCHIVE}${set}/`;
+export const keyFileOf = (set: string, id: string): string => `${directoryOf(set)}key-${id}.age`;
+export const keyIdOf = ({ key }: StoredFile): string | undefined => KEY_FILE.exec(key)?.[1];
+
+/** The directory of the segments that start at this position. */
+export const hourOf = (set: string, { ts }: Position): string =>
+  `${directoryOf(set)}${new Date(timeOf(ts)).toISOString().replace(/\D/g, '').slice(0, 10)}/`;
+
+export const samePosition = (a: Position, b: Position): boolean => a.ts === b.ts && a.term === b.term;
+
+const positionText = ({ ts, term }: Position): string =>
+  [...[ts >> 32n, ts & 0xffff_ffffn].map((part) => String(part).padStart(10, '0')), term].join('.');
+
+function parsePosition(text = ''): Position {
+  const [seconds = 0n, increment = 0n, term = 0n] = text.split('.').map(BigInt);
+  return { ts: (seconds << 32n) | increment, term };
+}
+
+/** Within a timeline, the names sort in the order of the oplog. */
+export function segmentKey(set: string, contents: SegmentContents, keyId: string, size: Bytes): string {
+  const { timeline, start, end, plainBytes, openSince, break: broken } = contents;
+  const fields = [
+    String(timeline).padStart(4, '0'),
+    positionText(start),
+    positionText(end),
+    keyId,
+    plainBytes,
+    size,
+    ...(openSince === undefined ? [] : [`open-${openSince / SECOND}`]),
+    ...(broken === undefined ? [] : [`${broken.kind}-${broken.from / SECOND}-${broken.to / SECOND}`]),
+  ];
+  return `${hourOf(set, start)}${fields.join('_')}.bson.zst.age`;
+}
+
+/** The segments among one replica set's files that have their key and their size, oldest first and longer before shorter. */
+export function segmentsAmong(listed: readonly StoredFile[]): readonly Segment[] {
+  const keys = new Set(listed.map(keyIdOf));
+  return listed
+    .flatMap((file): Segment | [] => {
+      const [, timeline, start, end, keyId, plain, size, open, kind, from, to] = SEGMENT.exec(file.key) ?? [];
+      if (keyId === undefined || !keys.has(keyId) || Number(size) !== file.size) return [];
+      return {
+        ...file,
+        timeline: Number(timeline),
+        start: parsePosition(start),
+        end: parsePosition(end),
+        keyId,
+        plainBytes: Number(plain),
+        ...(open && { openSince: Number(open) * SECOND }),
+        ...(kind && { break: { kind, from: Number(from) * SECOND, to: Number(to) * SECOND } }),
+      };
+    })
+    .sort((a, b) => a.timeline - b.timeline || Number(a.start.ts - b.start.ts || b.end.ts - a.end.ts));
+}
+
+/** The time of a segment's last entry, also if it is damaged; undefined for other files. */
+export function endOf({ key }: StoredFile): Millis | undefined {
+  const end = SEGMENT.exec(key)?.[3];
+  return end === undefined ? undefined : timeOf(parsePosition(end).ts);
+}

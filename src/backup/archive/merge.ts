@@ -1,0 +1,129 @@
+/**
+ * Merges segments, so that their number does not depend on the upload interval. One pass writes a merged segment. A later pass
+ * reads it back and deletes its parts, so a listing that runs meanwhile sees at least one of the two.
+ */
+import { crc32 } from 'node:zlib';
+import { type Bytes, DAY, MIB, MINUTE, type Millis } from '../../base/units.ts';
+import { DamagedFile, MissingFile } from '../storage/documents.ts';
+import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.ts';
+import { listFiles, timeOf } from '../storage/layout.ts';
+import { type Chain, chainsOf, contains } from './chains.ts';
+import { framesOf } from './frames.ts';
+import type { ArchiveKeys } from './keys.ts';
+import { directoryOf, type Segment, segmentKey, segmentsAmong } from './layout.ts';
+
+export const MERGE_PERIOD: Millis = 15 * MINUTE;
+/** Larger segments are rewritten only once. */
+const MERGED_BY_DAY: Bytes = 4 * MIB;
+
+/** Runs of segments that start in one period or, if they are small, on one day. The newest period and day may still grow. */
+export function mergeGroups(segments: readonly Segment[], period: Millis): readonly Chain[] {
+  const chains = chainsOf(segments);
+  const newest = timeOf(chains.at(-1)?.at(-1)?.start.ts ?? 0n);
+  const groupsBy = (length: Millis, limit: Bytes): readonly Chain[] =>
+    chains.flatMap((chain) => {
+      const groups: Segment[][] = [];
+      let previous: number | null = null;
+      for (const segment of chain) {
+        const slot = Math.floor(timeOf(segment.start.ts) / length);
+        const fits = slot !== Math.floor(newest / length) && segment.size <= limit && !segment.cold;
+        const group = fits && slot === previous ? groups.at(-1) : undefined;
+        // A name has room for one break.
+        if (group && !(segment.break && group.some((other) => other.break))) group.push(segment);
+        else groups.push([segment]);
+        previous = fits ? slot : null;
+      }
+      return groups.filter(({ length }) => length > 1);
+    });
+  const byPeriod = groupsBy(period, Number.POSITIVE_INFINITY);
+  return byPeriod.length > 0 ? byPeriod : groupsBy(DAY, MERGED_BY_DAY);
+}
+
+const idOf = ({ key, version }: StoredFile): string => `${key} ${version}`;
+
+export class Merger {
+  readonly #keys: ArchiveKeys;
+  readonly #period: Millis;
+  readonly #damaged = new Set<string>();
+  /** The checksums of the segments that this process has merged and not read back. They save a decryption. */
+  readonly #written = new Map<string, number>();
+
+  constructor(keys: ArchiveKeys, period: Millis) {
+    this.#keys = keys;
+    this.#period = period;
+  }
+
+  /** Leaves out the segments that a pass has found damaged. */
+  intact(listed: readonly StoredFile[]): readonly Segment[] {
+    return segmentsAmong(listed.filter((file) => !this.#damaged.has(idOf(file))));
+  }
+
+  /** It can be interrupted anywhere. */
+  async pass(files: StorageFiles): Promise<void> {
+    const segments = this.intact(await listFiles(files, directoryOf(this.#keys.set)));
+    const needed = new Set(chainsOf(segments).flat());
+    let outer: Segment | undefined;
+    const families = Map.groupBy(segments, (segment) => {
+      if (needed.has(segment)) outer = segment;
+      return outer;
+    });
+    for (const [whole, ...parts] of families.values())
+      if (whole !== undefined && parts.length > 0)
+        await this.#noteDamage([whole], this.#deleteParts(files, whole, parts));
+    for (const group of mergeGroups(segments, this.#period))
+      await this.#noteDamage(group, this.#merge(files, group));
+  }
+
+  async #noteDamage(segments: readonly Segment[], work: Promise<void>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
+      if (!(error instanceof DamagedFile)) throw error;
+      const damaged = segments.find(({ key }) => key === error.key);
+      if (damaged && !(error instanceof MissingFile)) this.#damaged.add(idOf(damaged));
+    }
+  }
+
+  async *#contents(files: StorageFiles, segments: readonly Segment[]): AsyncGenerator<Buffer> {
+    for (const segment of segments)
+      for await (const { bytes } of framesOf(files, this.#keys, segment)) yield bytes;
+  }
+
+  async #merge(files: StorageFiles, group: Chain): Promise<void> {
+    const merged = {
+      ...group.at(-1)!,
+      start: group[0]!.start,
+      break: group.find((segment) => segment.break)?.break,
+      plainBytes: group.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
+    };
+    const { keyId, plainBytes } = merged;
+    const { data, size } = await this.#keys.encrypt(files, keyId, this.#contents(files, group), plainBytes);
+    const key = segmentKey(this.#keys.set, merged, keyId, size);
+    let checksum = 0;
+    async function* summed(): AsyncGenerator<Buffer> {
+      for await (const chunk of data) {
+        checksum = crc32(chunk, checksum);
+        yield chunk;
+      }
+    }
+    await files.write(key, summed(), size);
+    this.#written.set(key, checksum);
+  }
+
+  async #deleteParts(files: StorageFiles, whole: Segment, parts: readonly Segment[]): Promise<void> {
+    await this.#keys.open(files, whole.keyId);
+    const written = this.#written.get(whole.key);
+    this.#written.delete(whole.key);
+    if (written === undefined || written !== (await checksumOf((await files.stream(whole.key)) ?? [])))
+      await checksumOf(this.#contents(files, [whole]));
+    // Two members must not each delete the other's copy of the same entries.
+    const redundant = parts.filter((part) => !contains(part, whole) || part.key > whole.key);
+    await inBatches(redundant, ({ key }) => files.remove(key));
+  }
+}
+
+async function checksumOf(data: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<number> {
+  let checksum = 0;
+  for await (const chunk of data) checksum = crc32(chunk, checksum);
+  return checksum;
+}

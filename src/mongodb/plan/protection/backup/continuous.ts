@@ -1,0 +1,80 @@
+/** Moves a database between PBM and the oplog archive. Each keeps saving the oplog until the other has a base backup. */
+import { restoreOwnsPbm } from '../../core/activity/restore.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import type { State } from '../../core/types.ts';
+import { baseBackups, storageOf, unfinishedBackups } from './catalog.ts';
+import { storageObstacle } from './config.ts';
+import { ownsPbm } from './existingPbm.ts';
+import { inventoryOf, pbmGoalsAcknowledged, pbmLeader } from './goals.ts';
+import { isContinuous } from './policy.ts';
+import { rangeEndOf } from './ranges.ts';
+import { isSnapshot } from './snapshots.ts';
+import { backupState, withBackup } from './state.ts';
+import type { ArchiveTarget, BackupStep } from './types.ts';
+
+/** A storage that fails its check leaves the members with the target that they have. */
+function targetOf(input: PlannerInput, known: ArchiveTarget | undefined): ArchiveTarget | undefined {
+  const policy = input.desired.backup;
+  const current = known && storageOf(input, known.storage)?.location === known.location ? known : undefined;
+  if (policy?.continuous === undefined) {
+    const continued = (): boolean =>
+      baseBackups(input).some((base) => rangeEndOf(input, base).restorableUntil);
+    return current && policy?.pitr && !continued() ? current : undefined;
+  }
+  const storage = storageOf(input, policy.storage);
+  if (!storage?.passwordRevision || storageObstacle(input, policy.storage) !== null) return current;
+  const revision = `${storage.revision}/${storage.passwordRevision}`;
+  return {
+    storage: policy.storage,
+    location: storage.location,
+    revision,
+    interval: policy.continuous.interval,
+  };
+}
+
+export function updateArchive(input: PlannerInput): State {
+  const { state, desired } = input;
+  const { archive, used } = backupState(state);
+  const window = desired.backup?.continuous?.window ?? archive?.window;
+  if (window === undefined) return state;
+  const target = desired.deleting === null ? targetOf(input, archive?.target) : undefined;
+  const pruned = { ...(target && { [target.storage]: { before: 0, done: true } }), ...archive?.pruned };
+  return withBackup(state, {
+    archive: { window, pruned, ...(target && { target }) },
+    ...(target && !used.includes(target.storage) && { used: [...used, target.storage] }),
+  });
+}
+
+function requestsPbm(input: PlannerInput): boolean {
+  const { source } = input.state.restore?.active ?? {};
+  return (
+    (source != null && source.snapshot === undefined) ||
+    input.desired.backup?.schedules.some(({ type }) => type !== 'snapshot') === true ||
+    !unfinishedBackups(input).every(isSnapshot)
+  );
+}
+
+export function updatePbmUse(input: PlannerInput): State {
+  const { state, desired } = input;
+  const { withoutPbm, ...backup } = backupState(state);
+  if (withoutPbm === undefined && !isContinuous(input)) return state;
+  if (requestsPbm(input) || (desired.backup !== undefined && !isContinuous(input)))
+    return withoutPbm === undefined ? state : { ...state, backup };
+  if (withoutPbm !== undefined) return state;
+  if (!ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm))
+    return withBackup(state, { withoutPbm: 'clean' });
+  const slicing = backup.applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
+  const works = input.all.some(({ facts }) => facts?.pbm?.agent === 'running') || pbmLeader(input) === null;
+  if (backup.job !== null || restoreOwnsPbm(state) || (slicing && (works || baseBackups(input).length === 0)))
+    return state;
+  return withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });
+}
+
+/** PBM keeps the storage's keys in the database. */
+export function releaseSteps(input: PlannerInput): readonly BackupStep[] {
+  if (backupState(input.state).withoutPbm !== 'hasKeys') return [];
+  const leader = pbmLeader(input);
+  return leader?.facts?.pbm?.agent === 'stopped' && pbmGoalsAcknowledged(input)
+    ? [{ kind: 'removeStorageKeys', via: leader.member.name }]
+    : [];
+}

@@ -1,0 +1,39 @@
+/** The contract for the oplog archive, which the agents write without PBM. */
+import { z } from 'zod';
+import { list, number, object, secretText, text } from './schema.ts';
+import { storage } from './storage.ts';
+
+/** An idle replica set uploads a segment only after this many intervals. */
+export const IDLE_INTERVALS = 6;
+
+/** Oplog without a gap. A time is restorable if `start <= base.restoreTo < time <= end`. */
+export const oplogRange = object({
+  start: number,
+  end: number,
+  /** Why later oplog does not extend the range. */
+  endReason: text.exactOptional(),
+});
+
+/** Every member gets it. They agree through the storage on which of them uploads. */
+export const archiveGoal = object({
+  /** The database's own directory. */
+  storage,
+  password: secretText,
+  intervalMillis: number.min(100),
+});
+export type ArchiveGoal = z.output<typeof archiveGoal>;
+
+/** The archive of the member's replica set. */
+export const archiveFacts = object({
+  /** The `storageLocation` of the goal. */
+  location: text,
+  /** An `active` member uploads. `stopped` follows the removal of the goal and a last upload. */
+  state: z.enum(['starting', 'standby', 'active', 'stopped']),
+  /** Oldest first, as listed in the storage. Absent before the first listing. */
+  ranges: list(oplogRange).exactOptional(),
+  /** Redacted. A single failure is not reported. */
+  error: text.exactOptional(),
+  /** While the archive is behind: the estimated period that the member's oplog holds when it is full. */
+  oplogWindowMillis: number.exactOptional(),
+});
+export type ArchiveFacts = z.output<typeof archiveFacts>;

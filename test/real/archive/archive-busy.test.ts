@@ -1,0 +1,5 @@
+// @module-tag restore
+import { vi } from 'vitest';
+
+vi.stubEnv('BELAY_TEST_ARCHIVE', '1');
+await import('../restore/busy.test.ts');

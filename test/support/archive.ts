@@ -1,0 +1,65 @@
+/** Databases with a recovery window, on hosts that cannot install PBM. */
+import { type MongoClient, Timestamp } from 'mongodb';
+import { chainsOf } from '../../src/backup/archive/chains.ts';
+import { segmentEntries } from '../../src/backup/archive/frames.ts';
+import { ArchiveKeys } from '../../src/backup/archive/keys.ts';
+import { directoryOf, type Segment, segmentsAmong } from '../../src/backup/archive/layout.ts';
+import { readEntries } from '../../src/backup/oplog/live.ts';
+import { MissingFile } from '../../src/backup/storage/documents.ts';
+import { listFiles } from '../../src/backup/storage/layout.ts';
+import { withStorage } from '../../src/backup/stored/run.ts';
+import { secret } from '../../src/base/secret.ts';
+import type { PbmStorage } from '../../src/protocol/pbm.ts';
+import { documentOf } from './backups.ts';
+import type { Fields } from './database.ts';
+import { resticEnvironment } from './restic.ts';
+import { applyPassword, ENCRYPTION, PASSWORD } from './snapshots.ts';
+import { Stack } from './stack.ts';
+
+export const windowPolicy = (storage = 'disk', fields: Fields = {}): Fields => ({
+  backup: { storage, recoveryWindow: '14d', archiveInterval: '1s', ...fields },
+});
+
+/** The BackupStorage is a directory named `disk`. */
+export async function startWithoutPbm(agents: readonly string[] = ['local']): Promise<Stack> {
+  const stack = await Stack.start({ agents, env: await resticEnvironment() });
+  await applyPassword(stack);
+  await stack.apply(
+    documentOf('BackupStorage', 'disk', { type: 'Filesystem', path: `${stack.dir}/backups`, ...ENCRYPTION }),
+  );
+  return stack;
+}
+
+export const segmentsIn = (storage: PbmStorage, set: string): Promise<readonly Segment[]> =>
+  withStorage(storage, AbortSignal.timeout(60_000), async (files) =>
+    segmentsAmong(await listFiles(files, directoryOf(set))),
+  );
+
+/** Compares the last chain of the archive with the same part of a server's oplog. */
+export async function compareWithOplog(
+  storage: PbmStorage,
+  set: string,
+  client: MongoClient,
+): Promise<{ chains: number; entries: number; differing: number }> {
+  const chains = chainsOf(await segmentsIn(storage, set));
+  const chain = chains.at(-1) ?? [];
+  const [keys, cursor] = [new ArchiveKeys(set, secret(PASSWORD)), { ...chain[0]!.start }];
+  const ts = { $gt: new Timestamp(cursor.ts), $lte: new Timestamp(chain.at(-1)!.end.ts) };
+  const live = readEntries(client, { ts }, {});
+  const result = { chains: chains.length, entries: 0, differing: 0 };
+  try {
+    await withStorage(storage, AbortSignal.timeout(600_000), async (files) => {
+      for (const segment of chain)
+        for await (const { bytes } of segmentEntries(files, keys, segment, cursor)) {
+          result.entries++;
+          if (!(await live.next()).value?.bytes.equals(bytes)) result.differing++;
+        }
+    });
+  } catch (error) {
+    // A segment was merged meanwhile.
+    if (error instanceof MissingFile) return compareWithOplog(storage, set, client);
+    throw error;
+  }
+  for await (const _ of live) result.differing++;
+  return result;
+}
