@@ -63,7 +63,7 @@ test('a switchover and the largest document', () =>
         .collection('large')
         .insertOne({ text: 'x'.repeat(16 * MIB - 40) }),
     );
-    await db.operate({ type: 'Switchover' });
+    await db.operate({ type: 'Switchover', member: (await db.member({ state: 'SECONDARY' })).name });
   }));
 
 test("the primary's agent and the control plane are killed", () =>

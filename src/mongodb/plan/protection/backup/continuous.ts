@@ -2,12 +2,13 @@
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
-import { baseBackups, storageOf, unfinishedBackups } from './catalog.ts';
+import { backupsOf, baseBackups, hasArchive, storageOf, unfinishedBackups } from './catalog.ts';
 import { storageObstacle } from './config.ts';
 import { ownsPbm } from './existingPbm.ts';
 import { inventoryOf, pbmGoalsAcknowledged, pbmLeader } from './goals.ts';
 import { isContinuous } from './policy.ts';
 import { rangeEndOf } from './ranges.ts';
+import { archivePruning } from './retention.ts';
 import { isSnapshot } from './snapshots.ts';
 import { backupState, withBackup } from './state.ts';
 import type { ArchiveTarget, BackupStep } from './types.ts';
@@ -38,6 +39,11 @@ export function updateArchive(input: PlannerInput): State {
   const window = desired.backup?.continuous?.window ?? archive?.window;
   if (window === undefined) return state;
   const target = desired.deleting === null ? targetOf(input, archive?.target) : undefined;
+  const obsolete = !isContinuous(input) && target === undefined && !backupsOf(input).some(hasArchive);
+  if (obsolete && archivePruning(input).length === 0) {
+    const { archive: _, ...backup } = backupState(state);
+    return { ...state, backup };
+  }
   const pruned = { ...(target && { [target.storage]: { before: 0, done: true } }), ...archive?.pruned };
   return withBackup(state, {
     archive: { window, pruned, ...(target && { target }) },

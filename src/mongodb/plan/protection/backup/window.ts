@@ -1,7 +1,7 @@
 /** The backups that a recovery window needs. */
 import { DAY, type Millis } from '../../../../base/units.ts';
 import type { PlannerInput } from '../../core/planner.ts';
-import { hasArchive, storedBackups, timeOf } from './catalog.ts';
+import { backupsOf, hasArchive, storedBackups, timeOf } from './catalog.ts';
 import { isContinuous } from './policy.ts';
 import { backupState } from './state.ts';
 import type { BackupRequest } from './types.ts';
@@ -26,6 +26,15 @@ function baseTime(times: readonly Millis[], window: Millis, now: Millis): Millis
   return times[index] ?? 0;
 }
 
+/** The snapshots expire together, once another backup is a window later than their last restorable time. */
+function startOfRemoved(input: PlannerInput, confirmed: readonly BackupRequest[], window: Millis): Millis {
+  const newest = timeOf(confirmed.findLast((backup) => !hasArchive(backup))?.status.restoreTo);
+  const ends = backupsOf(input)
+    .filter(hasArchive)
+    .map(({ status }) => timeOf(status.restorableUntil ?? status.restoreTo));
+  return Math.max(...ends) + window < Math.min(newest, input.now) ? newest : 0;
+}
+
 export interface RecoveryWindow {
   /** The time of the backup that precedes the window; 0 if none does. */
   readonly start: Millis;
@@ -43,9 +52,11 @@ export function recoveryWindow(
     hasArchive(backup) || (isContinuous(input) && backup.status.restorableUntil !== undefined);
   // A backup on demand may be deleted at any time.
   const times = confirmed
-    .filter((backup) => backup.spec.schedule !== undefined && (isBase(backup) || !isContinuous(input)))
+    .filter((backup) => backup.spec.schedule !== undefined && isBase(backup))
     .map(({ status }) => timeOf(status.restoreTo));
-  const start = baseTime(times, window, input.now);
+  const start = isContinuous(input)
+    ? baseTime(times, window, input.now)
+    : startOfRemoved(input, confirmed, window);
   let covered = 0;
   const needed = storedBackups(input).filter((backup) => {
     const { spec, status } = backup;

@@ -1,0 +1,132 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { DAY, HOUR, SECOND } from '../../../../base/units.ts';
+import { timeOf, timeText } from './catalog.ts';
+import { DAILY_SCHEDULE } from './desired.ts';
+import { archivePruning } from './retention.ts';
+import type { BackupRequest } from './types.ts';
+
+const DAILY = { name: DAILY_SCHEDULE, cron: '0 0 * * *', type: 'snapshot', keep: 1 } as const;
+
+class WindowFixture extends BackupFixture {
+  prunedTo = 0;
+
+  constructor(window: number) {
+    super({
+      pitr: true,
+      schedules: [DAILY, { ...DAILY, name: 'monthly', keep: 2 }],
+      continuous: { window, interval: SECOND },
+    });
+    this.storage = { encrypted: true, passwordRevision: '1' };
+  }
+
+  /** The archive follows the writes, and then ends if there is a `rangeEndReason`. */
+  wait(duration: number, rangeEndReason?: string): void {
+    this.now += duration;
+    const range = { restorableUntil: timeText(this.now + SECOND), ...(rangeEndReason && { rangeEndReason }) };
+    this.backups = this.backups.map((backup) =>
+      backup.status.rangeEndReason ? backup : { ...backup, status: { ...backup.status, ...range } },
+    );
+  }
+
+  snapshot(spec: Partial<BackupRequest['spec']> = { schedule: DAILY_SCHEDULE }, change = {}): void {
+    this.add(String(this.now), 'Succeeded', { type: 'snapshot', ...spec }, change);
+    Object.assign(this.backups.at(-1)!.status, { continuous: true });
+  }
+
+  applyRetention(): void {
+    const expired = this.expired();
+    for (const step of this.perform(archivePruning(this.scene())))
+      if (step.kind === 'pruneOplog') this.prunedTo = step.before;
+    this.backups = this.backups.filter(({ name }) => !expired.includes(name));
+  }
+
+  days(count: number): this {
+    for (let day = 0; day < count; day++) {
+      this.wait(DAY);
+      this.snapshot();
+      this.applyRetention();
+    }
+    return this;
+  }
+
+  restores(time: number): boolean {
+    return this.backups.some(({ status, drillFailure }) => {
+      const from = timeOf(status.restoreTo);
+      return !drillFailure && this.prunedTo <= from && from < time && time <= timeOf(status.restorableUntil);
+    });
+  }
+}
+
+test('retention never removes what a time in the window needs, nor the last good snapshot', () => {
+  const event = fc.record({
+    hours: fc.oneof(fc.integer({ min: 1, max: 30 }), fc.constant(24), fc.integer({ min: 1, max: 200 })),
+    spec: fc.constantFrom(
+      { schedule: DAILY_SCHEDULE },
+      { schedule: '@base' },
+      { schedule: 'monthly' },
+      { expireAfter: '1h' },
+    ),
+    fault: fc.constantFrom('', '', '', 'gap', 'drill', 'missed'),
+  });
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 1, max: 7 }),
+      fc.array(event, { minLength: 10, maxLength: 25 }),
+      (days, events) => {
+        const fixture = new WindowFixture(days * DAY);
+        for (const { hours, spec, fault } of events) {
+          fixture.wait(hours * HOUR, fault === 'gap' ? fault : undefined);
+          if (fault !== 'missed') fixture.snapshot(spec, fault === 'drill' ? { drillFailure: fault } : {});
+          const times = Array.from({ length: 24 * days + 1 }, (_, hour) => fixture.now - hour * HOUR);
+          const offered = () => [
+            times.filter((time) => fixture.restores(time)),
+            fixture.backups.findLast((backup) => !backup.drillFailure),
+          ];
+          const before = offered();
+          fixture.applyRetention();
+          expect(offered()).toEqual(before);
+        }
+      },
+    ),
+    { numRuns: 60 },
+  );
+});
+
+test('daily snapshots and their oplog expire after the window', () => {
+  const { backups, prunedTo } = new WindowFixture(14 * DAY).days(30);
+  expect([backups.length, prunedTo]).toEqual([15, timeOf(backups[0]?.status.restoreTo)]);
+});
+
+test('a clock that jumps a year ahead expires no more than two days would', () => {
+  const fixture = new WindowFixture(14 * DAY).days(20);
+  fixture.wait(365 * DAY);
+  expect(fixture.expired()).toEqual([]);
+  fixture.snapshot();
+  expect(fixture.expired()).toHaveLength(2);
+});
+
+test('a running restore keeps its snapshot and the oplog after it', () => {
+  const fixture = new WindowFixture(DAY);
+  fixture.snapshot(undefined, { neededBy: 'a restore' });
+  const time = fixture.now + HOUR;
+  expect(fixture.days(5).restores(time)).toBe(true);
+});
+
+test('a removed window keeps its snapshots until later backups cover it', () => {
+  const fixture = new WindowFixture(3 * DAY).days(5);
+  const { continuous: _, ...backup } = fixture.desired.backup!;
+  fixture.desired = {
+    ...fixture.desired,
+    backup: { ...backup, pitr: false, schedules: [{ ...DAILY, name: 'own', keep: 2 }] },
+  };
+  expect(fixture.expired()).toEqual([]);
+  for (let day = 0; day < 5; day++) {
+    fixture.now += DAY;
+    fixture.add(`own-${day}`, 'Succeeded', { schedule: 'own' });
+    fixture.applyRetention();
+  }
+  expect(fixture.backups.map(({ name }) => name)).toEqual(['own-3', 'own-4']);
+  expect(fixture.scene().state.backup?.archive).toBeUndefined();
+});
