@@ -86,6 +86,8 @@ const SAMPLES: Loose = {
   healthMaxAge: '1h',
   memory: '4Gi',
   oplogSpan: '1m',
+  recoveryWindow: '7d',
+  archiveInterval: '1m',
   expireAfter: '1d',
   pointInTime: '2020-01-01T00:00:00Z',
   seeds: 'db2:27017',
@@ -262,6 +264,13 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
       ],
     },
   },
+  variants: [
+    {
+      ...spec,
+      maintenance: { interruption: 'Allowed' },
+      backup: { storage: 'main', recoveryWindow: '14d', archiveInterval: '5s' },
+    },
+  ],
   effect: databaseEffect,
   warns: ['persistent', 'storage.class', 'placement.spread', ...warns],
   refused: [
@@ -275,11 +284,14 @@ const database = (spec: Loose, warns: readonly string[] = [], refused: readonly 
 
 const task = (scope: Loose): Loose => ({ groups: [{ actions: [{ scope }] }] });
 
+const REPLICA_SET = database({ type: 'ReplicaSet', members: 3 });
+
 const SUBJECTS: readonly Subject[] = [
   database({ type: 'Standalone' }),
   {
-    ...database({ type: 'ReplicaSet', members: 3 }),
+    ...REPLICA_SET,
     variants: [
+      ...(REPLICA_SET.variants ?? []),
       {
         type: 'ReplicaSet',
         members: 3,
