@@ -109,7 +109,10 @@ const RESOURCES: readonly Resource[] = [
     names: { kind: 'Restore', plural: 'restores' },
     description: 'Restores a MongoDB from a backup or to a point in time.',
     spec: restoreSchema.shape.spec.extend({
-      backup: z.string().optional().describe('Name of the Backup. Optional with pointInTime; not with undo.'),
+      backup: z
+        .string()
+        .optional()
+        .describe('Name of the Backup. Optional with pointInTime or oplogPosition; not with undo.'),
     }),
     status: phaseStatus,
     columns: DATABASE,

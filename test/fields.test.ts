@@ -90,6 +90,7 @@ const SAMPLES: Loose = {
   archiveInterval: '1m',
   expireAfter: '1d',
   pointInTime: '2020-01-01T00:00:00Z',
+  oplogPosition: '1577836800:1',
   seeds: 'db2:27017',
   defaultWriteConcern: 'majority',
   size: '500Gi',

@@ -56,6 +56,8 @@ export const FEATURES = [
   'rehearsals',
   /** Disables the replaced passwords in restored data. */
   'replacedPasswords',
+  /** Restores to an oplog position. */
+  'oplogPositions',
   /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */
   'oplogArchive',
 ] as const;

@@ -79,6 +79,8 @@ const jobFields = {
   source: recoverySource,
   /** Rounded down to the second. Writes made in that second are not restored. Absent: no saved oplog is replayed. */
   time: number.exactOptional(),
+  /** The writes of that second with a lower increment are restored too. */
+  increment: z.int().exactOptional(),
   /** The result is not compared with the oplog or with the snapshot's settings record. */
   skipChecks: flag.exactOptional(),
 };

@@ -1,8 +1,9 @@
 /** The disk space for replaying an oplog. */
 import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 
-/** The first timestamp of the second. */
-export const timestampAt = (time: Millis): bigint => BigInt(Math.floor(time / SECOND)) << 32n;
+/** Without an increment, the first timestamp of the second. */
+export const timestampAt = (time: Millis, increment = 0): bigint =>
+  (BigInt(Math.floor(time / SECOND)) << 32n) + BigInt(increment);
 
 /**
  * For an oplog file of this size. Its entries are stored in the oplog, and once more as the documents that they write.

@@ -13,7 +13,13 @@ import {
 } from '../schema/fields.ts';
 import { commonStatus, envelope } from '../schema/meta.ts';
 import { databaseSettingsSchema } from './databaseSettings.ts';
-import { BACKUP_TYPE_TEXT, BACKUP_TYPES, COMPRESSIONS, pauseExpiryField } from './mongodbParts.ts';
+import {
+  BACKUP_TYPE_TEXT,
+  BACKUP_TYPES,
+  COMPRESSIONS,
+  oplogPositionField,
+  pauseExpiryField,
+} from './mongodbParts.ts';
 
 const bucket = checkedText('belay-backups', (text) =>
   /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(text)
@@ -363,6 +369,7 @@ const restoreSpec = z.strictObject({
     .optional()
     .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
   pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
+  oplogPosition: oplogPositionField,
   namespaces: z
     .array(someText())
     .default([])

@@ -8,6 +8,7 @@ import {
   durationWithin,
   labelText,
   nameText,
+  positionText,
   someText,
   timestampText,
   timeZoneText,
@@ -178,15 +179,29 @@ export const pauseExpiryField = z
     'Keep the TTL monitor off, so that TTL indexes delete no restored documents until a ResumeExpiry operation.',
   );
 
+export const oplogPositionField = positionText()
+  .optional()
+  .describe(
+    'Instead of pointInTime: restore the writes before this oplog timestamp, "SECONDS:INCREMENT". Snapshots only.',
+  );
+
+export const onePoint = z.refine<{ readonly pointInTime?: unknown; readonly oplogPosition?: unknown }>(
+  ({ pointInTime, oplogPosition }) => pointInTime === undefined || oplogPosition === undefined,
+  { path: ['oplogPosition'], error: 'cannot be combined with pointInTime; remove one of them' },
+);
+
 /** The backup a new cluster is filled from. */
-export const dataSourceSchema = z.strictObject({
-  backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
-  namespace: labelText('default')
-    .optional()
-    .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
-  pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
-  pauseExpiry: pauseExpiryField,
-});
+export const dataSourceSchema = z
+  .strictObject({
+    backup: nameText('orders-nightly-1').describe('Name of the Backup.'),
+    namespace: labelText('default')
+      .optional()
+      .describe('Namespace of the referenced object. Defaults to the namespace of this object.'),
+    pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
+    oplogPosition: oplogPositionField,
+    pauseExpiry: pauseExpiryField,
+  })
+  .check(onePoint);
 export type DataSource = DeepReadonly<z.output<typeof dataSourceSchema>>;
 
 /** Data access over MCP. */

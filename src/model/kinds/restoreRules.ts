@@ -24,12 +24,14 @@ export function restoreRules(document: Loose): {
     field === 'namespaces' ? listAt(spec, field).length > 0 : spec[field] != null;
   const problem = (field: string, message: string): Problem => ({ path: `spec.${field}`, message });
   const problems = given('undo')
-    ? ['backup', 'backupNamespace', 'pointInTime', 'namespaces', 'restoreAs']
+    ? ['backup', 'backupNamespace', 'pointInTime', 'oplogPosition', 'namespaces', 'restoreAs']
         .filter(given)
         .map((field) => problem(field, 'cannot be combined with spec.undo; remove one of them'))
     : [];
   if (!given('undo') && !given('backup'))
     problems.push(problem('backup', 'is required, unless spec.undo is set'));
+  if (given('pointInTime') && given('oplogPosition'))
+    problems.push(problem('oplogPosition', 'cannot be combined with pointInTime; remove one of them'));
   if (given('undo') && spec['previousData'] === 'Backup')
     problems.push(problem('previousData', 'must be Keep or Discard with spec.undo'));
   if (given('keepFor') && spec['previousData'] === 'Discard')

@@ -1,20 +1,24 @@
 /** The form of `spec.dataSource` that finds its backup in a storage. The operator resolves it to a Backup. */
+
 import { z } from 'zod';
 import { type DeepReadonly, nameText, someText, timestampText } from '../schema/fields.ts';
-import { pauseExpiryField } from './mongodbParts.ts';
+import { onePoint, oplogPositionField, pauseExpiryField } from './mongodbParts.ts';
 
-export const storageSourceSchema = z.strictObject({
-  storage: nameText('main').describe('BackupStorage that is searched for the backup.'),
-  database: nameText('orders')
-    .optional()
-    .describe('Name of the database that was backed up. Defaults to the name of this one.'),
-  directory: someText()
-    .optional()
-    .describe('Directory in the storage, if several databases of that name have used it.'),
-  backup: nameText('orders-nightly-1')
-    .optional()
-    .describe('A name in status.contents of the storage. Defaults to the newest, with the oplog after it.'),
-  pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
-  pauseExpiry: pauseExpiryField,
-});
+export const storageSourceSchema = z
+  .strictObject({
+    storage: nameText('main').describe('BackupStorage that is searched for the backup.'),
+    database: nameText('orders')
+      .optional()
+      .describe('Name of the database that was backed up. Defaults to the name of this one.'),
+    directory: someText()
+      .optional()
+      .describe('Directory in the storage, if several databases of that name have used it.'),
+    backup: nameText('orders-nightly-1')
+      .optional()
+      .describe('A name in status.contents of the storage. Defaults to the newest, with the oplog after it.'),
+    pointInTime: timestampText().optional().describe('Point in time to restore to. Requires oplog backups.'),
+    oplogPosition: oplogPositionField,
+    pauseExpiry: pauseExpiryField,
+  })
+  .check(onePoint);
 export type StorageSource = DeepReadonly<z.output<typeof storageSourceSchema>>;

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { POSITION_EXAMPLE, parsePosition } from '../../base/oplogPosition.ts';
 import type { Result } from '../../base/result.ts';
 import { isCidr, isDnsLabel, isDnsName, MAX_LABEL_LENGTH, MAX_NAME_LENGTH } from './network.ts';
 import { parseBytes, parseCpuMillis, parseDuration } from './quantity.ts';
@@ -90,6 +91,11 @@ function nameProblem(text: string): string | undefined {
     return `has ${text.length} characters; the maximum is ${MAX_NAME_LENGTH}`;
   return `must be a DNS name of at most ${MAX_NAME_LENGTH} characters: dot-separated labels of at most ${MAX_LABEL_LENGTH} lower-case letters, digits or dashes, each starting and ending with a letter or digit`;
 }
+
+export const positionText = (): z.ZodString =>
+  checkedText(POSITION_EXAMPLE, (text) =>
+    parsePosition(text) ? undefined : `must be an oplog position such as "${POSITION_EXAMPLE}"`,
+  );
 
 /** A moment in RFC 3339 form, `2026-11-29T10:00:00Z`. Ranges of the parts are checked, the calendar is not. */
 export const timestampText = (): z.ZodString =>

@@ -28,7 +28,7 @@ export async function resolveDataSource(
       ? config.belay?.spec?.dataSource
       : await choose(scope, project, { database: database.name, ...mapAt(database.spec, 'dataSource') });
   scope.status['dataSource'] = dataSource;
-  const differs = ['backup', 'pointInTime'].some(
+  const differs = ['backup', 'pointInTime', 'oplogPosition'].some(
     (field) => ![undefined, textAt(dataSource, field)].includes(textAt(database.spec, 'dataSource', field)),
   );
   if (dataSource === undefined || differs)

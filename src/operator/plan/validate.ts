@@ -52,7 +52,7 @@ function checkKind(resource: Manifest, spec: Loose, previous: Manifest | undefin
   const current = previous && check(previous).object;
   // The control plane chooses the backup for a point in time.
   const implied = resource.kind === 'Restore' &&
-    'pointInTime' in spec &&
+    ('pointInTime' in spec || 'oplogPosition' in spec) &&
     !('undo' in spec) && { backup: 'automatic' };
   const result = validate(
     documentOf(resource, { ...implied, ...spec }),

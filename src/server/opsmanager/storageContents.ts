@@ -3,10 +3,11 @@
 import type { PROJECT } from '../../api/opsManager.ts';
 import type { ResponseOf } from '../../api/route.ts';
 import { BelayError } from '../../base/error.ts';
+import { POSITION_EXAMPLE, pointOf } from '../../base/oplogPosition.ts';
 import { MINUTE, type Millis, SECOND } from '../../base/units.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { StoredObject } from '../../engine/store.ts';
-import { timestampText } from '../../model/schema/fields.ts';
+import { positionText, timestampText } from '../../model/schema/fields.ts';
 import { type Loose, listAt, textAt } from '../../model/schema/paths.ts';
 import {
   candidateOf,
@@ -14,8 +15,8 @@ import {
   type ListedBackup,
 } from '../../mongodb/effects/protection/backup/imports.ts';
 import type { Candidate } from '../../mongodb/plan/protection/backup/selection.ts';
+import { selectorFor } from '../../mongodb/plan/protection/backup/selection.ts';
 import { selectInStorage } from '../../mongodb/plan/protection/backup/storageSource.ts';
-import { selectorFor } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
 import type { ApiDeps } from '../deps.ts';
 import { listStorage, withExisting } from '../features/backups/service.ts';
 import { ApiError, invalidRequest, notFound } from '../features/projects/errors.ts';
@@ -142,7 +143,8 @@ export async function resolveDataSource(
   const { backup, pointInTime } = chosen.value;
   audit.changed = (await importBackup(deps.store, backup.listed)) !== null;
   audit.target = `Backup/${backup.name}`;
-  return { dataSource: { backup: backup.name, pointInTime, pauseExpiry: wanted.pauseExpiry } };
+  const { oplogPosition, pauseExpiry } = wanted;
+  return { dataSource: { backup: backup.name, pointInTime, oplogPosition, pauseExpiry } };
 }
 
 /** Yields the backups of each of the project's storages. */
@@ -169,13 +171,18 @@ export async function backupForTime(
   spec: Loose,
 ): Promise<string> {
   const { name: database, namespace, uid } = metadata;
-  const invalid = (message: string): Error => invalidRequest([{ path: 'spec.pointInTime', message }]);
-  const text = timestampText().safeParse(spec['pointInTime']);
-  if (!text.success) throw invalid('must be a time such as 2026-11-29T10:00:00Z, or set spec.backup');
-  const wanted = { database, uid, time: Date.parse(text.data) };
+  const [field, format, example] =
+    spec['oplogPosition'] === undefined
+      ? ['pointInTime', timestampText(), 'a time such as 2026-11-29T10:00:00Z']
+      : ['oplogPosition', positionText(), `a position such as ${POSITION_EXAMPLE}`];
+  const invalid = (message: string): Error => invalidRequest([{ path: `spec.${field}`, message }]);
+  const point = pointOf({ [field]: format.safeParse(spec[field]).data });
+  if (point === undefined) throw invalid(`must be ${example}, or set spec.backup`);
+  const wanted = { database, uid, time: point.time };
   const select = selectorFor({
     namespaces: listAt(spec, 'namespaces'),
     restoreAs: textAt(spec, 'restoreAs'),
+    oplogPosition: spec['oplogPosition'],
   });
   const candidates: (Candidate & { readonly listed?: ListedBackup })[] = (
     await listAll(call.deps.store, 'Backup', { namespace })

@@ -3,8 +3,7 @@ import { Button, Checkbox, Group, NativeSelect, TextInput } from '@mantine/core'
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { formatMoment, MINUTE } from '../../base/units.ts';
-import { rangeNote, selectBackup } from '../../mongodb/plan/protection/backup/selection.ts';
-import { selectSnapshot } from '../../mongodb/plan/protection/collectionRestore/selection.ts';
+import { rangeNote, selectBackup, selectSnapshot } from '../../mongodb/plan/protection/backup/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf } from '../api/client.ts';
 import type { Backup, RestoreDrill } from '../api/types.ts';

@@ -55,6 +55,7 @@ const SCALARS: readonly unknown[] = [
     'Europe/Prague',
     'Pacific/Apia',
     '2026-11-29T10:00:00Z',
+    '1795946400:17',
     '2026-02-31T10:00:00+14:00',
     '8.0',
     ...VERSIONS,

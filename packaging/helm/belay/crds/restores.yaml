@@ -36,7 +36,7 @@ spec:
                   properties:
                     name: {description: Name of the MongoDB., type: string}
                     namespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
-                backup: {description: Name of the Backup. Optional with pointInTime; not with undo., type: string}
+                backup: {description: Name of the Backup. Optional with pointInTime or oplogPosition; not with undo., type: string}
                 undo: {description: Name of an earlier Restore. The database returns to the data that it replaced., type: string}
                 previousData: {description: "Keep (the default) sets the current data aside, or takes a safety backup if that is not possible. Backup always takes a safety backup. Discard allows neither rollback nor undo.", type: string, enum: [Keep, Backup, Discard]}
                 skipChecks: {description: "Let PBM restore a backup or time that Belay would refuse, without corrections. The result may differ from the source.", type: boolean}
@@ -45,6 +45,7 @@ spec:
                 startWithin: {description: The restore fails if it has not started after this time. Defaults to 30m., type: string}
                 backupNamespace: {description: Namespace of the referenced object. Defaults to the namespace of this object., type: string}
                 pointInTime: {description: Point in time to restore to. Requires oplog backups., type: string}
+                oplogPosition: {description: 'Instead of pointInTime: restore the writes before this oplog timestamp, "SECONDS:INCREMENT". Snapshots only.', type: string}
                 namespaces:
                   description: Restore only these collections, "db.collection" or "db.*"; all if empty. A snapshot also needs restoreAs.
                   type: array

@@ -37,8 +37,12 @@ const save = (entries: readonly RawDocument[], rs = 's0'): Promise<void> =>
   );
 
 /** What is appended to files that end in second 10. */
-async function read(target: number, own: readonly RawDocument[]): Promise<readonly string[]> {
-  const range = { replicaSet: 's0', time: target * SECOND };
+async function read(
+  target: number,
+  own: readonly RawDocument[],
+  increment?: number,
+): Promise<readonly string[]> {
+  const range = { replicaSet: 's0', time: target * SECOND, increment };
   const found: string[] = [];
   for await (const each of clusterEntries({
     ...range,
@@ -74,6 +78,8 @@ test('a transaction is committed exactly if its commit timestamp is before the t
     '16 commitTransaction',
     '17 abortTransaction',
   ]);
+  expect(await read(14, own, 1)).toContain('17 abortTransaction');
+  expect(await read(14, own, 2)).toContain('17 commitTransaction');
 });
 
 test("a transaction that is prepared in the files gets its outcome from the snapshot's own oplog", async () => {

@@ -9,15 +9,15 @@ import { outcomeOf, trackPrepared } from '../../../backup/oplog/prepared.ts';
 import { timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { timeOf } from '../../../backup/storage/layout.ts';
-import { formatMoment, type Millis } from '../../../base/units.ts';
+import type { RestorePoint } from '../../../base/oplogPosition.ts';
+import { formatMoment } from '../../../base/units.ts';
 import { cannotRestore } from './savedOplog.ts';
 
 const ABORT = RawDocument.from({ abortTransaction: 1 });
 
-interface ClusterRange {
+interface ClusterRange extends RestorePoint {
   readonly replicaSet: string;
   readonly last: Cursor;
-  readonly time: Millis;
   readonly skipChecks: boolean;
   /** The snapshot's own oplog, which has the outcome of every transaction that is prepared in its files. */
   readonly own: (cursor: Cursor) => AsyncIterable<RawDocument>;
@@ -26,12 +26,12 @@ interface ClusterRange {
 }
 
 /**
- * Yields the entries after `last` and before `time`, and then the outcome of each transaction that is open at that time: a
+ * Yields the entries after `last` and before the point, and then the outcome of each transaction that is open at that time: a
  * commit if its commit timestamp is earlier, and otherwise an abort. Advances `last`.
  */
 export async function* clusterEntries(range: ClusterRange): AsyncGenerator<RawDocument> {
-  const { replicaSet, last, time, skipChecks } = range;
-  const limit = timestampAt(time);
+  const { replicaSet, last, time, increment, skipChecks } = range;
+  const limit = timestampAt(time, increment);
   const open = new Set<bigint>();
   async function* history(): AsyncGenerator<RawDocument> {
     const cursor = { ...last };
@@ -43,7 +43,7 @@ export async function* clusterEntries(range: ClusterRange): AsyncGenerator<RawDo
     const outcome = ts < limit ? null : outcomeOf(entry);
     if (ts >= limit && !(outcome !== null && outcome.prepared > 0n && outcome.prepared < limit)) continue;
     const reason = skipChecks ? null : clusterBreakOf(entry);
-    if (reason !== null) throw cannotRestore(time, `at ${formatMoment(timeOf(ts))}, ${reason}`);
+    if (reason !== null) throw cannotRestore(range, `at ${formatMoment(timeOf(ts))}, ${reason}`);
     trackPrepared(open, entry);
     Object.assign(last, { ts, term: entry.uint64('t') });
     yield (outcome?.committed ?? 0n) < limit ? entry : entry.with('o', ABORT);
@@ -51,7 +51,7 @@ export async function* clusterEntries(range: ClusterRange): AsyncGenerator<RawDo
   const [oldest] = open;
   if (oldest !== undefined)
     throw cannotRestore(
-      time,
+      range,
       `the saved oplog of ${replicaSet} lacks the outcome of a transaction; choose ${formatMoment(timeOf(oldest))} or an earlier time`,
     );
 }

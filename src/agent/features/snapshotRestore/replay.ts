@@ -1,4 +1,5 @@
 /** Brings restored files to the target time. The saved entries are appended to their oplog, and startup recovery applies them. */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Long, type MongoClient, Timestamp, UUID } from 'mongodb';
@@ -14,7 +15,8 @@ import { type CollectionName, checkSample } from '../../../backup/replay/sampleC
 import { liveCollections } from '../../../backup/settings/liveCatalog.ts';
 import { directoryFiles } from '../../../backup/storage/files.ts';
 import { openStorage, withStorage } from '../../../backup/stored/run.ts';
-import { type Bytes, formatMoment, type Millis, SECOND } from '../../../base/units.ts';
+import type { RestorePoint } from '../../../base/oplogPosition.ts';
+import { type Bytes, formatMoment, SECOND } from '../../../base/units.ts';
 import { OPLOG, oplogEdge } from '../../../driver/oplog.ts';
 import type { IndexName, RecoverySource } from '../../../protocol/recovery.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
@@ -58,9 +60,8 @@ const APPLYING = /operations in batch".*?"firstOpTime":\D*(\d+)/g;
 const LOG_TAIL: Bytes = 64 * 1024;
 const APPEND = { parameters: { allowDocumentsGreaterThanMaxUserSize: true } };
 
-interface Target {
+interface Target extends Partial<RestorePoint> {
   readonly source: RecoverySource;
-  readonly time?: Millis;
   readonly skipChecks?: boolean;
   /** Replaces the saved oplog. It yields the entries after `last`, and advances `last`. */
   readonly entries?: (last: Cursor) => AsyncGenerator<RawDocument>;
@@ -79,7 +80,7 @@ interface Recovered {
 export async function* saved(
   context: RecoveryContext,
   { storage, ...source }: RecoverySource,
-  range: { readonly last: Cursor; readonly time: Millis; readonly needsMore?: () => boolean },
+  range: RestorePoint & { readonly last: Cursor; readonly needsMore?: () => boolean },
 ): AsyncGenerator<RawDocument> {
   const files = await openStorage(storage, context.signal);
   try {
@@ -117,19 +118,19 @@ async function* ownOplog(
 
 async function* entries(
   context: RecoveryContext,
-  { source, time, skipChecks = false }: Target,
+  { source, time, increment, skipChecks = false }: Target,
   last: Cursor,
 ): AsyncGenerator<RawDocument> {
+  const point = { time: time ?? source.restoreTo, increment };
   if (source.oplog === undefined)
-    return time === undefined ? undefined : yield* saved(context, source, { last, time });
-  const until = time ?? source.restoreTo;
+    return time === undefined ? undefined : yield* saved(context, source, { last, ...point });
   yield* clusterEntries({
     replicaSet: source.replicaSet,
     last,
-    time: until,
+    ...point,
     skipChecks,
     own: (cursor) => ownOplog(context, source, cursor),
-    saved: (cursor, needsMore) => saved(context, source, { last: cursor, time: until, needsMore }),
+    saved: (cursor, needsMore) => saved(context, source, { last: cursor, ...point, needsMore }),
   });
 }
 

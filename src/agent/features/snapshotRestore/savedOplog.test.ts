@@ -35,8 +35,13 @@ async function save(...chunks: readonly (readonly Entry[])[]): Promise<void> {
 }
 
 /** The seconds of the entries after a snapshot that ends in second 11. */
-async function read(target: number, term = 1n): Promise<readonly number[]> {
-  const range = { replicaSet: 'rs', last: { ts: (11n << 32n) + term, term }, time: target * SECOND };
+async function read(target: number, term = 1n, increment?: number): Promise<readonly number[]> {
+  const range = {
+    replicaSet: 'rs',
+    last: { ts: (11n << 32n) + term, term },
+    time: target * SECOND,
+    increment,
+  };
   const seconds: number[] = [];
   for await (const entry of savedEntries(files, range, reader))
     seconds.push(Number(entry.uint64('ts') >> 32n));
@@ -75,6 +80,15 @@ test('only the chunks between the snapshot and the time need space', async () =>
   expect(await savedSpace(files, { replicaSet: 'rs' }, 12 * SECOND, 14 * SECOND)).toBe(
     2 * (await files.size(keyOf(11, 15))),
   );
+});
+
+test('a position excludes its own entry, and is refused beyond the last saved one', async () => {
+  await save([10, 11, 12, 13], [13, 14]);
+  expect(await read(13, 1n, 1)).toEqual([12]);
+  expect(await read(13, 1n, 2)).toEqual([12, 13]);
+  expect(await read(14, 1n, 1)).toEqual([12, 13]);
+  await expect(read(14, 1n, 3)).rejects.toThrow(/position 14:3.*no oplog is saved/);
+  await expect(read(11, 1n, 1)).rejects.toThrow('the snapshot has writes until');
 });
 
 test('overlapping chunks give each entry once', async () => {

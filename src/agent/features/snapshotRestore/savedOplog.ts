@@ -10,20 +10,20 @@ import type { RawDocument } from '../../../backup/rawDocument.ts';
 import { DamagedFile, MissingFile } from '../../../backup/storage/documents.ts';
 import type { StorageFiles } from '../../../backup/storage/files.ts';
 import { timeOf } from '../../../backup/storage/layout.ts';
-import { formatMoment, type Millis } from '../../../base/units.ts';
+import { formatPoint, type RestorePoint } from '../../../base/oplogPosition.ts';
+import { formatMoment, SECOND } from '../../../base/units.ts';
 import { pause, systemClock } from '../../../system/clock.ts';
 import { faultOf, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { READ_RETRY, STALL_LIMIT } from '../../jobs/limits.ts';
 
-interface Range extends SavedOplog {
+interface Range extends SavedOplog, RestorePoint {
   readonly last: Cursor;
-  readonly time: Millis;
-  /** While this is true, the entries after `time` are read too, as far as they are saved. */
+  /** While this is true, the entries after the point are read too, as far as they are saved. */
   readonly needsMore?: () => boolean;
 }
 
-export const cannotRestore = (time: Millis, reason: string): RecoveryFailure =>
-  new RecoveryFailure('source', `cannot restore to ${formatMoment(time)}: ${reason}`);
+export const cannotRestore = (point: RestorePoint, reason: string): RecoveryFailure =>
+  new RecoveryFailure('source', `cannot restore to ${formatPoint(point)}: ${reason}`);
 
 type Reader = Pick<RecoveryContext, 'signal' | 'progress' | 'retrying'>;
 
@@ -60,18 +60,19 @@ async function retried<T>(reader: Reader, read: () => Promise<T>): Promise<T> {
   return (await results.next()).value;
 }
 
-/** Yields the entries after `last` and before `time`, and advances `last`. Without a term, `last` is only a lower bound. */
+/** Yields the entries after `last` and before the point, and advances `last`. Without a term, `last` is only a lower bound. */
 export async function* savedEntries(
   files: StorageFiles,
-  { last, time, needsMore, ...oplog }: Range,
+  range: Range,
   reader: Reader,
 ): AsyncGenerator<RawDocument> {
-  const limit = timestampAt(time);
+  const { last, time, increment, needsMore, ...oplog } = range;
+  const limit = timestampAt(time, increment);
   const after = (reason: string): RecoveryFailure =>
-    cannotRestore(time, `after ${formatMoment(timeOf(last.ts))}, ${reason}`);
+    cannotRestore(range, `after ${formatMoment(timeOf(last.ts))}, ${reason}`);
   if (last.ts >= limit && !needsMore?.())
-    throw cannotRestore(time, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
-  const until = needsMore === undefined ? time : Number.POSITIVE_INFINITY;
+    throw cannotRestore(range, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
+  const until = needsMore === undefined ? time + SECOND : Number.POSITIVE_INFINITY;
   const list = (): Promise<readonly SavedFile[]> =>
     retried(reader, () => savedFiles(files, oplog, last, until));
   let chunks = (await list()).toReversed();

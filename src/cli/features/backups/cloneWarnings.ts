@@ -1,3 +1,4 @@
+import { parsePosition } from '../../../base/oplogPosition.ts';
 import { formatMoment } from '../../../base/units.ts';
 import type { Loose } from '../../../model/schema/paths.ts';
 import { type Candidate, reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
@@ -14,7 +15,10 @@ export function cloneWarnings(
   const warnings: string[] = [];
   const { source, restoreTo = '' } = backup.status;
   const time = text(options, 'time');
-  const end = time === LATEST ? reachOf(backup) : Date.parse(time ?? restoreTo);
+  const end =
+    time === LATEST
+      ? reachOf(backup)
+      : (parsePosition(text(options, 'position') ?? '')?.time ?? Date.parse(time ?? restoreTo));
   const usable = all.filter(
     ({ status }) => status.source?.uid === source?.uid && status.problem === undefined,
   );

@@ -3,12 +3,16 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { BelayError, refused, usage } from '../../../base/error.ts';
+import { pointOf } from '../../../base/oplogPosition.ts';
 import { formatCount, MINUTE, type Millis } from '../../../base/units.ts';
 import { API_VERSION } from '../../../model/schema/meta.ts';
 import { type Loose, mapAt, textAt } from '../../../model/schema/paths.ts';
 import { lostEncryption } from '../../../mongodb/plan/protection/backup/fileLayout.ts';
-import { type Candidate, latestTimeOf } from '../../../mongodb/plan/protection/backup/selection.ts';
-import { selectorFor } from '../../../mongodb/plan/protection/collectionRestore/selection.ts';
+import {
+  type Candidate,
+  latestTimeOf,
+  selectorFor,
+} from '../../../mongodb/plan/protection/backup/selection.ts';
 import { specForBackup } from '../../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { cloneRestoreName } from '../../../mongodb/plan/protection/restore/source.ts';
 import { getObject, listAll, type ObjectOf } from '../../core/connection/client.ts';
@@ -68,7 +72,8 @@ async function pointInTimeOf(
 
 async function chooseBackup(context: Context, database: string, options: Options): Promise<Candidate> {
   const latest = options['time'] === LATEST;
-  const time = latest ? undefined : text(options, 'time');
+  const oplogPosition = text(options, 'position');
+  const time = latest ? undefined : pointOf({ pointInTime: text(options, 'time'), oplogPosition })?.time;
   const candidates = await listCandidates(context);
   const source = await findDatabase(context, database);
   // The server looks for the files of a Missing backup again.
@@ -77,18 +82,19 @@ async function chooseBackup(context: Context, database: string, options: Options
       name === options['backup'] && status.state === 'Missing' && status.source?.name === database,
   );
   if (missing !== undefined) return missing;
-  const chosen = selectorFor({ namespaces: options['collection'], restoreAs: options['as'] })(candidates, {
-    database,
-    uid: source?.metadata.uid,
-    backup: text(options, 'backup'),
-    time: time === undefined ? undefined : Date.parse(time),
-    latest,
-  });
+  const chosen = selectorFor({ namespaces: options['collection'], restoreAs: options['as'], oplogPosition })(
+    candidates,
+    {
+      database,
+      uid: source?.metadata.uid,
+      backup: text(options, 'backup'),
+      time,
+      latest,
+    },
+  );
   if (chosen.ok) return chosen.value;
   const wait =
-    options['backup'] === undefined
-      ? unsavedOplogFix(source, Date.parse(time ?? ''), context.now())
-      : undefined;
+    options['backup'] === undefined ? unsavedOplogFix(source, time ?? Number.NaN, context.now()) : undefined;
   throw refused(
     chosen.error,
     wait ?? `list the backups with: ${belay(context.namespace, 'backup', 'list', '-o', 'wide')}`,
@@ -147,10 +153,10 @@ async function createRestore(
   options: Options,
   [database = '']: readonly string[],
 ): Promise<void> {
-  const { time, collection: namespaces, backupNamespace, as: restoreAs } = options;
+  const { time, position: oplogPosition, collection: namespaces, backupNamespace, as: restoreAs } = options;
   if (restoreAs !== undefined && namespaces === undefined)
     throw usage('--as needs --collection', 'add --collection DB.COLLECTION');
-  if ((options['backup'] ?? time) === undefined)
+  if ((options['backup'] ?? time ?? oplogPosition) === undefined)
     throw usage(
       '--backup or --time is required',
       `list the backups with: ${belay(context.namespace, 'backup', 'list', database)}`,
@@ -162,6 +168,7 @@ async function createRestore(
     backup,
     backupNamespace,
     pointInTime: await pointInTimeOf(context, backup, options),
+    oplogPosition,
     namespaces,
     restoreAs,
   });
@@ -229,7 +236,12 @@ async function clone(
           ),
         }
       : await declaredDatabase(context, file, name);
-  const dataSource = { backup: backup.name, pointInTime, pauseExpiry: options['pauseExpiry'] };
+  const dataSource = {
+    backup: backup.name,
+    pointInTime,
+    oplogPosition: options['position'],
+    pauseExpiry: options['pauseExpiry'],
+  };
   const spec = { ...mapAt(document, 'spec'), dataSource };
   const unencrypted = file === undefined ? null : lostEncryption(backup.status, spec);
   if (unencrypted !== null)

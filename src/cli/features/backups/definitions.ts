@@ -1,5 +1,7 @@
 /** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
-import { Option } from 'commander';
+
+import { InvalidArgumentError, Option } from 'commander';
+import { POSITION_EXAMPLE, parsePosition } from '../../../base/oplogPosition.ts';
 import type { CliCommand } from '../../core/command.ts';
 import { type Action, collect, flag, parseCount, text, timeOption } from '../../core/options.ts';
 import type { ACTIONS } from './commands.ts';
@@ -100,6 +102,17 @@ export function backupCommands(program: CliCommand): void {
 const pauseExpiry = (): Option =>
   new Option('--pause-expiry', 'keep TTL indexes from deleting restored documents until belay resume-expiry');
 
+const position = (): Option =>
+  new Option(
+    '--position <seconds:increment>',
+    'restore the writes before this oplog position; needs a snapshot',
+  )
+    .conflicts('time')
+    .argParser((value) => {
+      if (parsePosition(value) !== undefined) return value;
+      throw new InvalidArgumentError(`Expected an oplog position such as ${POSITION_EXAMPLE}.`);
+    });
+
 const replacing = (command: CliCommand): CliCommand =>
   waiting(command)
     .addOption(
@@ -127,6 +140,7 @@ export function restoreCommands(program: CliCommand): void {
     .option('--backup <name>', 'backup to restore (with --time, default: the newest before that time)')
     .option('--backup-namespace <name>', "namespace of the backup (default: the database's)")
     .addOption(time())
+    .addOption(position())
     .option('--collection <db.collection>', 'restore only this collection, or db.* (repeatable)', collect)
     .option(
       '--as <db.collection>',
@@ -146,6 +160,7 @@ export function restoreCommands(program: CliCommand): void {
   )
     .option('--backup <name>', 'backup to restore (default: the newest)')
     .addOption(time())
+    .addOption(position())
     .addOption(pauseExpiry())
     .option(
       '--members <number>',

@@ -83,7 +83,7 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
     ...JOB_START,
     column('BACKUP', ({ spec }) => spec.backup ?? spec.undo?.replace(/^/, 'undo:')),
     wide('UNDO UNTIL', ({ status }) => shown(status?.undoUntil, moment)),
-    column('POINT IN TIME', ({ spec }) => shown(spec.pointInTime, moment)),
+    column('POINT IN TIME', ({ spec }) => spec.oplogPosition ?? shown(spec.pointInTime, moment)),
     wide('COLLECTIONS', ({ spec }) => spec.namespaces.join(',') || 'all'),
     column('DURATION', duration),
     ...JOB_END,

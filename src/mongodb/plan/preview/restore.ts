@@ -40,7 +40,7 @@ export function previewRestore(
   };
   const later = stagesOf(done).filter(({ section, needed }) => section !== 'load' && needed(done, after));
   const { source, time, before = 'nothing' } = request;
-  const data = source && describeSource(source, time);
+  const data = source && describeSource(source, request);
   const notes =
     source === null || before === 'nothing'
       ? []

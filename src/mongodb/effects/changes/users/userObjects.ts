@@ -4,6 +4,7 @@
  */
 
 import { createHmac } from 'node:crypto';
+import { pointOf } from '../../../../base/oplogPosition.ts';
 import { type Secret, secret } from '../../../../base/secret.ts';
 import { DAY, type Millis } from '../../../../base/units.ts';
 import { type Informer, isChangeOf, keyOf, type ObjectChanged } from '../../../../engine/informer.ts';
@@ -118,7 +119,7 @@ export class UserIndex {
     const isRecovery = uid.startsWith('imported/') && createdAt(user) < createdAt(cluster) + RECOVERY_PERIOD;
     if (isRecovery) return managedUsers === undefined || !backup.status?.settings?.users.includes(name);
     const ref = backup.spec.mongodbResourceRef;
-    const until = Math.max(createdAt(backup), Date.parse(source.pointInTime ?? '') || 0);
+    const until = Math.max(createdAt(backup), pointOf(source)?.time || 0);
     return this.of({ namespace: ref.namespace ?? namespace, name: ref.name }).some(
       (other) =>
         qualifiedName(other.spec) === name &&
@@ -136,8 +137,8 @@ export class UserIndex {
       namespace: metadata.namespace,
       name: cloneRestoreName(metadata),
     });
-    const { backup, backupNamespace: namespace, pointInTime } = restore?.spec ?? {};
-    return backup === undefined ? undefined : { backup, namespace, pointInTime };
+    const { backup, backupNamespace: namespace, pointInTime, oplogPosition } = restore?.spec ?? {};
+    return backup === undefined ? undefined : { backup, namespace, pointInTime, oplogPosition };
   }
 
   #learn(change: ObjectChanged): void {

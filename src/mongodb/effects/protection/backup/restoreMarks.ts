@@ -1,4 +1,5 @@
 /** Marks a backup whose contents made a restore fail. */
+import { pointOf } from '../../../../base/oplogPosition.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Store, StoredObject } from '../../../../engine/store.ts';
 import { timeOf } from '../../../plan/protection/backup/catalog.ts';
@@ -38,7 +39,7 @@ export async function updateMark(
     .map(({ metadata: { name }, spec, status }) => ({
       name,
       spec,
-      time: timeOf(spec.pointInTime),
+      time: pointOf(spec)?.time ?? 0,
       restoreTo: timeOf(backup.status?.restoreTo),
       status: status ?? {},
     }));

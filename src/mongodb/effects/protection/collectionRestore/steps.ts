@@ -28,7 +28,7 @@ async function routerAccess({
 export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
   restoreCollection: (work, { member, request }) =>
     startRecovery(work, member, requestIdOf(request.uid), async () => {
-      const { time, namespaces, restoreAs } = request;
+      const { time, increment, namespaces, restoreAs } = request;
       const source = sourceOf(request);
       if (source === null) throw new BelayError('StorageNotFound', 'the backup is no longer available');
       const [own, ...shards] = source.replicaSets.toSorted(
@@ -43,6 +43,7 @@ export const COLLECTION_RESTORE_EFFECTS: EffectTable<CollectionRestoreStep> = {
         kind: 'collection',
         source: await recoverySource(work, source, own),
         ...(time !== null && { time }),
+        ...(increment !== undefined && { increment }),
         from: namespaces[0] ?? '',
         to: restoreAs,
         ...(cluster && { cluster }),

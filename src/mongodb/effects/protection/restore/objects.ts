@@ -1,5 +1,6 @@
 /** Translates Restore and Backup objects for the planner, and the planner's state into the status of Restores. */
 
+import { pointOf } from '../../../../base/oplogPosition.ts';
 import { type Millis, SECOND } from '../../../../base/units.ts';
 import { type Informer, keyOf } from '../../../../engine/informer.ts';
 import type { Report } from '../../../../engine/provider.ts';
@@ -30,13 +31,14 @@ export const backupKeyOf = (namespace: string, spec: Spec): ObjectKey<'Backup'> 
 /** The spec of the Restore that fills a clone. */
 export const cloneSpec = (
   name: string,
-  { backup, namespace, pointInTime, pauseExpiry }: DataSource,
+  { backup, namespace, pointInTime, oplogPosition, pauseExpiry }: DataSource,
 ): Spec => ({
   mongodbResourceRef: { name },
   backup,
   namespaces: [],
   ...(namespace === undefined ? {} : { backupNamespace: namespace }),
   ...(pointInTime === undefined ? {} : { pointInTime }),
+  ...(oplogPosition && { oplogPosition }),
   ...(pauseExpiry && { pauseExpiry }),
 });
 
@@ -51,8 +53,7 @@ export function restoreRequest(
   backup: StoredObject<'Backup'> | null,
   storage: StoredObject<'BackupStorage'> | null,
 ): RestoreRequest {
-  const time =
-    spec.pointInTime === undefined ? null : Math.floor(Date.parse(spec.pointInTime) / SECOND) * SECOND;
+  const point = pointOf(spec);
   const found = backup && {
     spec: backup.spec,
     status: backup.status ?? {},
@@ -62,7 +63,8 @@ export function restoreRequest(
     uid,
     name,
     source: spec.undo === undefined ? sourceOf(backupKeyOf(namespace, spec), found) : null,
-    time,
+    ...point,
+    time: point === undefined ? null : Math.floor(point.time / SECOND) * SECOND,
     namespaces: spec.namespaces,
     ...(spec.undo === undefined ? {} : { undo: spec.undo }),
     ...(spec.pauseExpiry && { pauseExpiry: true }),

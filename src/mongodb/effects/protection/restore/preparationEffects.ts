@@ -4,6 +4,8 @@ import { BelayError, check } from '../../../../base/error.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../model/mongodb/serverOptions.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../protocol/recovery.ts';
 import type { MemberState } from '../../../plan/index.ts';
+import { views } from '../../../plan/index.ts';
+import { agentProblems } from '../../../plan/protection/restore/checks.ts';
 import { clusterSeedOf, preparedDirectory } from '../../../plan/protection/restore/preparation.ts';
 import { type SourceSet, sourceSetOf } from '../../../plan/protection/restore/source.ts';
 import type { PreparationStep, RestoreSource } from '../../../plan/protection/restore/types.ts';
@@ -46,6 +48,7 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const recovery = {
     source: await recoverySource(work, source, sourceSetOf(source, target)),
     ...(request.time === null ? {} : { time: request.time }),
+    ...(request.increment !== undefined && { increment: request.increment }),
     ...(request.skipChecks && { skipChecks: true }),
   };
   if (checkOnly) return { kind: 'check', ...recovery };
@@ -60,10 +63,18 @@ export async function startRecovery(
   work: Work,
   member: string,
   requestId: string,
-  job: () => Promise<RecoveryJob>,
+  create: () => Promise<RecoveryJob>,
 ): Promise<Effect> {
   try {
-    return await command(work, member, { kind: 'startRecovery', requestId, job: await job() });
+    const job = await create();
+    // Its agent may not have reported yet when the restore was accepted.
+    const [problem] = agentProblems(
+      views(work.state, work.reading).filter((view) => view.member.name === member),
+      job,
+    );
+    if (problem !== undefined)
+      return { outcome: { kind: 'failed', code: 'Refused', message: problem.message, retry: 'never' } };
+    return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {
     if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))
       throw failure;

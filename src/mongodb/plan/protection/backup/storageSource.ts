@@ -1,9 +1,11 @@
 /** Chooses among the backups that were found in a storage. */
+
+import { pointOf } from '../../../../base/oplogPosition.ts';
 import { err, ok, type Result } from '../../../../base/result.ts';
 import { formatMoment, type Millis } from '../../../../base/units.ts';
 import type { StorageSource } from '../../../../model/kinds/storageSource.ts';
 import { parseDirectory } from '../../core/backupDirectory.ts';
-import { type Candidate, latestTimeOf, reachOf, selectBackup } from './selection.ts';
+import { type Candidate, latestTimeOf, reachOf, selectBackup, selectSnapshot } from './selection.ts';
 
 const distinct = (values: readonly (string | undefined)[]): readonly string[] =>
   [...new Set(values.flatMap((value) => value ?? []))].sort();
@@ -54,7 +56,14 @@ export function latestHistories<T extends Candidate>(
 /** Without a backup or a time, this is the latest state that can be restored. It never guesses between two databases. */
 export function selectInStorage<T extends Candidate>(
   all: readonly T[],
-  { storage, database, directory, backup, pointInTime }: StorageSource & { readonly database: string },
+  {
+    storage,
+    database,
+    directory,
+    backup,
+    pointInTime,
+    oplogPosition,
+  }: StorageSource & { readonly database: string },
   namespace: string,
 ): Result<{ readonly backup: T; readonly pointInTime: string | undefined }, string> {
   const inside = all.filter(({ status }) => directory === undefined || status.prefix === directory);
@@ -69,7 +78,7 @@ export function selectInStorage<T extends Candidate>(
       `BackupStorage ${storage} has no backup ${what}${directory === undefined ? '' : ` in ${directory}`}; ${found.length === 0 ? 'it is empty, so check its bucket and prefix' : `it has backups of ${found.slice(0, 10).join(', ')}`}`,
     );
   }
-  const time = pointInTime === undefined ? undefined : Date.parse(pointInTime);
+  const time = pointOf({ pointInTime, oplogPosition })?.time;
   const latest = backup === undefined && time === undefined;
   const histories = latestHistories(
     all.filter(({ status }) => status.source?.name === database),
@@ -85,7 +94,8 @@ export function selectInStorage<T extends Candidate>(
     return err(
       `${directory} no longer has the newest data of ${database}; set directory to ${choices}, or select older data with backup or pointInTime`,
     );
-  const chosen = selectBackup(candidates, { database: first.status.source?.name ?? database, time, latest });
+  const select = oplogPosition === undefined ? selectBackup : selectSnapshot;
+  const chosen = select(candidates, { database: first.status.source?.name ?? database, time, latest });
   if (!chosen.ok) return chosen;
   return ok({ backup: chosen.value as T, pointInTime: latest ? latestTimeOf(chosen.value) : pointInTime });
 }

@@ -44,7 +44,7 @@ export function jobOf(
 
 function success(request: CollectionRequest, { message, warnings = [] }: RecoveryReport): Outcome {
   const source = sourceOf(request);
-  const origin = source === null ? '' : `, from ${describeSource(source, request.time)}`;
+  const origin = source === null ? '' : `, from ${describeSource(source, request)}`;
   return { state: 'Succeeded', message: [message + origin, ...warnings].join('; ') };
 }
 

@@ -44,7 +44,7 @@ export function previewCollection(input: PlannerInput, request: CollectionReques
     {
       verb: PREPARING,
       targets: [member],
-      detail: `restore ${source && describeSource(source, request.time)} into a temporary directory`,
+      detail: `restore ${source && describeSource(source, request)} into a temporary directory`,
     },
     {
       verb: COPYING,

@@ -1,39 +1,54 @@
 /** Whether a backup fits a database. PBM checks little of this, and only after the old data has been dropped. */
 
+import { formatPoint } from '../../../../base/oplogPosition.ts';
 import { formatCount, type Millis, SECOND } from '../../../../base/units.ts';
 import { distributionOf, seriesOf } from '../../../../model/index.ts';
 import { shardedSnapshotProblem } from '../../../../model/kinds/snapshotRules.ts';
 import { compareSeries, upgradeStep } from '../../../../model/mongodb/series.ts';
-import { groupsOf } from '../../core/topology.ts';
+import { lacks } from '../../../../protocol/features.ts';
+import type { MemberView } from '../../core/interpret.ts';
+import { groupsOf, isRouter } from '../../core/topology.ts';
 import type { Desired, State } from '../../core/types.ts';
 import { fileLayoutOf, layoutChanges } from '../backup/fileLayout.ts';
 import { physicalReplayProblem } from '../backup/ranges.ts';
 import type { RestoreRequest, RestoreSource } from './types.ts';
 
-type Request = Pick<RestoreRequest, 'source' | 'time' | 'namespaces' | 'skipChecks'>;
+type Request = Pick<RestoreRequest, 'source' | 'time' | 'increment' | 'namespaces' | 'skipChecks'>;
 
 export interface RestoreProblem {
-  readonly field: 'undo' | 'previousData' | 'pauseExpiry' | 'backup' | 'pointInTime' | 'namespaces';
+  readonly field:
+    | 'undo'
+    | 'previousData'
+    | 'pauseExpiry'
+    | 'backup'
+    | 'pointInTime'
+    | 'oplogPosition'
+    | 'namespaces';
   readonly message: string;
 }
 
 export const formatTime = (time: Millis): string => new Date(time).toISOString().replace('.000Z', 'Z');
 
-export const describeSource = (source: RestoreSource, time: Millis | null): string =>
-  `backup ${source.name} of ${source.database} as of ${formatTime(time ?? source.restoreTo)}`;
+export const describeSource = (
+  source: RestoreSource,
+  { time, increment }: Pick<Request, 'time' | 'increment'>,
+): string =>
+  `backup ${source.name} of ${source.database} as of ${time === null ? formatTime(source.restoreTo) : formatPoint({ time, increment })}`;
 
 /** Checked at admission, and again until the restore begins. */
 export function restoreProblems(request: Request, desired: Desired, state: State): readonly RestoreProblem[] {
-  const { source, time } = request;
+  const { source, time, increment } = request;
   if (source === null) return [];
   if ('unavailable' in source) return [{ field: 'backup', message: source.unavailable }];
   const found = [
     ['backup', topologyProblem(source, desired) ?? layoutProblem(source, desired)],
     ['backup', versionProblem(source, desired, state)],
-    [
-      'pointInTime',
-      time === null || request.skipChecks ? null : (replayProblem(source) ?? timeProblem(source, time)),
-    ],
+    increment === undefined
+      ? ([
+          'pointInTime',
+          time === null || request.skipChecks ? null : (replayProblem(source) ?? timeProblem(source, time)),
+        ] as const)
+      : (['oplogPosition', positionProblem(source, request)] as const),
     ['namespaces', selectionProblem(request, source, desired)],
   ] as const;
   return found.flatMap(([field, message]) => (message === null ? [] : { field, message }));
@@ -104,14 +119,39 @@ function versionProblem(
 function timeProblem(
   { name, restoreTo, restorableUntil, rangeEndReason }: RestoreSource,
   time: Millis,
+  field = 'pointInTime',
 ): string | null {
   const end = restorableUntil ?? restoreTo;
   if (rangeEndReason !== undefined && time > end)
     return `${formatTime(time)} is outside the range of backup ${name}, which ends at ${formatTime(end)}: ${rangeEndReason}; choose an earlier time, or a later backup`;
   if (restorableUntil === null || restorableUntil <= restoreTo)
-    return `no oplog has been saved after backup ${name}; omit pointInTime to restore to ${formatTime(restoreTo)}`;
+    return `no oplog has been saved after backup ${name}; omit ${field} to restore to ${formatTime(restoreTo)}`;
   if (time > restoreTo && time <= restorableUntil) return null;
   return `${formatTime(time)} is outside the range of backup ${name}, ${formatTime(restoreTo + SECOND)} to ${formatTime(restorableUntil)}; choose a time in that range, or another backup`;
+}
+
+/** A range is known only to the second. In the last second of one that is still growing, the agents check the position. */
+function positionProblem(source: RestoreSource, { time, skipChecks }: Request): string | null {
+  const { name, snapshot, restoreTo, restorableUntil, rangeEndReason } = source;
+  if (snapshot === undefined)
+    return `backup ${name} is not a snapshot, and restores only to whole seconds; choose a snapshot, or use pointInTime (--time)`;
+  if (time === null || skipChecks) return null;
+  if (time === restoreTo)
+    return `snapshot ${name} was taken in the same second and may have later writes; choose an earlier snapshot`;
+  if (time === restorableUntil && rangeEndReason !== undefined)
+    return `the range of snapshot ${name} ends in that second: ${rangeEndReason}; restore to the time ${formatTime(time)} instead`;
+  return timeProblem(source, time, 'oplogPosition');
+}
+
+/** An older agent would restore to the start of the position's second. */
+export function agentProblems(
+  members: readonly MemberView[],
+  { increment }: Pick<Request, 'increment'>,
+): readonly RestoreProblem[] {
+  const outdated = members.find(({ member, facts }) => !isRouter(member) && lacks(facts, 'oplogPositions'));
+  if (increment === undefined || outdated === undefined) return [];
+  const message = `the agent on ${outdated.member.host} cannot restore to an oplog position; upgrade it, or use pointInTime (--time)`;
+  return [{ field: 'oplogPosition', message }];
 }
 
 function replayProblem({ physical, settings }: RestoreSource): string | null {

@@ -13,7 +13,7 @@ import { isRouter } from '../../core/topology.ts';
 import { storageOf } from '../backup/catalog.ts';
 import { restoreObstacle } from '../backup/existingPbm.ts';
 import { runningPbm } from '../backup/pbmVersions.ts';
-import { type RestoreProblem, restoreProblems, selects } from './checks.ts';
+import { agentProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
 import { safetySource, setWithoutCopy } from './kept.ts';
 import { hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
@@ -38,7 +38,10 @@ export function acceptRestore(
   if (cannotPause !== null) return err([cannotPause]);
   const resolved = resolveUndo(input, request);
   const { source } = resolved;
-  const problems = restoreProblems(resolved, input.desired, input.state);
+  const problems = [
+    ...restoreProblems(resolved, input.desired, input.state),
+    ...agentProblems(input.all, resolved),
+  ];
   if (problems.length > 0 || (source !== null && 'unavailable' in source))
     return err(
       request.undo === undefined ? problems : problems.map(({ message }) => ({ field: 'undo', message })),

@@ -49,7 +49,7 @@ export function withDataProven(state: State, restore: ActiveRestore, now: Millis
   const message =
     source === null || undo !== undefined
       ? `returned ${selection} to its state before restore ${undo}`
-      : `restored ${selection} from ${describeSource(source, restore.time)}${restore.skipChecks && !source.snapshot ? ', without checking the result' : ''}`;
+      : `restored ${selection} from ${describeSource(source, restore)}${restore.skipChecks && !source.snapshot ? ', without checking the result' : ''}`;
   const outcome: RestoreOutcome =
     failure === undefined
       ? { state: 'Succeeded', message, at: now }

@@ -128,7 +128,7 @@ export const planQueuedRestore: Planner = (input) => {
   const detail =
     request.source === null
       ? `undo restore ${request.undo}`
-      : `restore ${describeSource(request.source, request.time)}`;
+      : `restore ${describeSource(request.source, request)}`;
   const begin = act('Restoring', [{ kind: 'beginRestore', request }], detail);
   return verdict([backingOff(input, 'beginRestore', 'cluster') ?? begin], false);
 };

@@ -50,6 +50,8 @@ export interface RestoreRequest {
   /** Null for an undo, unless `resolveUndo` finds a safety backup. */
   readonly source: RestoreSource | { readonly unavailable: string } | null;
   readonly time: Millis | null;
+  /** With `time`, an oplog position. */
+  readonly increment?: number | undefined;
   /** Empty for a full restore. */
   readonly namespaces: readonly string[];
   /** The name of the Restore to reverse. */

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Candidate } from '../backup/selection.ts';
-import { selectorFor } from './selection.ts';
+import { type Candidate, selectorFor } from './selection.ts';
 
 const backups = (...types: string[]) =>
   types.map((type, day) => ({
