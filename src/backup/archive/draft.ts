@@ -1,5 +1,5 @@
 /** Collects oplog batches for one segment, and finds the entries that its name must mention. */
-import { type Bytes, SECOND } from '../../base/units.ts';
+import { type Bytes, type Millis, SECOND } from '../../base/units.ts';
 import {
   BREAK_HINTS,
   clusterChangeOf,
@@ -14,6 +14,9 @@ import type { Position, SegmentBreak, SegmentContents } from './layout.ts';
 
 const HINTS = [...BREAK_HINTS, ...TRANSACTION_HINTS].map((hint) => Buffer.from(hint));
 
+const oldestOf = ([oldest]: ReadonlySet<bigint>): Millis | undefined =>
+  oldest === undefined ? undefined : timeOf(oldest);
+
 export class SegmentDraft implements SegmentContents {
   readonly timeline: number;
   readonly start: Position;
@@ -21,6 +24,7 @@ export class SegmentDraft implements SegmentContents {
   end: Position;
   plainBytes: Bytes = 0;
   break: SegmentBreak | undefined;
+  openSince: Millis | undefined;
   readonly #open: Set<bigint>;
 
   /** `open` has the prepared transactions without an outcome at `start`, and is kept up to date. */
@@ -31,16 +35,13 @@ export class SegmentDraft implements SegmentContents {
     this.#open = open;
   }
 
-  get openSince(): number | undefined {
-    const [oldest] = this.#open;
-    return oldest === undefined ? undefined : timeOf(oldest);
-  }
-
   async add(batch: Batch): Promise<void> {
     const { start, end, entries } = batch;
+    const compressing = frameOf(batch);
     // Parsing every entry would cost more than compressing it.
     if (start.term !== end.term || HINTS.some((hint) => entries.includes(hint))) this.#inspect(batch);
-    const frame = await frameOf(batch);
+    const frame = await compressing;
+    this.openSince = oldestOf(this.#open);
     this.frames.push(frame);
     this.plainBytes += frame.length;
     this.end = end;
@@ -54,7 +55,7 @@ export class SegmentDraft implements SegmentContents {
       const restored =
         isAnotherHistory(previous.term, position.term) || startsRestore(entry) || reopensData(entry);
       const kind = restored ? 'restore' : clusterChangeOf(entry)?.kind;
-      const from = restored ? (this.openSince ?? timeOf(previous.ts)) : timeOf(position.ts);
+      const from = restored ? (oldestOf(this.#open) ?? timeOf(previous.ts)) : timeOf(position.ts);
       if (kind !== undefined) this.break = { kind, from, ...this.break, to: timeOf(position.ts) + SECOND };
       previous = position;
     }

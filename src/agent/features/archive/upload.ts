@@ -7,7 +7,7 @@ import { type Bytes, MIB } from '../../../base/units.ts';
 import { batchesOf, findPosition, hasEntry, openTransactions } from './source.ts';
 
 /** A segment is held in memory until it is uploaded. */
-const SEGMENT_BYTES: Bytes = 6 * MIB;
+const SEGMENT_BYTES: Bytes = 4 * MIB;
 
 interface Upload {
   readonly writer: ArchiveWriter;
@@ -40,6 +40,7 @@ export async function uploadOplog(upload: Upload): Promise<void> {
   if (start !== null) await copy(upload, member, (tip?.timeline ?? 0) + 1, start, new Set());
 }
 
+/** One segment is uploaded while the next is compressed, and the server reads a batch meanwhile. */
 async function copy(
   { writer, until, uploaded }: Upload,
   server: MongoClient,
@@ -48,11 +49,16 @@ async function copy(
   open: Set<bigint>,
 ): Promise<void> {
   let draft = new SegmentDraft(timeline, start, open);
-  for await (const batch of batchesOf(server, start, until)) {
-    await draft.add(batch);
-    if (draft.plainBytes < SEGMENT_BYTES) continue;
-    if (!(await uploaded(await writer.add(draft)))) return;
+  let uploading = Promise.resolve(true);
+  const batches = batchesOf(server, start, until);
+  for (let next = await batches.next(); !next.done; ) {
+    [next] = await Promise.all([batches.next(), draft.add(next.value)]);
+    if (!next.done && draft.plainBytes < SEGMENT_BYTES) continue;
+    if (!(await uploading)) return;
+    uploading = writer.add(draft).then(uploaded);
+    // Its failure is thrown when it is awaited.
+    uploading.catch(() => {});
     draft = new SegmentDraft(timeline, draft.end, open);
   }
-  if (draft.plainBytes > 0) await uploaded(await writer.add(draft));
+  await uploading;
 }

@@ -96,7 +96,7 @@ export function archiveObstacle(input: PlannerInput): Notice | null {
   const { replicaSet, member, error, state } = stopped;
   const since = endOf(stopped) > 0 ? ` after ${formatMoment(endOf(stopped))}` : '';
   const cause =
-    error ?? (state === 'active' ? 'it is catching up, or its clock is wrong' : 'no member is uploading');
+    error ?? (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
   return {
     reason: 'ArchiveBehind',
     message: `the oplog of ${replicaSet} is not archived${since}: ${member}: ${cause}`,

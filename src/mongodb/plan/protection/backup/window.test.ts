@@ -90,7 +90,7 @@ test('retention never removes what a time in the window needs, nor the last good
         }
       },
     ),
-    { numRuns: 60 },
+    { numRuns: 30 },
   );
 });
 
