@@ -140,6 +140,28 @@ groups:
         annotations:
           summary: The saved oplog of {{ $labels.namespace }}/{{ $labels.database }} is over an hour behind
           description: Run belay describe mongodb {{ $labels.database }} -n {{ $labels.namespace }}
+      - alert: BelayArchiveBehind
+        expr: max by (namespace, database) (belay_archive_behind) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The oplog archive of {{ $labels.namespace }}/{{ $labels.database }} does not follow the writes
+          description: Run belay describe mongodb {{ $labels.database }} -n {{ $labels.namespace }}
+      - alert: BelayArchiveOplogRunningOut
+        expr: max by (namespace, database) (belay_archive_oplog_running_out) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The oplog of {{ $labels.namespace }}/{{ $labels.database }} will soon overwrite entries that are not archived
+          description: Run belay describe mongodb {{ $labels.database }} -n {{ $labels.namespace }}
+      - alert: BelayRestorableRangeEnded
+        expr: |
+          max by (namespace, database) (belay_archive_last_gap_timestamp_seconds)
+          > min by (namespace, database) (min_over_time(belay_archive_last_gap_timestamp_seconds[1h]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The recovery window of {{ $labels.namespace }}/{{ $labels.database }} has a new gap
+          description: Run belay describe mongodb {{ $labels.database }} -n {{ $labels.namespace }}
       - alert: BelayDrillFailed
         expr: max by (namespace, database) (belay_drill_failed) == 1
         for: 1m

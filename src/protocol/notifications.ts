@@ -34,6 +34,9 @@ export const ALERT_TYPES = [
   'DataMissing',
   'ReplicationLag',
   'OplogWindowShort',
+  'ArchiveBehind',
+  'ArchiveOplogRunningOut',
+  'RestorableRangeEnded',
   'Test',
 ] as const;
 export type AlertType = (typeof ALERT_TYPES)[number];

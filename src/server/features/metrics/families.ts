@@ -7,6 +7,7 @@ import type { MemberStatus, MongoDBStatus } from '../../../model/kinds/mongodbSt
 import type { MemberFacts } from '../../../protocol/facts.ts';
 import type { MemberStatistics } from '../../../protocol/monitor.ts';
 import { SERVER_METRICS } from '../../../protocol/serverMetrics.ts';
+import { archiveGaps, isArchiveBehind, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import type { Family, Labelled } from './exposition.ts';
 
 export interface MemberRow extends Labelled {
@@ -109,6 +110,26 @@ export const RECOVERY_FAMILIES: readonly Family<DatabaseRow>[] = [
     help: 'Latest restorable point in time',
     value: ({ status: { backup } }) =>
       backup?.pitr === 'Disabled' ? undefined : timestamp(backup?.restorable.at(-1)?.to),
+  },
+  {
+    name: 'belay_archive_saved_until_timestamp_seconds',
+    help: 'The oplog archive has the writes before this time',
+    value: ({ status }) => status.backup?.archive && timestamp(status.backup.archive.savedUntil),
+  },
+  {
+    name: 'belay_archive_behind',
+    help: '1 if the oplog archive does not follow the writes',
+    value: ({ status }) => status.backup?.archive && isArchiveBehind(status),
+  },
+  {
+    name: 'belay_archive_oplog_running_out',
+    help: '1 if entries that are not archived fill over half of an oplog',
+    value: ({ status }) => status.backup?.archive && isOplogRunningOut(status),
+  },
+  {
+    name: 'belay_archive_last_gap_timestamp_seconds',
+    help: 'End of the newest restorable range that ended unexpectedly',
+    value: ({ status }) => status.backup?.archive && timestamp(archiveGaps(status).at(-1)?.to),
   },
   {
     name: 'belay_snapshot_added_bytes',

@@ -9,9 +9,12 @@ import {
   statusOf,
   statusWith,
 } from '../../../../test/support/plan/statuses.ts';
+import { SEGMENT_LOST } from '../../../backup/archive/chains.ts';
+import { FCV_CHANGED, RESTORED } from '../../../backup/oplog/operation.ts';
 import { DAY, formatMoment, HOUR, MINUTE } from '../../../base/units.ts';
 import type { StoredObject } from '../../../engine/store.ts';
 import type { Thresholds } from '../../../protocol/notifications.ts';
+import { OPLOG_NOT_SAVED } from '../../../protocol/pbm.ts';
 import { databaseFindings, hostFindings, type Measured } from './conditions.ts';
 import { limitsOf } from './settings.ts';
 
@@ -211,4 +214,37 @@ test('thresholds delay Degraded, except for a crash, and BackupOverdue', () => {
   const late = statusWith({}, lastBackup(34 * HOUR));
   expect(found(late, backup('0 2 * * *'))).toEqual(['BackupOverdue 1']);
   expect(found(late, backup('0 2 * * *'), {}, patient)).toEqual([]);
+});
+
+const WINDOW = { backup: { storage: 's3', recoveryWindow: '14d' } };
+const archived = (more = {}, age = HOUR): object =>
+  lastBackup(age, { archive: { members: [] }, restorable: [], ...more });
+
+test.each([
+  ['ArchiveBehind', ['ArchiveBehind 1']],
+  ['StorageUnavailable', ['BackupFailing 5', 'ArchiveBehind 1']],
+  ['ArchiveOplogRunningOut', ['ArchiveOplogRunningOut 0']],
+])('an archive that has stopped with %s', (reason, expected) => {
+  const status = { ...condition('BackupReady', 'False', reason), ...archived({ pitr: 'Starting' }) };
+  expect(found(statusWith({}, status), WINDOW)).toEqual(expected);
+});
+
+test.each([
+  [OPLOG_NOT_SAVED, MINUTE, true],
+  [OPLOG_NOT_SAVED, DAY, false],
+  [SEGMENT_LOST, DAY, true],
+  [RESTORED, MINUTE, false],
+  [FCV_CHANGED, MINUTE, false],
+])('%s, and the next range began %i ms ago: reported %s', (endReason, age, reported) => {
+  const restorable = [
+    { from: ago(3 * DAY), to: ago(2 * DAY), endReason },
+    { from: ago(age), to: ago(0) },
+  ];
+  expect(found(statusWith({}, archived({ restorable })), WINDOW)).toEqual(
+    reported ? ['RestorableRangeEnded 0'] : [],
+  );
+});
+
+test('the daily snapshot of a window can be overdue', () => {
+  expect(found(statusWith({}, archived({}, 2 * DAY)), WINDOW)).toEqual(['BackupOverdue 1']);
 });

@@ -1,5 +1,6 @@
 /** The problems worth a notification, read from the stored status and the agents' measurements. Pure. */
 
+import { SEGMENT_LOST } from '../../../backup/archive/chains.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { remembered } from '../../../base/memo.ts';
 import { DAY, formatLimit, formatMoment, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
@@ -18,14 +19,17 @@ import { CERTIFICATE_RENEWAL, SPACE_WARNING } from '../../../mongodb/plan/core/l
 import { backUpText, scopeOf } from '../../../mongodb/plan/core/remedyScope.ts';
 import { nextCronRun } from '../../../mongodb/plan/core/windows.ts';
 import { desiredFrom, knownStatus } from '../../../mongodb/plan/index.ts';
+import { desiredBackup } from '../../../mongodb/plan/protection/backup/desired.ts';
 import { isScratchDatabase } from '../../../mongodb/plan/protection/drill/summary.ts';
 import { ALERT_TYPES, type AlertRemedy, type AlertType } from '../../../protocol/notifications.ts';
+import { archiveGaps, isArchiveBehind, isOplogRunningOut } from '../../core/archiveHealth.ts';
 import {
   AGENT_CERTIFICATE_WARNING,
   BACKUP_FAULT_AFTER,
   BACKUP_NOT_READY_AFTER,
   CERTIFICATE_AFTER,
   FIRE_AFTER,
+  GAP_REPORTED_FOR,
   OPLOG_FULL,
   OVERDUE_AFTER,
   RECOVERY_MARGIN,
@@ -99,6 +103,8 @@ export function databaseFindings(
             blocked,
             backupFailing,
             backupOverdue,
+            archiveBehind,
+            rangeEnded,
             drills,
             diskSpace,
             certificate,
@@ -321,6 +327,7 @@ const backupFailing: Rule = (database) => {
   if (
     !isProblem(condition) ||
     reason === 'NoPrimary' ||
+    reason.startsWith('Archive') ||
     (inMaintenance && /^(Agent|Starting|Pitr|SnapshotWaiting)/.test(reason))
   )
     return ['BackupFailing'];
@@ -334,6 +341,41 @@ const backupFailing: Rule = (database) => {
   return [{ type: 'BackupFailing', cause, after, message: condition.message, remedies: backUp(database) }];
 };
 
+const archiveBehind: Rule = (database) => {
+  const { status } = database;
+  const condition = conditionOf(database, 'BackupReady');
+  if (condition === undefined || status.backup?.archive === undefined) return [];
+  if (!isArchiveBehind(status))
+    return status.backup.pitr === 'Running' ? [] : ['ArchiveBehind', 'ArchiveOplogRunningOut'];
+  const finding = {
+    cause: '',
+    message: condition.message,
+    remedies: statusRemedies(database, condition.type),
+  };
+  return isOplogRunningOut(status)
+    ? [{ ...finding, type: 'ArchiveOplogRunningOut', after: 0 }, 'ArchiveBehind']
+    : [{ ...finding, type: 'ArchiveBehind', after: FIRE_AFTER }];
+};
+
+/** Read from the ranges, because a new snapshot can end the condition within seconds. A segment can be lost at any age. */
+const rangeEnded: Rule = (database) => {
+  if (isRestoring(database)) return ['RestorableRangeEnded'];
+  return archiveGaps(database.status)
+    .filter(
+      ({ endReason, resumedAt }) =>
+        resumedAt === undefined ||
+        endReason === SEGMENT_LOST ||
+        database.now < Date.parse(resumedAt) + GAP_REPORTED_FOR,
+    )
+    .map(({ to, resumedAt = 'the next snapshot', endReason }) => ({
+      type: 'RestorableRangeEnded',
+      cause: to,
+      after: 0,
+      message: `the times between ${to} and ${resumedAt} cannot be restored: ${endReason}`,
+      remedies: [describe(database, 'see the restorable ranges and the events')],
+    }));
+};
+
 const rememberedRun = remembered(20_000, (text) => {
   const [cron = '', minute] = text.split('|');
   return nextCronRun(cron, Number(minute) * MINUTE);
@@ -342,11 +384,12 @@ const runAfter = (cron: string, time: string): Millis =>
   rememberedRun(`${cron}|${Math.floor(Date.parse(time) / MINUTE)}`);
 
 const backupOverdue: Rule = (database) => {
-  const { spec, status, now } = database;
+  const { object, spec, status, now } = database;
+  const { backup } = desiredBackup(spec, object.metadata.name);
   const last = status.backup?.lastSuccessful?.restoreTo;
   const from = last ?? conditionOf(database, 'BackupReady')?.lastTransitionTime;
-  if (spec.backup?.enabled !== true || from === undefined) return [];
-  const [first] = spec.backup.schedules
+  if (backup === undefined || from === undefined) return [];
+  const [first] = backup.schedules
     .map(({ name, cron }) => {
       const own = status.backup?.schedules?.find((schedule) => schedule.name === name);
       const { since = from, lastSuccessful = since } = own ?? {};

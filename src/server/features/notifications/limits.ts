@@ -26,6 +26,8 @@ export const RECOVERY_MARGIN = 1.2;
 export const RISK_AFTER: Millis = 10 * SECOND;
 export const BACKUP_FAULT_AFTER: Millis = 5 * MINUTE;
 export const BACKUP_NOT_READY_AFTER: Millis = 30 * MINUTE;
+/** How long a gap in the restorable time is reported after the next range has begun. */
+export const GAP_REPORTED_FOR: Millis = HOUR;
 /** The time that a scheduled drill has to finish. */
 export const OVERDUE_AFTER: Millis = 2 * HOUR;
 export const RUNNING_OVERDUE_AFTER: Millis = DAY;

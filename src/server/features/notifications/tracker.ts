@@ -44,8 +44,13 @@ const RESOLUTIONS: Readonly<Record<AlertType, string>> = {
   DataMissing: 'the earlier data was restored, or its loss was accepted',
   ReplicationLag: 'no member lags by more than the threshold',
   OplogWindowShort: 'no oplog window is below the threshold',
+  ArchiveBehind: 'the oplog archive is no longer behind',
+  ArchiveOplogRunningOut: 'the oplog is no longer about to overwrite entries that are not archived',
+  RestorableRangeEnded: 'new writes can be restored again',
   Test: '',
 };
+
+const CRITICAL: readonly AlertType[] = ['NotWritable', 'DataAtRisk', 'DataMissing', 'ArchiveOplogRunningOut'];
 
 const shortened = (text: string): string =>
   (text.length > MAX_TEXT ? `${text.slice(0, MAX_TEXT)}…` : text).toWellFormed();
@@ -54,7 +59,7 @@ const subjectOf = (key: string): Subject => key.slice(key.indexOf('/') + 1);
 
 function identityOf(key: string): Pick<Alert, 'key' | 'type' | 'severity' | 'kind' | 'namespace' | 'name'> {
   const [type, kind, namespace, name] = key.split('/') as [AlertType, Alert['kind'], string, string];
-  const severity = ['NotWritable', 'DataAtRisk', 'DataMissing'].includes(type) ? 'critical' : 'warning';
+  const severity = CRITICAL.includes(type) ? 'critical' : 'warning';
   return { key, type, severity, kind, namespace, name };
 }
 

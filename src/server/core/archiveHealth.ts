@@ -1,0 +1,29 @@
+/** What notifications and metrics read about the oplog archive from a database's status. */
+import type { MongoDBStatus } from '../../model/index.ts';
+
+type Range = NonNullable<MongoDBStatus['backup']>['restorable'][number];
+
+/** The ends of ranges that follow from a user's request to Belay. */
+const REQUESTED = /restored|other data|feature compatibility|shard was added/;
+
+/** The ranges that ended unexpectedly, each with the beginning of the next. */
+export function archiveGaps({
+  backup,
+}: Partial<MongoDBStatus>): readonly (Range & { readonly resumedAt: string | undefined })[] {
+  return (backup?.archive ? backup.restorable : [])
+    .map((range, index, all) => ({ ...range, resumedAt: all[index + 1]?.from }))
+    .filter(({ endReason }) => endReason !== undefined && !REQUESTED.test(endReason));
+}
+
+const reasonOf = ({ conditions }: Partial<MongoDBStatus>): string =>
+  conditions?.find(({ type }) => type === 'BackupReady')?.reason ?? '';
+
+export const isOplogRunningOut = (status: Partial<MongoDBStatus>): boolean =>
+  reasonOf(status) === 'ArchiveOplogRunningOut';
+
+/** When the storage's check fails too, the condition has that reason instead. */
+export const isArchiveBehind = (status: Partial<MongoDBStatus>): boolean =>
+  reasonOf(status).startsWith('Archive') ||
+  (reasonOf(status).startsWith('Storage') &&
+    status.backup?.archive !== undefined &&
+    status.backup.pitr === 'Starting');
