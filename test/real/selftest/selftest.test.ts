@@ -6,6 +6,7 @@ import path from 'node:path';
 import { test } from 'vitest';
 import { listAll } from '../../../src/cli/core/connection/client.ts';
 import { scratch } from '../../support/agent/scratch.ts';
+import { startWithoutPbm } from '../../support/archive.ts';
 import { documentOf } from '../../support/backups.ts';
 import { Database } from '../../support/database.ts';
 import { faultyPbm } from '../../support/faultyPbm.ts';
@@ -49,40 +50,46 @@ async function contents(stack: Stack): Promise<readonly string[]> {
   return [...objects.flat().map(({ metadata }) => metadata.name), ...files.map(({ name }) => name)];
 }
 
-test('the command of the production checklist passes, and leaves nothing', { timeout }, async ({
-  expect,
-  onTestFinished,
-}) => {
-  const stack = await startWithPassword([]);
-  onTestFinished(() => stack.stop());
-  for (const [index, host] of HOSTS.entries())
-    await stack.startAgent(host, { address: os.hostname(), portsFrom: index * 4 });
-  const [{ text = '', output = [] } = {}] = commandsOf(read('docs/tasks/production.md'));
-  const file = path.join(stack.dir, 'selftest.json');
-  const own: Record<string, string> = { s3: 'disk', 'selftest.json': file };
-  const args = text.split(' ').map((word) => own[word] ?? word);
-  const { code, out } = await finish(start(stack, args.slice(1)));
-  expect.soft(resultsOf(out), out).toEqual(PASSED);
-  expect.soft(code).toBe(0);
-  expect.soft(missingLines(output, out)).toEqual([]);
-  const report = readFileSync(file, 'utf8');
-  const version = expect.stringMatching(/^\d+\.\d+\.\d+/);
-  const member = {
-    architecture: os.machine(),
-    agent: version,
-    mongodb: MONGODB_8,
-    mongodbCommit: expect.stringMatching(/^\w+$/),
-    pbm: version,
-    restic: version,
-  };
-  expect.soft(JSON.parse(report)).toMatchObject({
-    result: 'passed',
-    builds: { cli: version, controlPlane: version, members: [member, member, member] },
-  });
-  expect.soft(report + out).not.toMatch(new RegExp(`mongodb://|${stack.server.token}`));
-  expect(await contents(stack)).toEqual([]);
-  expect(stack.mongods()).toEqual([]);
-});
+test.for(['without PBM', 'for all types'])(
+  'the command of the production checklist passes %s, and leaves nothing',
+  { timeout },
+  async (mode, { expect, onTestFinished }) => {
+    const all = mode === 'for all types';
+    const stack = await (all ? startWithPassword : startWithoutPbm)([]);
+    onTestFinished(() => stack.stop());
+    for (const [index, host] of HOSTS.entries())
+      await stack.startAgent(host, { address: os.hostname(), portsFrom: index * 4 });
+    const [{ text = '', output = [] } = {}] = commandsOf(read('docs/tasks/production.md'));
+    const file = path.join(stack.dir, 'selftest.json');
+    const own: Record<string, string> = { s3: 'disk', 'selftest.json': file };
+    const args = (all ? text.replace(' --type snapshot', '') : text)
+      .split(' ')
+      .map((word) => own[word] ?? word);
+    const { code, out } = await finish(start(stack, args.slice(1)));
+    expect
+      .soft(resultsOf(out), out)
+      .toEqual(all ? PASSED : { ...PASSED, 'backup-logical': 'skipped', 'restore-logical': 'skipped' });
+    expect.soft(code).toBe(0);
+    expect.soft(missingLines(output, out)).toEqual([]);
+    const report = readFileSync(file, 'utf8');
+    const version = expect.stringMatching(/^\d+\.\d+\.\d+/);
+    const member = {
+      architecture: os.machine(),
+      agent: version,
+      mongodb: MONGODB_8,
+      mongodbCommit: expect.stringMatching(/^\w+$/),
+      pbm: all ? version : null,
+      restic: version,
+    };
+    expect.soft(JSON.parse(report)).toMatchObject({
+      result: 'passed',
+      builds: { cli: version, controlPlane: version, members: [member, member, member] },
+    });
+    expect.soft(report + out).not.toMatch(new RegExp(`mongodb://|${stack.server.token}`));
+    expect(await contents(stack)).toEqual([]);
+    expect(stack.mongods()).toEqual([]);
+  },
+);
 
 test('it outlasts an election, and names the restore if PBM skips a part of the oplog', { timeout }, async ({
   expect,

@@ -2,8 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { belay } from '../../../base/commandLine.ts';
-import { usage } from '../../../base/error.ts';
+import { refused, usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
+import { noPasswordText } from '../../../model/kinds/snapshotRules.ts';
 import { listAll } from '../../core/connection/client.ts';
 import { type Context, structured } from '../../core/context.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
@@ -55,7 +56,6 @@ async function runChecks(
   scratch: Scratch,
   platform: Platform,
   request: Request,
-  encrypted: boolean,
 ): Promise<void> {
   let version: string | undefined;
   let creation: Promise<unknown> | undefined;
@@ -81,10 +81,10 @@ async function runChecks(
     const where = platform.name === 'hosts' ? `on ${[...hosts].sort().join(', ')}` : 'in pods';
     return `${scratch.name}: ${status.members.length} members of MongoDB ${version} ${where}`;
   });
-  await checks.run('storage', ['create'], (attempt) => storageIsShared(scratch, attempt));
+  await checks.run('storage', ['create'], (attempt) => storageIsShared(scratch, attempt, request));
   await checks.run('failover', ['create'], (attempt) => failover(scratch, attempt));
   await checks.run('rolling-restart', ['create'], (attempt) => rollingRestart(scratch, attempt));
-  await checkRecovery(checks, scratch, { version, encrypted });
+  await checkRecovery(checks, scratch, request, version);
   await checks.runAlways('delete', async (attempt) => {
     // Without a primary, closing a client takes a minute.
     void scratch.close();
@@ -122,6 +122,10 @@ export async function selftest(context: Context, options: Options): Promise<void
       'for example: belay selftest --storage s3 --version 8.0',
     );
   const storageSpec = await platform.storage(storage);
+  const encrypted = storageSpec['encryption'] !== undefined;
+  const types = options['type'] as readonly string[] | undefined;
+  const archive = types?.includes('snapshot') ?? encrypted;
+  if (archive && !encrypted) throw refused(noPasswordText(storage));
   const controlPlane = (await client.call('GET /openapi.json')).info.version;
   if (file !== undefined) writeReport(file, '');
   for (const { metadata } of context.quiet ? [] : others)
@@ -139,9 +143,16 @@ export async function selftest(context: Context, options: Options): Promise<void
   const checks = new Checklist(limit, interrupted, show);
   const startedAt = new Date(io.now()).toISOString();
   const hosts = options['host'] as readonly string[] | undefined;
-  const request = { run: scratch.run, version, storage, memory: String(options['memory']), hosts };
-  const encrypted = storageSpec['encryption'] !== undefined;
-  await runChecks(checks, scratch, platform, request, encrypted);
+  const request = {
+    run: scratch.run,
+    version,
+    storage,
+    memory: String(options['memory']),
+    hosts,
+    types,
+    archive,
+  };
+  await runChecks(checks, scratch, platform, request);
 
   const failed = checks.named('failed');
   const result = failed.length > 0 ? 'failed' : interrupted.aborted ? 'interrupted' : 'passed';

@@ -10,6 +10,10 @@ export interface Request {
   readonly version: string;
   readonly storage: string;
   readonly memory: string;
+  /** The types of backup that the user has chosen. */
+  readonly types: readonly string[] | undefined;
+  /** Snapshots are tested, so the oplog goes to the archive and not to PBM. */
+  readonly archive: boolean;
   /** The hosts that the user has chosen. */
   readonly hosts: readonly string[] | undefined;
 }
@@ -40,10 +44,12 @@ export const isMarked = (
   return mark !== undefined && mark === (run ?? mark);
 };
 
-export const commonSpec = ({ run, version, storage }: Request): Loose => ({
+export const commonSpec = ({ run, version, storage, archive }: Request): Loose => ({
   type: 'ReplicaSet',
   members: 3,
   version,
   memberConfig: [{ tags: { [SELFTEST_TAG]: run } }, {}, {}],
-  backup: { storage, pitr: { enabled: true, oplogSpan: '5s' } },
+  backup: archive
+    ? { storage, recoveryWindow: '1d', archiveInterval: '2s' }
+    : { storage, pitr: { enabled: true, oplogSpan: '5s' } },
 });

@@ -10,6 +10,7 @@ import { type Moment, Workload } from '../../../selftest/workload.ts';
 import { getObject } from '../../core/connection/client.ts';
 import type { Attempt, Checklist } from './checklist.ts';
 import { withoutElection } from './elections.ts';
+import type { Request } from './platform.ts';
 import { storedBackups } from './removal.ts';
 import type { Scratch } from './scratch.ts';
 
@@ -25,7 +26,11 @@ const WORKLOADS = ['fill', 'logical', 'snapshot', 'oplog'] as const;
 const SHOWN_DIFFERENCES = 3;
 
 /** A host that does not see the storage's marker stops its pbm-agent. */
-export async function storageIsShared(scratch: Scratch, attempt: Attempt): Promise<string> {
+export async function storageIsShared(
+  scratch: Scratch,
+  attempt: Attempt,
+  { archive }: Request,
+): Promise<string> {
   let unmountedSince: Millis | undefined;
   await scratch.until(attempt, 'the first backup and saved oplog', async ({ conditions, backup }) => {
     const { status, reason, message = '' } = conditions.find(({ type }) => type === 'BackupReady') ?? {};
@@ -34,10 +39,12 @@ export async function storageIsShared(scratch: Scratch, attempt: Attempt): Promi
       throw new Error(message);
     const without = (await scratch.readBuilds()).find(({ pbm }) => pbm === null);
     if (status !== 'True') return message;
-    if (without !== undefined) return `pbm-agent does not run on ${without.host}`;
+    if (!archive && without !== undefined) return `pbm-agent does not run on ${without.host}`;
     return backup?.pitr === 'Running' && backup.restorable.length > 0 ? null : 'no oplog is saved yet';
   });
-  return 'the first backup succeeded, the oplog is being saved, and pbm-agent runs on every member';
+  return archive
+    ? 'the first snapshot succeeded, and the oplog is being archived'
+    : 'the first backup succeeded, the oplog is being saved, and pbm-agent runs on every member';
 }
 
 function compare(expected: RecordedState, actual: RecordedState, source: string): string {
@@ -79,12 +86,14 @@ async function markedMoment(client: MongoClient): Promise<Moment> {
 
 class Recovery {
   readonly #scratch: Scratch;
+  readonly #archive: boolean;
   readonly #backups = new Map<BackupType, string>();
-  readonly #moments = new Map<BackupType, Moment>();
+  readonly #moments = new Map<BackupType, { readonly time?: string; readonly state: RecordedState }>();
   /** The last restore, if it passed, and the data that it replaced. */
   undoable: { readonly restore: string; readonly before: RecordedState } | undefined;
 
-  constructor(scratch: Scratch) {
+  constructor(scratch: Scratch, archive: boolean) {
+    this.#archive = archive;
     this.#scratch = scratch;
   }
 
@@ -97,14 +106,17 @@ class Recovery {
 
   async backUp(attempt: Attempt, type: BackupType): Promise<string> {
     const scratch = this.#scratch;
+    // The archive continues only snapshots, so another backup is compared with the data that it was taken of.
+    const hasOplog = type === 'snapshot' || !this.#archive;
     const { metadata, status, writes } = await withoutElection(
       scratch,
       attempt,
       async (client, repetition) => {
         await scratch.until(attempt, 'the running backup', ({ backup }) => backup?.running ?? null);
+        if (!hasOplog) this.#moments.set(type, { state: await recordState(client) });
         const taken = scratch.perform(attempt, 'backups', `${type}-${repetition}`, { type });
         // Belay refuses to replay catalog changes after a physical backup.
-        if (type === 'physical') return { ...(await taken), writes: 0 };
+        if (type === 'physical' || !hasOplog) return { ...(await taken), writes: 0 };
         const workload = workloadOf(client, type, repetition);
         return { ...(await workload.writeDuring(taken, WRITE_PAUSE)), writes: workload.log.length };
       },
@@ -114,37 +126,35 @@ class Recovery {
     if (!(await storedBackups(scratch, status ?? {}))?.includes(status?.pbmName ?? ''))
       throw new Error('the Backup succeeded, but the storage does not list it');
     this.#backups.set(type, metadata.name);
-    if (type === 'physical')
-      await this.#untilSaved(attempt, [type], await withoutElection(scratch, attempt, markedMoment));
+    if (type === 'physical' && hasOplog)
+      await this.#untilSaved(attempt, type, await withoutElection(scratch, attempt, markedMoment));
     return `${formatBytes(status?.sizeBytes ?? 0)} at ${status?.destination}, taken during ${formatCount(writes, 'write')}`;
   }
 
-  async saveOplog(attempt: Attempt, types: readonly BackupType[]): Promise<string> {
+  async saveOplog(attempt: Attempt, type: BackupType): Promise<string> {
     const { ran, moment } = await withoutElection(this.#scratch, attempt, async (client, repetition) => ({
       ran: await runRound(attempt, workloadOf(client, 'oplog', repetition)),
       moment: await markedMoment(client),
     }));
-    await this.#untilSaved(attempt, types, moment);
+    await this.#untilSaved(attempt, type, moment);
     return `${ran} again; restorable until ${formatMoment(Date.parse(moment.time))}`;
   }
 
-  async #untilSaved(attempt: Attempt, types: readonly BackupType[], moment: Moment): Promise<void> {
+  async #untilSaved(attempt: Attempt, type: BackupType, moment: Moment): Promise<void> {
     const { api, namespace } = this.#scratch;
-    for (const type of types) {
-      await attempt.until(`the oplog after the ${type} backup`, async () => {
-        const { status } = await getObject(api, 'backups', namespace, this.#backups.get(type) ?? '');
-        const { restorableUntil = '', rangeEndReason } = status ?? {};
-        if (Date.parse(restorableUntil) >= Date.parse(moment.time)) return null;
-        if (rangeEndReason === undefined) return `it is saved until ${restorableUntil || 'the backup'}`;
-        throw new Error(`the restorable range of the ${type} backup ended: ${rangeEndReason}`);
-      });
-      this.#moments.set(type, moment);
-    }
+    await attempt.until(`the oplog after the ${type} backup`, async () => {
+      const { status } = await getObject(api, 'backups', namespace, this.#backups.get(type) ?? '');
+      const { restorableUntil = '', rangeEndReason } = status ?? {};
+      if (Date.parse(restorableUntil) >= Date.parse(moment.time)) return null;
+      if (rangeEndReason === undefined) return `it is saved until ${restorableUntil || 'the backup'}`;
+      throw new Error(`the restorable range of the ${type} backup ended: ${rangeEndReason}`);
+    });
+    this.#moments.set(type, moment);
   }
 
   async restore(attempt: Attempt, type: BackupType): Promise<string> {
     const scratch = this.#scratch;
-    const { time, state } = this.#moments.get(type) as Moment;
+    const { time, state = {} } = this.#moments.get(type) ?? {};
     this.undoable = undefined;
     const before = await withoutElection(scratch, attempt, async (client) => {
       // A restore that changed nothing must not pass.
@@ -157,7 +167,11 @@ class Recovery {
       backup: this.#backups.get(type),
       pointInTime: time,
     });
-    const text = compare(state, restored, `the source at ${formatMoment(Date.parse(time))}`);
+    const text = compare(
+      state,
+      restored,
+      `the source at ${time ? formatMoment(Date.parse(time)) : 'the backup'}`,
+    );
     this.undoable = { restore: scratch.jobName(restore), before };
     return text;
   }
@@ -186,12 +200,13 @@ class Recovery {
 export async function checkRecovery(
   checks: Checklist,
   scratch: Scratch,
-  { version, encrypted }: { readonly version: MongoDBStatus['version']; readonly encrypted: boolean },
+  { types, archive }: Request,
+  version: MongoDBStatus['version'],
 ): Promise<void> {
-  const recovery = new Recovery(scratch);
+  const recovery = new Recovery(scratch, archive);
   const unsupported: Readonly<Record<BackupType, string | undefined>> = {
     logical: undefined,
-    snapshot: encrypted ? undefined : 'snapshots need a BackupStorage with spec.encryption',
+    snapshot: archive ? undefined : 'snapshots need a BackupStorage with spec.encryption',
     physical: physicalBackupProblem(version ?? '') ? 'physical backups need Percona Server' : undefined,
   };
   const forType = async (
@@ -200,23 +215,21 @@ export async function checkRecovery(
     needs: readonly string[],
     check: (attempt: Attempt, type: BackupType) => Promise<string>,
   ): Promise<void> => {
-    const reason = unsupported[type];
+    const reason = types?.includes(type) === false ? 'not chosen with --type' : unsupported[type];
     if (reason !== undefined) checks.skip(`${prefix}-${type}`, reason);
     else await checks.run(`${prefix}-${type}`, needs, (attempt) => check(attempt, type));
   };
   const backUp = (type: BackupType): Promise<void> =>
     forType('backup', type, ['storage', 'workload'], (...args) => recovery.backUp(...args));
-  const replayed = ['logical', 'snapshot'] as const;
+  const replayed = archive ? 'snapshot' : 'logical';
 
   await checks.run('workload', ['storage'], (attempt) => recovery.fill(attempt));
-  for (const type of replayed) await backUp(type);
-  const taken = replayed.filter((type) => checks.passed(`backup-${type}`));
-  await checks.run('oplog', [`backup-${taken[0] ?? 'logical'}`], (attempt) =>
-    recovery.saveOplog(attempt, taken),
-  );
+  await backUp('logical');
+  await backUp('snapshot');
+  await checks.run('oplog', [`backup-${replayed}`], (attempt) => recovery.saveOplog(attempt, replayed));
   await backUp('physical');
-  for (const type of [...replayed, 'physical'] as const)
-    await forType('restore', type, [`backup-${type}`, ...(type === 'physical' ? [] : ['oplog'])], (...args) =>
+  for (const type of ['logical', 'snapshot', 'physical'] as const)
+    await forType('restore', type, [`backup-${type}`, ...(type === replayed ? ['oplog'] : [])], (...args) =>
       recovery.restore(...args),
     );
   const { undoable } = recovery;
