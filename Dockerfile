@@ -30,7 +30,8 @@ FROM installer AS pbm
 ARG PBM_SOURCE=vendor,go
 # MongoDB series that the default release does not support. Their releases go into the agents' cache.
 ARG PBM_EXTRA_SERIES=6.0
-RUN export BELAY_INSTALL_SOURCES="$PBM_SOURCE" HOME=/tmp GOPATH=/tmp/go && mkdir /opt/pbm-cache \
+RUN export BELAY_INSTALL_SOURCES="$PBM_SOURCE" HOME=/tmp GOPATH=/tmp/go && mkdir /opt/pbm /opt/pbm-cache \
+ && if [ "$PBM_SOURCE" = none ]; then exit 0; fi \
  && directory=$(BELAY_PBM_DIR=/tmp/pbm node /opt/installer/main.mjs pbm) \
  && install -D -m 755 -t /opt/pbm "$directory/pbm" "$directory/pbm-agent" \
  && for series in $PBM_EXTRA_SERIES; do \

@@ -27,6 +27,8 @@ export interface SignInOptions {
 /** Dependencies of the REST API. */
 export interface ApiDeps {
   readonly store: Store;
+  /** In a dry run, the unvalidated BackupStorages that will be applied before its document. */
+  readonly pendingStorages?: readonly unknown[];
   readonly secrets: Secrets;
   /** Encrypts recovery records, which leave the store. */
   readonly masterKey: MasterKey;

@@ -24,6 +24,6 @@ export function convertBackup(spec: Spec, conversion: Conversion, stored: unknow
   conversion.ignored(
     'backup',
     spec.backup,
-    'no backups are taken; to enable them, name a BackupStorage in spec.backup.storage and add spec.backup.schedules',
+    'no backups are taken; to enable them, name a BackupStorage in spec.backup.storage and set spec.backup.recoveryWindow',
   );
 }

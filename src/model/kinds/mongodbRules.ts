@@ -33,6 +33,7 @@ import {
 } from './mongodb.ts';
 import { fcvFormProblems } from './mongodbFcv.ts';
 import { checkOptions, configFields } from './mongodbOptions.ts';
+import { windowSeriesProblems, windowWarnings } from './recoveryWindow.ts';
 import { checkRoles } from './roleRules.ts';
 import { memberX509Obstacle } from './security.ts';
 import { overrideSections } from './shards.ts';
@@ -96,6 +97,7 @@ export function mongodbRules(document: Loose): { problems: Problem[]; warnings: 
   checkExposure(spec, found);
   found.problems.push(...horizonProblems(spec), ...adoptionProblems(spec));
   checkWindows(spec, found.problems);
+  found.warnings.push(...windowWarnings(spec));
   checkSingles(spec, found);
   found.problems.push(...kubernetesProblems(document));
   return found;
@@ -260,7 +262,7 @@ function checkWindows(spec: Loose, problems: Problem[]): void {
       problems.push({ path: `${path}.duration`, message: 'must be from 1m to 7d' });
     }
   }
-  problems.push(...backupPolicyProblems(spec));
+  problems.push(...backupPolicyProblems(spec), ...windowSeriesProblems(spec));
   const seen = new Set<string>();
   for (const [index, schedule] of listAt(spec, 'backup', 'schedules').entries()) {
     checkCron(`spec.backup.schedules[${index}].cron`, textAt(schedule, 'cron'), problems);

@@ -115,9 +115,6 @@ export const remedyText = (remedies: readonly Remedy[], scope: RemedyScope): str
 const option = (flag: string, value: string | undefined): readonly string[] =>
   value === undefined ? [] : [flag, value];
 
-/** Logical is the default. */
-const typeOption = (type: string): string | undefined => (type === 'logical' ? undefined : type);
-
 const OVERRIDE_REASON = 'apply the pending change';
 
 function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string | null {
@@ -164,7 +161,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'RaiseFCV':
       return belay(namespace, 'raise-fcv', name);
     case 'CreateBackup':
-      return belay(namespace, 'backup', 'create', name, ...option('--type', typeOption(remedy.backupType)));
+      return belay(namespace, 'backup', 'create', name, '--type', remedy.backupType);
     case 'DeleteRestore':
       return belay(namespace, 'delete', 'restores', remedy.restore);
     case 'ResumeExpiry':
@@ -205,7 +202,7 @@ function kubectlCommand(remedy: Remedy, name: string, namespace: string): string
     case 'DeleteRestore':
       return null;
     case 'CreateBackup':
-      return kubectlCreate(namespace, name, 'Backup', { type: typeOption(remedy.backupType) });
+      return kubectlCreate(namespace, name, 'Backup', { type: remedy.backupType });
     case 'FinishAdoption':
     case 'AbortAdoption':
     case 'ResumeAdoption':

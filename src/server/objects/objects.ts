@@ -26,6 +26,7 @@ import { authorizeDocument, authorizeOptions } from './namespaceAccess.ts';
 import { deletionOf } from './operationDocuments.ts';
 import { pbmProblems } from './pbmVersions.ts';
 import { presentObject } from './present.ts';
+import { windowProblems, withBackupType } from './recoveryWindow.ts';
 import { newRehearsalProblems } from './rehearsals.ts';
 import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restores.ts';
@@ -161,7 +162,7 @@ async function applyOver(
   if (current === null) await refuseWatchedTarget(deps.store, given);
   const versioned = await withExactVersion(
     deps,
-    withOwner(given, current, conditions.by),
+    withOwner(await withBackupType(deps.store, given, current), current, conditions.by),
     current,
     conditions.exactVersion,
   );
@@ -260,16 +261,18 @@ async function nameClashes({ store }: ApiDeps, document: unknown): Promise<reado
 
 async function checkRestore(
   deps: ApiDeps,
-  { key, object }: AdmittedObject,
+  admitted: AdmittedObject,
   document: unknown,
   current: StoredObject | null,
 ): Promise<void> {
+  const { key, object } = admitted;
   const problems = [
     ...(hasNewSource(object.spec, current) ? await newRestoreProblems(deps, key, object) : []),
     ...(current === null && object.kind === 'Rehearsal'
       ? await newRehearsalProblems(deps, key, object.spec)
       : []),
     ...(await pbmProblems(deps, key, object, current)),
+    ...(await windowProblems(deps, dryRunResult(admitted, current).object, current)),
   ];
   if (problems.length > 0) throw invalid(document, problems);
 }

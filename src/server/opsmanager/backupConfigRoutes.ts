@@ -9,7 +9,7 @@ import { editConfig } from './automationRoutes.ts';
 import { cluster, clusterId, clusters } from './inventoryRoutes.ts';
 import { ownObject } from './objects.ts';
 import { type ProjectCall, type ProjectRoute, page, route } from './route.ts';
-import { backupPolicy, snapshotScheduleSchema } from './snapshotSchedule.ts';
+import { backupPolicy, snapshotScheduleSchema, windowHours } from './snapshotSchedule.ts';
 
 /** Ops Manager's API cannot name a storage. */
 const DEFAULT_STORAGE = 'default';
@@ -37,8 +37,13 @@ function withPolicy({ config, resources }: Published, backup: Loose | undefined)
   return { config: { ...config, belay: { ...mapAt(config, 'belay'), spec } }, resources };
 }
 
-const scheduleOf = ({ resources }: Published, change: unknown = {}) =>
-  parse(snapshotScheduleSchema, isMap(change) ? { ...resources['snapshotSchedule'], ...change } : change);
+const scheduleOf = (published: Published, change: unknown = {}) =>
+  parse(
+    snapshotScheduleSchema,
+    isMap(change)
+      ? { ...published.resources['snapshotSchedule'], ...windowHours(policyOf(published)), ...change }
+      : change,
+  );
 
 const idsOf = ({ project }: ProjectCall): Json => ({ groupId: project.id, clusterId: clusterId(project) });
 
@@ -96,7 +101,7 @@ export const BACKUP_CONFIG_ROUTES: readonly ProjectRoute[] = [
         const policy = policyOf(current);
         return policy === undefined
           ? next
-          : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule) });
+          : withPolicy(next, { ...policy, ...backupPolicy(snapshotSchedule, policy) });
       });
       return { ...scheduleOf(result), ...idsOf(call) };
     }),

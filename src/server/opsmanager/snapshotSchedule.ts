@@ -1,9 +1,13 @@
 /** Converts an Ops Manager snapshot schedule to a backup policy. */
 import { z } from 'zod';
+import { HOUR } from '../../base/units.ts';
 import { wholeNumber } from '../../model/schema/fields.ts';
-import type { Loose } from '../../model/schema/paths.ts';
+import { type Loose, textAt } from '../../model/schema/paths.ts';
+import { parseDuration } from '../../model/schema/quantity.ts';
+import { invalidRequest } from '../features/projects/errors.ts';
 
 const OFFSET = /^(?:Z|([+-])(0\d|1[0-4]):?([0-5]\d)?)$/;
+const MAX_WINDOW_HOURS = 8760;
 const MINUTES_PER_DAY = 24 * 60;
 
 /** With Ops Manager's defaults. */
@@ -13,7 +17,7 @@ export const snapshotScheduleSchema = z.looseObject({
   dailySnapshotRetentionDays: wholeNumber(0, 365).default(0),
   weeklySnapshotRetentionWeeks: wholeNumber(0, 365).default(2),
   monthlySnapshotRetentionMonths: wholeNumber(0, 84).default(1),
-  pointInTimeWindowHours: wholeNumber(0, 8760).default(24),
+  pointInTimeWindowHours: wholeNumber(0, MAX_WINDOW_HOURS).default(24),
   referenceHourOfDay: wholeNumber(0, 23).default(0),
   referenceMinuteOfHour: wholeNumber(0, 59).default(0),
   referenceTimeZoneOffset: z
@@ -29,7 +33,24 @@ function offsetMinutes(text = ''): number {
   return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
 }
 
-export function backupPolicy(schedule: z.output<typeof snapshotScheduleSchema>): Loose {
+/** The policy's `recoveryWindow`, as a field of the schedule. */
+export function windowHours(policy: Loose | undefined): { readonly pointInTimeWindowHours?: number } {
+  const window = parseDuration(textAt(policy, 'recoveryWindow') ?? '');
+  return window.ok
+    ? { pointInTimeWindowHours: Math.min(Math.ceil(window.value / HOUR), MAX_WINDOW_HOURS) }
+    : {};
+}
+
+function oplogPolicy(hours: number, current: Loose | undefined): Loose {
+  const shown = windowHours(current).pointInTimeWindowHours;
+  if (shown === undefined) return { pitr: { enabled: hours > 0 } };
+  if (hours > 0) return hours === shown ? {} : { recoveryWindow: `${hours}h` };
+  const message =
+    'cannot be 0 with belay.spec.backup.recoveryWindow; remove that from the automation config first';
+  throw invalidRequest([{ path: 'pointInTimeWindowHours', message }]);
+}
+
+export function backupPolicy(schedule: z.output<typeof snapshotScheduleSchema>, current?: Loose): Loose {
   const interval = schedule.snapshotIntervalHours;
   const local = schedule.referenceHourOfDay * 60 + schedule.referenceMinuteOfHour;
   const utc = (local - offsetMinutes(schedule.referenceTimeZoneOffset) + MINUTES_PER_DAY) % MINUTES_PER_DAY;
@@ -48,6 +69,6 @@ export function backupPolicy(schedule: z.output<typeof snapshotScheduleSchema>):
   ];
   return {
     schedules: schedules.filter((entry) => entry.keep > 0),
-    pitr: { enabled: schedule.pointInTimeWindowHours > 0 },
+    ...oplogPolicy(schedule.pointInTimeWindowHours, current),
   };
 }

@@ -3,6 +3,7 @@ import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import { formatBytes, formatDuration } from '../../base/units.ts';
 import { isProblem } from '../../model/display/summary.ts';
+import { timeLostWith } from '../../mongodb/plan/preview/lostTime.ts';
 import { at, call, createObject, deleteObject, jobOf, useAction, useRelated } from '../api/client.ts';
 import type { Backup, Restore, RestoreDrill } from '../api/types.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
@@ -52,7 +53,7 @@ export function Backups({ database }: DatabaseProps): ReactNode {
           >
             {managerOf(database)
               ? 'Enable backups in its Kubernetes resource.'
-              : 'Choose one of the storages below and a schedule in its configuration.'}
+              : 'Choose one of the storages below and a recovery window in its configuration.'}
           </Empty>
         </div>
       )}
@@ -97,7 +98,13 @@ function Summary({ database }: DatabaseProps): ReactNode {
         <Stat label="Next backup">
           <Ago time={backup?.schedules.map(({ next }) => next).sort()[0]} otherwise="On request" />
         </Stat>
-        <Stat label="Oplog backup">{words(backup?.pitr ?? 'Unknown')}</Stat>
+        {backup?.archive ? (
+          <Stat label="Oplog archived" tone={problem?.reason.startsWith('Archive') ? 'bad' : undefined}>
+            <Ago time={backup.archive.savedUntil} otherwise="Not yet" />
+          </Stat>
+        ) : (
+          <Stat label="Oplog backup">{words(backup?.pitr ?? 'Unknown')}</Stat>
+        )}
         <Stat label="Restore proven" tone={drills?.lastFailed && 'bad'}>
           <Ago time={drills?.lastProven?.at} otherwise="Never" />
         </Stat>
@@ -111,7 +118,8 @@ function Summary({ database }: DatabaseProps): ReactNode {
 
 function BackupList({ database, backups }: DatabaseProps & { backups: readonly Backup[] }): ReactNode {
   const { operate } = useRights(database);
-  const [deleting, setDeleting] = useState<Backup['metadata']>();
+  const [deleting, setDeleting] = useState<Backup>();
+  const lost = deleting && timeLostWith(deleting, backups);
   const [creating, setCreating] = useState(false);
   const cancel = useAction(({ metadata }: Backup) =>
     call('POST namespaces/{ns}/backups/{name}/cancel', at(metadata)),
@@ -172,7 +180,7 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
                 <SmallButton onClick={() => cancel.mutate(backup)}>Cancel</SmallButton>
               ) : (
                 !backup.metadata.deletionTimestamp && (
-                  <SmallButton onClick={() => setDeleting(backup.metadata)}>Delete</SmallButton>
+                  <SmallButton onClick={() => setDeleting(backup)}>Delete</SmallButton>
                 )
               )),
         }}
@@ -181,12 +189,12 @@ function BackupList({ database, backups }: DatabaseProps & { backups: readonly B
         <FormDialog
           title={`Delete backup of ${database.metadata.namespace}/${database.metadata.name}`}
           submit="Delete backup"
-          confirm={deleting.name}
-          action={() => deleteObject('backups', deleting)}
+          confirm={deleting.metadata.name}
+          action={() => deleteObject('backups', deleting.metadata)}
           onClose={() => setDeleting(undefined)}
         >
-          {deleting.finalizers
-            ? 'Its files are deleted permanently, and points in time that depend on it can no longer be restored.'
+          {deleting.metadata.finalizers
+            ? `Its files are deleted permanently, and ${lost ? `${lost} is lost` : 'points in time that depend on it can no longer be restored'}.`
             : 'It was imported, so its files stay on the storage.'}
         </FormDialog>
       )}

@@ -3,7 +3,9 @@ import { Button, NativeSelect, TextInput } from '@mantine/core';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { Problem } from '../../base/error.ts';
+import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { DAILY_SCHEDULE, desiredBackup } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { BackupStorage } from '../api/types.ts';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { databaseUrl } from '../ui/format.ts';
@@ -26,6 +28,9 @@ export const BACKUP_METHODS: Readonly<Record<string, string>> = {
 const schedulesOf = (document: unknown): readonly Loose[] =>
   listAt(document, ...PATH.split('.')).map((schedule) => mapAt(schedule));
 
+const defaultType = (document: unknown): string =>
+  windowOf(mapAt(document, 'spec')) ? 'snapshot' : 'logical';
+
 /** The first preset whose name is free, with snapshots if they can be taken. */
 export function newSchedule(document: unknown, storage: BackupStorage | undefined): Loose {
   const taken = schedulesOf(document).map((schedule) => schedule['name']);
@@ -33,7 +38,7 @@ export function newSchedule(document: unknown, storage: BackupStorage | undefine
     ...PRESETS[0],
     name: '',
   };
-  return { name, cron, type: canSnapshot(document, storage) ? 'snapshot' : 'logical', keep };
+  return { name, cron, type: canSnapshot(document, storage) ? 'snapshot' : defaultType(document), keep };
 }
 
 export function ScheduleFields({
@@ -59,7 +64,7 @@ export function ScheduleFields({
         set({ [PATH]: schedules.map((old, i) => (i === index ? changed : old)) });
       },
     });
-    const [type, storage] = [textAt(schedule, 'type') ?? 'logical', textAt(schedule, 'storage')];
+    const [type, storage] = [textAt(schedule, 'type') ?? defaultType(document), textAt(schedule, 'storage')];
     const advice = snapshotAdvice(document, find(storage));
     return (
       <fieldset className="fields schedule" key={index} aria-label={`Schedule ${index + 1}`}>
@@ -82,7 +87,7 @@ export function ScheduleFields({
         />
         <TextInput
           label="Keep"
-          description="Older backups are deleted."
+          description="Older backups are deleted, unless the window needs them."
           type="number"
           min={1}
           placeholder="7"
@@ -123,7 +128,7 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
   const { metadata, spec, status } = database;
   const { edit } = useRights(database);
   if (spec.backup === undefined) return null;
-  const { schedules, storage: main } = spec.backup;
+  const { schedules, storage: main } = desiredBackup(spec, metadata.name).backup ?? spec.backup;
   return (
     <Card
       title="Schedules"
@@ -143,7 +148,7 @@ export function Schedules({ database }: DatabaseProps): ReactNode {
           Name: ({ name }) => name,
           Runs: ({ cron }) => PRESETS.find((preset) => preset.cron === cron)?.text ?? <code>{cron}</code>,
           Method: ({ type }) => type,
-          Keep: ({ keep }) => keep,
+          Keep: ({ name, keep }) => (name === DAILY_SCHEDULE ? `For ${windowOf(spec)}` : keep),
           Storage: ({ storage = main }) => storage,
           'Next run': ({ name }) => (
             <Ago time={status?.backup?.schedules.find((each) => each.name === name)?.next} />

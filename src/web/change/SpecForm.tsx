@@ -4,12 +4,14 @@ import { Checkbox, Divider, NativeSelect, TextInput } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import type { ReactNode } from 'react';
 import type { Problem } from '../../base/error.ts';
+import { WINDOW_FIELD } from '../../model/kinds/recoveryWindow.ts';
 import { SUPPORTED_SERIES } from '../../model/mongodb/series.ts';
 import { type Loose, textAt, valueAt } from '../../model/schema/paths.ts';
 import { useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { BackupStorage } from '../api/types.ts';
 import { newSchedule, ScheduleFields } from '../backups/Schedules.tsx';
+import { canSnapshot } from '../backups/snapshots.ts';
 import { TYPE_OPTIONS } from '../ui/format.ts';
 
 const COUNTS = [
@@ -19,11 +21,11 @@ const COUNTS = [
   { type: 'ShardedCluster', path: 'spec.configServerCount', label: 'Config servers', initial: 3 },
   { type: 'ShardedCluster', path: 'spec.mongosCount', label: 'Routers', initial: 2 },
 ];
-/** Point-in-time recovery also takes the first backup at once. */
-const newPolicy = (document: unknown, storage: BackupStorage | undefined): Loose => ({
-  'spec.backup.schedules': [newSchedule(document, storage)],
-  'spec.backup.pitr.enabled': true,
-});
+/** Either policy takes the first backup at once. */
+const newPolicy = (document: unknown, storage: BackupStorage | undefined): Loose =>
+  canSnapshot(document, storage)
+    ? { [WINDOW_FIELD]: '14d' }
+    : { 'spec.backup.schedules': [newSchedule(document, storage)], 'spec.backup.pitr.enabled': true };
 
 interface Props {
   readonly document: unknown;
@@ -124,12 +126,20 @@ export function SpecForm({ document, isNew, problems, set }: Props): ReactNode {
       />
       {storage && (
         <>
-          <ScheduleFields document={document} storages={storages.data ?? []} problems={problems} set={set} />
-          <Checkbox
-            label="Point-in-time recovery"
-            description="Save the oplog between backups."
-            {...toggle('spec.backup.pitr.enabled')}
+          <TextInput
+            label="Recovery window"
+            description="Any moment of this period can be restored, from encrypted snapshots and oplog. Snapshots are daily, unless you schedule them."
+            placeholder="such as 14d"
+            {...bind(WINDOW_FIELD)}
           />
+          <ScheduleFields document={document} storages={storages.data ?? []} problems={problems} set={set} />
+          {(at(WINDOW_FIELD) === undefined || at('spec.backup.pitr.enabled') === true) && (
+            <Checkbox
+              label="Point-in-time recovery"
+              description="Without a window, PBM saves the oplog, unencrypted."
+              {...toggle('spec.backup.pitr.enabled')}
+            />
+          )}
         </>
       )}
       <Divider label="Maintenance" labelPosition="left" />

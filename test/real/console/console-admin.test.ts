@@ -325,7 +325,8 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
   await page.goto('/databases/default/orders/configuration');
   await page.getByLabel('Allow downtime').check();
   await page.getByLabel('Backup storage').selectOption('local');
-  await page.getByLabel('Point-in-time recovery').uncheck();
+  expect(await page.getByLabel('Recovery window').inputValue()).toBe('14d');
+  await button('Add schedule').click();
   await button('Add schedule').click();
   const second = page.getByRole('group', { name: 'Schedule 2' });
   await second.getByLabel('Method').selectOption('logical');
@@ -340,6 +341,7 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
     .poll(async () => (await stack.object('mongodb', 'orders'))?.spec, { timeout: PATIENCE })
     .toMatchObject({
       backup: {
+        recoveryWindow: '14d',
         schedules: [
           { name: 'nightly', cron: '0 2 * * *', type: 'snapshot', keep: 7 },
           { name: 'weekly', cron: '30 1 * * 6', type: 'logical', keep: 5 },
@@ -348,6 +350,7 @@ test('schedules are added in the form, which recommends snapshots', { timeout: L
     });
   await page.goto('/databases/default/orders/backups');
   await sees(/^in \d|just now/, row('weekly'));
+  await sees('Oplog archived');
   await check('schedules');
   await expect
     .poll(async () => (await orders.status()).conditions, { timeout: PATIENCE })

@@ -1,4 +1,5 @@
 import type { SourceDocument, Warning } from '../../../model/index.ts';
+import { windowOf, windowStorages } from '../../../model/kinds/recoveryWindow.ts';
 import { mapAt, textAt } from '../../../model/schema/paths.ts';
 
 /** Whether a warning is about a missing object that one of the documents declares. */
@@ -25,7 +26,40 @@ const nameOf = (value: unknown): string => textAt(value, 'metadata', 'name') ?? 
 const hasKey = (secret: unknown, key: string): boolean =>
   ['data', 'stringData'].some((field) => Object.hasOwn(mapAt(secret, field), key));
 
-/** The request body for a dry run: the document, with the certificates and CAs from the same input that it depends on. */
+/** The storages of a database with a recovery window, or such a database of a Backup. Admission looks at them. */
+function prerequisitesOf(
+  { value }: SourceDocument,
+  documents: readonly SourceDocument[],
+  namespace: string,
+): readonly SourceDocument[] {
+  const namespaceOf = (object: unknown): string => textAt(object, 'metadata', 'namespace') ?? namespace;
+  const named = (kind: string, name: string | undefined): readonly SourceDocument[] =>
+    documents.filter(
+      ({ value: other }) =>
+        textAt(other, 'kind') === kind && nameOf(other) === name && namespaceOf(other) === namespaceOf(value),
+    );
+  const [kind, spec] = [textAt(value, 'kind'), mapAt(value, 'spec')];
+  if (kind === 'MongoDB') return windowStorages(spec).flatMap((name) => named('BackupStorage', name));
+  return kind === 'Backup'
+    ? named('MongoDB', textAt(spec, 'mongodbResourceRef', 'name')).filter((database) =>
+        windowOf(mapAt(database.value, 'spec')),
+      )
+    : [];
+}
+
+/** The order of the input, with prerequisites moved ahead. */
+export function inApplyOrder(
+  documents: readonly SourceDocument[],
+  namespace: string,
+): readonly SourceDocument[] {
+  const expand = (document: SourceDocument): readonly SourceDocument[] => [
+    ...prerequisitesOf(document, documents, namespace).flatMap(expand),
+    document,
+  ];
+  return [...new Set(documents.flatMap(expand))];
+}
+
+/** The request body for a dry run: the document, with the certificates, CAs and storages from the same input that it depends on. */
 export function dryRunBody(
   document: SourceDocument,
   documents: readonly SourceDocument[],
@@ -52,5 +86,8 @@ export function dryRunBody(
     pendingSecrets = secretsIn(earlier)
       .filter((secret) => hasKey(secret, 'ca-pem') || hasKey(secret, 'ca.crt'))
       .slice(-MAX_CA_SECRETS);
+  const storages = textAt(value, 'kind') === 'MongoDB' ? prerequisitesOf(document, documents, namespace) : [];
+  if (storages.length > 0)
+    return { document: value, pendingSecrets, pendingStorages: storages.map((storage) => storage.value) };
   return pendingSecrets.length === 0 ? value : { document: value, pendingSecrets };
 }

@@ -13,6 +13,9 @@ export function unsavedOplogFix(
   const last = restorable?.at(-1);
   if (last?.endReason !== undefined && last.to >= base) return undefined;
   if (!(saving && Date.parse(base) < time && time <= now)) return undefined;
-  const span = database?.spec.backup?.pitr.oplogSpan;
+  const policy = database?.spec.backup;
+  const span = policy?.recoveryWindow
+    ? `${policy.archiveInterval ?? '10s'}, and less often without writes`
+    : policy?.pitr.oplogSpan;
   return `the oplog is saved every ${span}; wait for the next save and run this command again`;
 }

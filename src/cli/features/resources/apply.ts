@@ -22,7 +22,7 @@ import {
 } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { dryRunBody, isResolvedInBatch } from '../../core/input/batchReferences.ts';
+import { dryRunBody, inApplyOrder, isResolvedInBatch } from '../../core/input/batchReferences.ts';
 import { confirm } from '../../core/input/confirm.ts';
 import { readSources } from '../../core/input/documents.ts';
 import { followJob, isJob, refuseHeld, resultOf, stateOf } from '../../core/jobs.ts';
@@ -49,7 +49,8 @@ export const WAIT_DEFAULT: Millis = 5 * MINUTE;
 
 /** `belay apply`. The server validates all documents first, so that an invalid one changes nothing. */
 export async function apply(context: Context, options: ApplyOptions): Promise<readonly ApiObject[]> {
-  const { documents, problems } = await readSources(options.files, context.io.stdin);
+  const { documents: given, problems } = await readSources(options.files, context.io.stdin);
+  const documents = inApplyOrder(given, context.namespace);
   const dryRuns = await inChunks(documents, (document) =>
     attempt(context, document, true, dryRunBody(document, documents, context.namespace)),
   );

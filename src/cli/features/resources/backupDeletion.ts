@@ -2,6 +2,7 @@
 
 import type { ApiObject } from '../../../api/objects.ts';
 import { formatCount } from '../../../base/units.ts';
+import { timeLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
 import { hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
@@ -10,13 +11,30 @@ import { rowsOf } from './rows.ts';
 
 const MAX_LISTED = 20;
 
+async function warnOfLostTime(context: Context, deleted: readonly ApiObject<'Backup'>[]): Promise<void> {
+  const snapshots = deleted.filter(
+    ({ metadata, status }) => status?.continuous && metadata.finalizers?.length,
+  );
+  for (const [namespace, own] of Map.groupBy(snapshots, ({ metadata }) => metadata.namespace)) {
+    const remaining = (await listAll(context.client, 'backups', namespace)).filter((backup) =>
+      deleted.every(({ metadata }) => metadata.uid !== backup.metadata.uid),
+    );
+    for (const snapshot of own) {
+      const lost = timeLostWith(snapshot, remaining);
+      if (lost) context.terminal.err(`warning: deleting ${snapshot.metadata.name} loses ${lost}`);
+    }
+  }
+}
+
 export async function confirmBackupDeletion(
   context: Context,
   objects: readonly ApiObject[],
   yes: boolean,
 ): Promise<void> {
   const owned: string[] = [];
-  for (const { metadata, spec } of objects.filter((object) => hasKind(object, 'Backup'))) {
+  const backups = objects.filter((object) => hasKind(object, 'Backup'));
+  if (!context.quiet) await warnOfLostTime(context, backups);
+  for (const { metadata, spec } of backups) {
     if (metadata.finalizers?.length)
       owned.push(`${metadata.namespace}/${metadata.name} of database ${spec.mongodbResourceRef.name}`);
     else if (!context.quiet)

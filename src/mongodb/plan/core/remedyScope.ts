@@ -31,7 +31,11 @@ export function resumeText(desired: Desired): string {
 /** The command that takes a backup. */
 export const backUpText = (desired: Desired, snapshot = false): string | null =>
   remedyCommand(
-    { action: 'CreateBackup', backupType: snapshot ? 'snapshot' : 'logical', description: '' },
+    {
+      action: 'CreateBackup',
+      backupType: snapshot || desired.backup?.continuous ? 'snapshot' : 'logical',
+      description: '',
+    },
     scopeOf(desired),
   );
 

@@ -1,18 +1,12 @@
 /** The backups and restorable times that retention deletes because of a change to `spec.backup`. */
-import { formatCount, formatMoment, type Millis } from '../../../base/units.ts';
+import { formatCount } from '../../../base/units.ts';
 import type { PlannerInput } from '../core/planner.ts';
 import type { Desired } from '../core/types.ts';
 import { goodBackups, hasArchive, mainBackups, storedBackups, timeOf } from '../protection/backup/catalog.ts';
 import { rangeEndOf } from '../protection/backup/ranges.ts';
 import { archiveStart, expiredBackups, oldestBase } from '../protection/backup/retention.ts';
 import type { BackupRequest } from '../protection/backup/types.ts';
-
-const NAMED = 20;
-
-interface Span {
-  readonly from: Millis;
-  readonly to: Millis;
-}
+import { listed, lostTimeText, type Span, without } from './lostTime.ts';
 
 /** Ignores what only delays a deletion: a storage that is down, a running restore, and the wait for the next oplog chunk. */
 function retained(input: PlannerInput): {
@@ -39,30 +33,14 @@ function retained(input: PlannerInput): {
   return { backups, spans };
 }
 
-const without = (spans: readonly Span[], cut: Span): readonly Span[] =>
-  spans
-    .flatMap(({ from, to }) => [
-      { from, to: Math.min(to, cut.from) },
-      { from: Math.max(from, cut.to), to },
-    ])
-    .filter(({ from, to }) => from < to);
-
-const listed = (items: readonly string[]): string =>
-  items.length > NAMED
-    ? `${items.slice(0, NAMED - 1).join(', ')}, and ${items.length - NAMED + 1} more up to ${items.at(-1)}`
-    : items.join(', ');
-
 /** Completes "This change deletes …". Undefined if it deletes nothing. */
 export function retentionLoss(input: PlannerInput, desired: Desired): string | undefined {
   const [before, after] = [retained(input), retained({ ...input, desired })];
   const kept = new Set(after.backups.map(({ uid }) => uid));
   const names = before.backups.flatMap(({ uid, name }) => (kept.has(uid) ? [] : name));
-  const times = after.spans
-    .reduce(without, before.spans)
-    .map(({ from, to }) => `${formatMoment(from)} to ${formatMoment(to)}`);
   const losses = [
     ...(names.length === 0 ? [] : [`${formatCount(names.length, 'backup')} (${listed(names)})`]),
-    ...(times.length === 0 ? [] : [`the restorable time from ${listed(times)}`]),
+    ...lostTimeText(after.spans.reduce(without, before.spans)),
   ];
   return losses.join(' and ') || undefined;
 }

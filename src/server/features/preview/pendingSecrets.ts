@@ -1,13 +1,13 @@
-/** Lets a dry run see the Secrets that will be applied together with its document. */
+/** Lets a dry run see the Secrets and BackupStorages that will be applied together with its document. */
 import { refused } from '../../../base/error.ts';
 import { type SecretDocument, validate } from '../../../model/index.ts';
-import { isMap } from '../../../model/schema/paths.ts';
+import { isMap, listAt } from '../../../model/schema/paths.ts';
 import { namedSecretPrefix } from '../../../mongodb/effects/core/names.ts';
 import type { Secrets } from '../../../security/types.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { withNamespace } from '../../objects/admission.ts';
 
-/** Unwraps a body `{document, pendingSecrets}`. Invalid Secrets are skipped, because their own dry runs report them. */
+/** Unwraps a body `{document, pendingSecrets, pendingStorages}`. Invalid Secrets are skipped, because their own dry runs report them. */
 export function withPendingSecrets(
   deps: ApiDeps,
   body: unknown,
@@ -22,6 +22,7 @@ export function withPendingSecrets(
     {
       ...deps,
       secrets,
+      pendingStorages: listAt(body, 'pendingStorages'),
       provider: { ...deps.provider, look: (cluster) => deps.provider.look(cluster, secrets) },
     },
     body['document'],

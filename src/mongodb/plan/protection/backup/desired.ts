@@ -1,6 +1,7 @@
 import { hash } from '../../../../base/rng.ts';
 import { MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
-import { type BackupPolicy, type MongoDBSpec, parseDuration } from '../../../../model/index.ts';
+import type { BackupPolicy, MongoDBSpec } from '../../../../model/index.ts';
+import { parseDuration } from '../../../../model/schema/quantity.ts';
 import type { DesiredBackup } from './types.ts';
 
 /** On a MongoDB that is being deleted: its backups stay. */

@@ -9,6 +9,7 @@ import { configRowOf, type MemberView, primaryOf } from '../../core/interpret.ts
 import type { PlannerInput } from '../../core/planner.ts';
 import type { ReplicaSetState } from '../../core/replicaSetState.ts';
 import { componentOf, memberHost } from '../../core/topology.ts';
+import type { Desired } from '../../core/types.ts';
 import { backupsOf, isUnfinished, mainBackups, storageNameOf, storageOf, storedBackups } from './catalog.ts';
 import { fileLayoutOf } from './fileLayout.ts';
 import { inventoryOf } from './goals.ts';
@@ -43,31 +44,35 @@ function seriesRefusal({ desired, state }: PlannerInput): string | null {
   return metadata ? `${metadata}; raise it, or use type logical` : null;
 }
 
-/** A replica set whose writes need every member. */
-export const alwaysStalling = (input: PlannerInput, most = 2): ReplicaSetState | undefined =>
-  setsToCopy(input).find((set) => {
-    const members = componentOf(input.desired, set)?.members ?? [];
+type SetIdentity = Pick<ReplicaSetState, 'name'> & Parameters<typeof componentOf>[1];
+
+const stallingSet = (desired: Desired, sets: readonly SetIdentity[], most = 2): SetIdentity | undefined =>
+  sets.find((set) => {
+    const members = componentOf(desired, set)?.members ?? [];
     return members.length > 0 && members.length <= most && members.every(({ votes }) => votes > 0);
   });
 
-/** Why no snapshot can be taken to this storage until a spec changes. */
-export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
-  const { desired } = input;
-  const refusal = (message: string): Obstacle => ({ reason: 'SnapshotRefused', message });
-  const series = desired.sharded && seriesRefusal(input);
-  if (series !== null) return refusal(series);
-  if (storageOf(input, storage)?.encrypted === false) return refusal(noPasswordText(storage));
-  const stalling = alwaysStalling(input);
-  const alone = alwaysStalling(input, 1);
+/** A replica set whose writes need every member. */
+export const alwaysStalling = (input: PlannerInput): SetIdentity | undefined =>
+  stallingSet(input.desired, setsToCopy(input));
+
+/** Why the spec lets no member of one of these replica sets be locked. */
+export function stallRefusal(desired: Desired, sets: readonly SetIdentity[]): string | null {
+  const [stalling, alone] = [stallingSet(desired, sets), stallingSet(desired, sets, 1)];
   if (alone !== undefined && desired.backup?.maxWriteStall !== undefined)
-    return refusal(
-      `spec.backup.maxWriteStall cannot be kept on the only member of ${alone.name}; remove it and set spec.maintenance.interruption: Allowed, or add members`,
-    );
+    return `spec.backup.maxWriteStall cannot be kept on the only member of ${alone.name}; remove it and set spec.maintenance.interruption: Allowed, or add members`;
   return stalling === undefined || stallLimitOf(desired) !== null
     ? null
-    : refusal(
-        `writes to ${desired.sharded === null ? desired.name : stalling.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`,
-      );
+    : `writes to ${desired.sharded === null ? desired.name : stalling.name} would stall while a snapshot locks one of its members; set spec.maintenance.interruption: Allowed, or use three members`;
+}
+
+/** Why no snapshot can be taken to this storage until a spec changes. */
+export function snapshotRefusal(input: PlannerInput, storage: string): Obstacle | null {
+  const message =
+    (input.desired.sharded && seriesRefusal(input)) ??
+    (storageOf(input, storage)?.encrypted === false ? noPasswordText(storage) : null) ??
+    stallRefusal(input.desired, setsToCopy(input));
+  return message === null ? null : { reason: 'SnapshotRefused', message };
 }
 
 /** The error that a running snapshot keeps getting from its storage. */

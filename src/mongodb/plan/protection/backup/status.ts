@@ -278,7 +278,7 @@ function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
   // The advice to take a backup would come before the restore of the missing data.
   if (input.state.earlierData?.missing !== undefined) return [];
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
-  const backupType = prefersSnapshots(input) ? 'snapshot' : 'logical';
+  const backupType = isContinuous(input) || prefersSnapshots(input) ? 'snapshot' : 'logical';
   const remedy = { action: 'CreateBackup', backupType, description: 'take a backup' } as const;
   return [warning('NoBackup', `${name} has no usable backup${unscheduled}`, remedy)];
 }

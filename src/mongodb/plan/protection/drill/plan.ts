@@ -27,6 +27,7 @@ import {
 } from '../../../../model/kinds/drill.ts';
 import { capabilitiesOf } from '../../../../model/kinds/platforms.ts';
 import type { CheckDataCommand, DataCheck } from '../../../../protocol/dataCheck.ts';
+import type { HostFacts } from '../../../../protocol/facts.ts';
 import { timeOf, timeText } from '../backup/catalog.ts';
 import { lastReplayable, showsBadContents } from '../backup/failedRestores.ts';
 import { type Candidate, cloneShape, selectBackup } from '../backup/selection.ts';
@@ -65,7 +66,7 @@ export interface DrillInput {
   /** An earlier unfinished drill of the same database. */
   readonly ahead: string | null;
   /** Connected hosts that can restore. */
-  readonly hosts: readonly { readonly name: string; readonly diskFreeBytes: Bytes }[];
+  readonly hosts: readonly Pick<HostFacts, 'name' | 'diskFreeBytes' | 'features'>[];
 }
 
 export type DrillAction =
@@ -193,15 +194,16 @@ function create(input: DrillInput, name: string): DrillAction {
   }
   if (status.scratchSpec !== undefined) return fail(input, 'the database was deleted');
   const allowed = spec.hosts ?? hostsOf(source);
-  const { snapshot, sizeBytes = 0 } = chosen.value.status;
+  const { snapshot, continuous, sizeBytes = 0 } = chosen.value.status;
   const needed =
     (snapshot ? snapshot.restoredBytes + SNAPSHOT_MARGIN : DISK_FACTOR * sizeBytes) + DISK_RESERVE;
   const hosts = input.hosts
     .filter((host) => (allowed.length === 0 || allowed.includes(host.name)) && host.diskFreeBytes >= needed)
+    .filter((host) => !continuous || host.features?.includes('oplogArchive'))
     .map((host) => host.name);
   if (hosts.length > 0) return { kind: 'createScratch', name, spec: scratchSpec(input, chosen.value, hosts) };
   return report(input, {
-    message: `waiting for a connected host (${allowed.join(', ') || 'any'}) with ${formatBytes(needed)} of free disk space`,
+    message: `waiting for a connected host (${allowed.join(', ') || 'any'}) with ${formatBytes(needed)} of free disk space${continuous ? ' and an agent that can read the oplog archive' : ''}`,
   });
 }
 

@@ -12,6 +12,7 @@ import { isAdopting } from '../../core/activity/adoption.ts';
 import { isHealthy, type MemberView, stateOf } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { backUpText } from '../../core/remedyScope.ts';
+import { agentWithoutArchive } from '../backup/archive.ts';
 import { selectBackup } from '../backup/selection.ts';
 import { backupState } from '../backup/state.ts';
 import { databaseObstacle } from '../collectionRestore/checks.ts';
@@ -221,6 +222,8 @@ export function setUp(input: PlannerInput, request: RehearsalRequest): Checked<R
   if (!target.ok) return target;
   const source = chooseSnapshot(input, running);
   if (!source.ok) return source;
+  const unread = source.value.continuous && agentWithoutArchive(input);
+  if (unread) return refused('mongodbResourceRef', unread.message);
   const other = otherWork(input, request);
   const space = (source.value.snapshot?.filesBytes ?? 0) + SPACE_MARGIN;
   const member = chooseMember(input, request, { ...target.value, space });

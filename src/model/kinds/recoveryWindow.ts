@@ -1,0 +1,72 @@
+/** What `spec.backup.recoveryWindow` means for the other fields of a MongoDB. */
+import type { Problem } from '../../base/error.ts';
+import { HOUR } from '../../base/units.ts';
+import { booleanAt, isMap, type Loose, listAt, mapAt, textAt } from '../schema/paths.ts';
+import { parseDuration } from '../schema/quantity.ts';
+import { shardedSnapshotProblem } from './snapshotRules.ts';
+
+export const WINDOW_FIELD = 'spec.backup.recoveryWindow';
+
+/** Undefined without a window, and while backups are disabled. */
+export const windowOf = (spec: unknown): string | undefined =>
+  booleanAt(spec, 'backup', 'enabled') === false ? undefined : textAt(spec, 'backup', 'recoveryWindow');
+
+/** The storages that get the snapshots or the archive of a window, and so need a password. */
+export function windowStorages(spec: unknown): readonly string[] {
+  if (windowOf(spec) === undefined) return [];
+  const schedules = listAt(spec, 'backup', 'schedules').filter(
+    (schedule) => (textAt(schedule, 'type') ?? 'snapshot') === 'snapshot',
+  );
+  return [...new Set([mapAt(spec, 'backup'), ...schedules].flatMap((each) => textAt(each, 'storage') ?? []))];
+}
+
+/** With a window, a schedule without a type takes snapshots. */
+export function withScheduleTypes(document: Loose): Loose {
+  const backup = mapAt(document, 'spec', 'backup');
+  if (backup['recoveryWindow'] === undefined || !Array.isArray(backup['schedules'])) return document;
+  const schedules = backup['schedules'].map((each) => (isMap(each) ? { type: 'snapshot', ...each } : each));
+  return { ...document, spec: { ...mapAt(document, 'spec'), backup: { ...backup, schedules } } };
+}
+
+export function windowSeriesProblems(spec: Loose): readonly Problem[] {
+  if (windowOf(spec) === undefined || spec['type'] !== 'ShardedCluster') return [];
+  const [version, fcv = ''] = [textAt(spec, 'version'), textAt(spec, 'featureCompatibilityVersion')];
+  const problem =
+    (version && shardedSnapshotProblem(version)) ||
+    (/^\d/.test(fcv) && shardedSnapshotProblem(fcv, 'feature compatibility version'));
+  return problem
+    ? [{ path: WINDOW_FIELD, message: `${problem}; change that first, or use schedules and pitr instead` }]
+    : [];
+}
+
+export function windowWarnings(spec: Loose): readonly Problem[] {
+  const text = (...path: string[]): string | undefined => textAt(spec, 'backup', ...path);
+  const when = (applies: boolean, field: string, message: string): readonly Problem[] =>
+    applies ? [{ path: `spec.backup.${field}`, message }] : [];
+  const window = text('recoveryWindow');
+  if (window === undefined)
+    return when(
+      text('archiveInterval') !== undefined,
+      'archiveInterval',
+      'has no effect without recoveryWindow',
+    );
+  const length = parseDuration(window);
+  return [
+    ...when(
+      length.ok && length.value < HOUR,
+      'recoveryWindow',
+      `${window} is less than an hour; m means minutes, so write six months as 180d`,
+    ),
+    ...when(
+      booleanAt(spec, 'backup', 'pitr', 'enabled') === true || (text('pitr', 'oplogSpan') ?? '10m') !== '10m',
+      'pitr',
+      'has no effect with recoveryWindow, which saves the oplog every archiveInterval',
+    ),
+    ...when(
+      (text('compression') ?? 's2') !== 's2' &&
+        listAt(spec, 'backup', 'schedules').every((schedule) => textAt(schedule, 'type') === 'snapshot'),
+      'compression',
+      'has no effect on snapshots and the oplog archive, which always use zstd',
+    ),
+  ];
+}
