@@ -71,9 +71,8 @@ test("the primary's agent and the control plane are killed", () =>
     const host = await primaryHost();
     await Promise.all([killChild(stack.server.process), killChild(stack.agents.get(host))]);
     await untilArchived();
-    await startHost(stack, host);
-    await untilArchived();
     stack.server = await stack.startServer('server');
+    await startHost(stack, host);
     await db.ready();
   }));
 
