@@ -42,6 +42,10 @@ FROM installer AS restic
 RUN directory=$(BELAY_RESTIC_DIR=/tmp/restic BELAY_INSTALL_SOURCES=conda HOME=/tmp node /opt/installer/main.mjs restic) \
  && install -D -m 755 -t /opt/restic "$directory/restic" && rm -rf /tmp/restic
 
+FROM installer AS rclone
+RUN directory=$(BELAY_RCLONE_DIR=/tmp/rclone BELAY_INSTALL_SOURCES=conda HOME=/tmp node /opt/installer/main.mjs rclone) \
+ && install -D -m 755 -t /opt/rclone "$directory/rclone" && rm -rf /tmp/rclone
+
 FROM installer AS mongodb
 # Pods download any other version when they first need it, unless they are static.
 ARG MONGODB_VERSIONS="8.0.23 7.0.34"
@@ -61,6 +65,7 @@ COPY --from=dependencies /usr/local/lib/node_modules/npm /usr/local/lib/node_mod
 COPY --from=mongosh /opt/mongosh /opt/mongosh
 COPY --from=pbm /opt/pbm /usr/local/bin
 COPY --from=restic /opt/restic /usr/local/bin
+COPY --from=rclone /opt/rclone /usr/local/bin
 COPY --from=mongodb /opt/mongodb /opt/mongodb
 COPY --from=pbm /opt/pbm-cache /opt/mongodb/pbm
 COPY --from=dependencies /opt/belay/node_modules /opt/belay/node_modules

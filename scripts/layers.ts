@@ -56,7 +56,7 @@ export const MODULES: readonly Module[] = [
   },
   {
     name: 'install',
-    purpose: 'installation of MongoDB, PBM and restic',
+    purpose: 'installation of MongoDB, PBM, restic and rclone',
     imports: ['base', 'model', 'net', 'system'],
   },
   {
@@ -203,7 +203,7 @@ export const LAYERS: Readonly<Record<string, Layers>> = {
     ['redact.ts', 'removes secrets from messages'],
     ['pbmMetadata.ts', "PBM's records of backups and oplog chunks"],
     ['existingPbm.ts', 'finds a PBM that Belay did not install'],
-    ['storage/', "directories and S3, compression, PBM's file layout"],
+    ['storage/', "directories, S3 and rclone, compression, PBM's file layout"],
     ['restic/', 'repositories of snapshots'],
     ['oplog/', 'reading a saved or live oplog, and what its entries mean'],
     ['archive/', 'the oplog archive, and reading the saved oplog in either format'],

@@ -105,7 +105,7 @@ export function buildPackage(
     ),
     // The libraries of Node and the SQLite addon, and useradd for belay setup.
     // Limits need the user's service manager, which needs pam_systemd.
-    // restic's archive needs bzip2, and MongoDB's archives need the curl, LDAP and SASL libraries.
+    // restic's archive needs bzip2, rclone's unzip, and MongoDB's the curl, LDAP and SASL libraries.
     overrides: {
       deb: {
         depends: ['libc6 (>= 2.34)', 'libstdc++6 (>= 11)', 'libgcc-s1', 'passwd'],
@@ -113,6 +113,7 @@ export function buildPackage(
           'ca-certificates',
           'libpam-systemd',
           'bzip2',
+          'unzip',
           'libcurl4',
           'libldap-2.5-0 | libldap2',
           'libsasl2-2',
@@ -121,7 +122,15 @@ export function buildPackage(
       },
       rpm: {
         depends: ['glibc >= 2.34', 'libstdc++ >= 11', 'libgcc', 'shadow-utils'],
-        recommends: ['ca-certificates', 'systemd-pam', 'bzip2', 'libcurl', 'openldap', 'cyrus-sasl-lib'],
+        recommends: [
+          'ca-certificates',
+          'systemd-pam',
+          'bzip2',
+          'unzip',
+          'libcurl',
+          'openldap',
+          'cyrus-sasl-lib',
+        ],
         suggests: ['nftables'],
       },
     },

@@ -15,6 +15,7 @@ import {
 } from '../channel/index.ts';
 import { type Installer, UNUSABLE_FIX } from '../install/installer.ts';
 import { obtainPbm, type PbmBuild } from '../install/pbm.ts';
+import { useRclone } from '../install/rclone.ts';
 import { obtainRestic, type ResticBuild } from '../install/restic.ts';
 import type { HostFacts, MemberFacts } from '../protocol/facts.ts';
 import { FEATURES, type Feature } from '../protocol/features.ts';
@@ -68,6 +69,7 @@ export interface AgentOptions {
   readonly pbmInstaller?: Installer | null;
   /** Without it, snapshots are not supported. */
   readonly resticInstaller?: Installer | null;
+  readonly rcloneInstaller?: Installer | null;
   /** Addresses members listen on when their config says "all"; absent: really all. */
   readonly bindIp?: readonly string[];
   /** Absent: this host opens no public routes. */
@@ -155,6 +157,8 @@ class Agent implements LocalAgent {
     this.#release = takeLock(this.#layout.lock);
     this.#inventory = new Inventory(this.#layout, options.name);
     this.#executables = openExecutables(options.binDir ?? null, undefined, options.installer?.directories);
+    if (options.rcloneInstaller)
+      useRclone(options.rcloneInstaller, [options.binDir, process.env['PATH']].join(delimiter));
     this.#routes = new Routes({
       settings: options.public,
       layout: this.#layout,
@@ -510,6 +514,7 @@ class Agent implements LocalAgent {
     await this.#options.installer?.close();
     await this.#options.pbmInstaller?.close();
     await this.#options.resticInstaller?.close();
+    await this.#options.rcloneInstaller?.close();
     const members = [...this.#members.values()];
     if (options.stopMembers) await Promise.all(members.map((member) => member.stop()));
     await Promise.all(members.map((member) => member.close()));

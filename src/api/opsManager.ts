@@ -43,6 +43,8 @@ export type DisruptionReply = z.output<typeof grant>;
 export const jobSchema = z.object({ spec: z.record(z.string(), z.unknown()).default({}) });
 export const storageSchema = jobSchema.extend({
   credentials: z.strictObject({ accessKeyId: someText(), secretAccessKey: someText() }).optional(),
+  /** The key of a storage of type Azure, GCS or SFTP. */
+  credential: someText().optional(),
   /** The password encrypts the snapshots. */
   password: someText().optional(),
 });

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
 import { chmod, mkdir, rename, rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, extname, join } from 'node:path';
 import { unescape as percentDecode } from 'node:querystring';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
@@ -88,15 +88,20 @@ export async function readChecksums(
   return [first, ...rest];
 }
 
-/** `name` is `PROGRAM_VERSION_PLATFORM.bz2`. */
+/** `name` is `PROGRAM_VERSION_PLATFORM.bz2`, or `PROGRAM-VERSION-PLATFORM.zip` with one top-level directory. */
 async function unpackExecutable(file: string, name: string, job: InstallJob): Promise<void> {
-  const executable = join(job.target, 'bin', name.replace(/_.*/, ''));
-  await mkdir(join(job.target, 'bin'));
-  await rename(file, `${executable}.bz2`);
-  await promisify(execFile)('bzip2', ['-d', `${executable}.bz2`], { signal: job.signal }).catch((error) => {
-    const reason = error.code === 'ENOENT' ? 'bzip2 is not on PATH' : error.stderr?.trim().split('\n')[0];
+  const [bin, program] = [join(job.target, 'bin'), name.replace(/[_-].*/, '')];
+  const [executable, packed] = [join(bin, program), join(bin, program + extname(name))];
+  await mkdir(bin);
+  await rename(file, packed);
+  const [tool, args] = name.endsWith('.zip')
+    ? ['unzip', ['-j', packed, `*/${program}`, '-d', bin]]
+    : ['bzip2', ['-d', packed]];
+  await promisify(execFile)(tool, args, { signal: job.signal }).catch((error) => {
+    const reason = error.code === 'ENOENT' ? `${tool} is not on PATH` : error.stderr?.trim().split('\n')[0];
     throw new Error(`cannot unpack ${name}: ${reason || error.message}`);
   });
+  await rm(packed, { force: true });
   await chmod(executable, 0o755);
 }
 
@@ -122,7 +127,7 @@ export async function installArchive(url: URL, sha256: string | null, job: Insta
     throw new Error(`checksum mismatch: ${name} has SHA-256 ${actual}, expected ${sha256}`);
   job.progress('unpacking');
   await mkdir(job.target);
-  if (name.endsWith('.bz2')) return unpackExecutable(file, name, job);
+  if (/\.(bz2|zip)$/.test(name)) return unpackExecutable(file, name, job);
   const { extract } = await import('tar');
   await extract({ file, cwd: job.target, strip: 1, strict: true, preserveOwner: false }).catch(
     (error: Error) => {

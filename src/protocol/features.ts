@@ -58,6 +58,8 @@ export const FEATURES = [
   'replacedPasswords',
   /** Restores to an oplog position. */
   'oplogPositions',
+  /** Reaches storages of the types Azure, GCS and SFTP. */
+  'rcloneStorages',
   /** Writes, lists, reads and prunes the oplog archive, and takes snapshots without PBM. */
   'oplogArchive',
 ] as const;

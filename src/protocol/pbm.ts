@@ -352,12 +352,21 @@ export const storageResult: z.ZodType<StorageResult> = z.discriminatedUnion('ok'
 /** Identifies a storage without its credentials. */
 export function storageLocation(
   storage:
+    | PbmStorage
     | { readonly path: string }
-    | { readonly endpointUrl?: string; readonly bucket: string; readonly prefix?: string },
+    | {
+        readonly type?: 's3';
+        readonly endpointUrl?: string;
+        readonly bucket: string;
+        readonly prefix?: string;
+      },
 ): string {
   if ('path' in storage) return storage.path;
+  if (storage.type === 'sftp') return `sftp://${storage.host}:${storage.port}/${storage.prefix}`;
   const { endpointUrl, bucket, prefix } = storage;
-  return [endpointUrl ? endpointUrl.replace(/\/+$/, '') : 's3:/', bucket, prefix].filter(Boolean).join('/');
+  const service =
+    storage.type === 'azure' ? `azure://${storage.account}` : storage.type === 'gcs' ? 'gs:/' : 's3:/';
+  return [endpointUrl ? endpointUrl.replace(/\/+$/, '') : service, bucket, prefix].filter(Boolean).join('/');
 }
 
 export const isPbmCommand = (command: { readonly kind: string }): command is PbmCommand =>

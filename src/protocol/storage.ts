@@ -1,5 +1,9 @@
 import { z } from 'zod';
-import { flag, object, secretText, text, union } from './schema.ts';
+import { flag, list, number, object, secretText, text, union } from './schema.ts';
+
+/** The credential is absent only where a storage is described and not used. */
+const remote = { prefix: text, credential: secretText.exactOptional() };
+const remoteBucket = { ...remote, bucket: text, endpointUrl: text.exactOptional() };
 
 /** `prefix` and `path` are complete: they include the database's own directory. */
 export const storage = union('type', {
@@ -21,5 +25,14 @@ export const storage = union('type', {
     credentials: object({ accessKeyId: secretText, secretAccessKey: secretText }).exactOptional(),
     serverSideEncryption: object({ algorithm: text, kmsKeyId: text.exactOptional() }).exactOptional(),
   },
+  /** `bucket` is the container. */
+  azure: { ...remoteBucket, account: text },
+  gcs: remoteBucket,
+  sftp: { ...remote, host: text, port: number, user: text, hostKeys: list(text) },
 });
 export type PbmStorage = z.output<typeof storage>;
+
+/** PBM does not use these. */
+export type RcloneStorage = Exclude<PbmStorage, { type: 'filesystem' | 's3' }>;
+export const usesRclone = (one: PbmStorage): one is RcloneStorage =>
+  one.type !== 'filesystem' && one.type !== 's3';

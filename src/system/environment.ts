@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { release } from 'node:os';
 
 /** The variables that a child process inherits. Any other could hold a secret. */
@@ -19,3 +20,9 @@ export function processEnvironment(
   if (tunables && (major < 6 || (major === 6 && minor < 19))) passed.push(['GLIBC_TUNABLES', tunables]);
   return { ...Object.fromEntries(passed), ...extra, PERCONA_TELEMETRY_DISABLE: '1' };
 }
+
+const SETPRIV = '/usr/bin/setpriv';
+
+/** A command line whose program, where possible, is interrupted when this process is killed. */
+export const endingWithParent = (program: string, args: readonly string[]): [string, readonly string[]] =>
+  existsSync(SETPRIV) ? [SETPRIV, ['--pdeathsig=INT', '--', program, ...args]] : [program, args];

@@ -43,11 +43,12 @@ afterAll(() => {
 test('the Dockerfile builds, and any user can run its programs', { timeout: 3_600_000 }, async () => {
   await build(IMAGE);
   const output = await inImage(
-    'belay --version; npm --version; pbm version; restic version; mongosh --version; for mongod in /opt/mongodb/*/bin/mongod; do $mongod --version; done; belay install pbm --mongodb 6.0',
+    'belay --version; npm --version; pbm version; restic version; rclone version; mongosh --version; for mongod in /opt/mongodb/*/bin/mongod; do $mongod --version; done; belay install pbm --mongodb 6.0',
   );
   for (const version of [MONGODB_8, MONGODB_7]) expect(output).toContain(`db version v${version}`);
   expect(output).toMatch(/^Version: +2\./m);
   expect(output).toMatch(/^\/opt\/mongodb\/pbm\/2\.(9|10)\./m);
+  expect(output).toMatch(/^rclone v?1\./m);
   expect(output).toMatch(/^restic 0\./m);
   expect(output).toMatch(/^2\.\d+\.\d+$/m);
 });

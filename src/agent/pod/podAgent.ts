@@ -23,7 +23,14 @@ const REGISTER_AFTER: Millis = 15 * SECOND;
 export interface PodAgentOptions
   extends Pick<
     AgentOptions,
-    'dataDir' | 'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'bindIp' | 'log'
+    | 'dataDir'
+    | 'binDir'
+    | 'installer'
+    | 'pbmInstaller'
+    | 'resticInstaller'
+    | 'rcloneInstaller'
+    | 'bindIp'
+    | 'log'
   > {
   readonly baseUrl: string;
   readonly project: string;

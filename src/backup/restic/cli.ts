@@ -2,22 +2,24 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
-import { join, posix } from 'node:path';
+import { dirname, join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import type { Secret } from '../../base/secret.ts';
 import { type Bytes, MIB, type Millis, SECOND } from '../../base/units.ts';
+import { rcloneExecutable } from '../../install/rclone.ts';
 import type { ResticBuild } from '../../install/restic.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
+import { usesRclone } from '../../protocol/storage.ts';
 import { abortable } from '../../system/clock.ts';
-import { processEnvironment } from '../../system/environment.ts';
+import { endingWithParent, processEnvironment } from '../../system/environment.ts';
 import { goLimits, isSmall, memoryBudget, watchMemory, workersWithin } from '../../system/memoryBudget.ts';
 import { Redactor } from '../redact.ts';
 import { inheritedEnvironment } from '../storage/environment.ts';
 import { requireMarker } from '../storage/marker.ts';
+import { ATOMIC_FOLDER, rcloneEnvironment } from '../storage/rcloneConfig.ts';
 
 /** The repository's directory within a database's directory of a storage. */
 export const REPOSITORY = 'restic';
@@ -29,7 +31,6 @@ const RETRY_SUCCEEDED = /operation successful after \d+ retries/;
 const THREAD_MEMORY: Bytes = 128 * MIB;
 const CONNECTION_MEMORY: Bytes = 96 * MIB;
 const MAX_CONNECTIONS = 8;
-const SETPRIV = '/usr/bin/setpriv';
 
 export interface Restic {
   readonly build: ResticBuild;
@@ -76,9 +77,14 @@ export class ResticError extends Error {
 export class ResticOutOfMemory extends ResticError {}
 
 /** restic's manual recommends these settings to save memory. A filesystem gets two connections by default. */
-function limitsOf(memory: Bytes): { readonly option: string; readonly env: Record<string, string> } {
+function limitsOf(
+  storage: PbmStorage,
+  budget: Bytes,
+): { readonly option: string; readonly env: Record<string, string> } {
+  // rclone inherits the limits.
+  const [backend, memory] = usesRclone(storage) ? ['rclone', budget / 2] : ['s3', budget];
   return {
-    option: `--option=s3.connections=${Math.max(2, workersWithin(memory, CONNECTION_MEMORY, MAX_CONNECTIONS))}`,
+    option: `--option=${backend}.connections=${Math.max(2, workersWithin(memory, CONNECTION_MEMORY, MAX_CONNECTIONS))}`,
     env: {
       ...goLimits(memory, workersWithin(memory, THREAD_MEMORY)),
       ...(isSmall(memory) && { GOGC: '20' }),
@@ -93,6 +99,16 @@ async function repositoryAccess({
   await requireMarker(storage);
   if (storage.type === 'filesystem')
     return { options: [], env: { RESTIC_REPOSITORY: join(storage.path, REPOSITORY) } };
+  if (usesRclone(storage))
+    return {
+      // restic starts rclone, and talks to it through a pipe.
+      options: ['--option=rclone.args=serve restic --stdio --cache-objects=false'],
+      env: {
+        ...(await rcloneEnvironment(storage, workDirectory)),
+        PATH: dirname(await rcloneExecutable()),
+        RESTIC_REPOSITORY: `rclone:${ATOMIC_FOLDER}${REPOSITORY}`,
+      },
+    };
   const endpoint = new URL(storage.endpointUrl ?? `https://s3.${storage.region}.amazonaws.com`);
   const caFile = join(workDirectory, 'ca.pem');
   if (storage.caPem) await writeFile(caFile, storage.caPem);
@@ -156,17 +172,13 @@ export async function runRestic(
   await mkdir(restic.workDirectory, { recursive: true, mode: 0o700 });
   const { options, env } = await repositoryAccess(restic);
   signal.throwIfAborted();
-  const limits = limitsOf(memory);
-  // Where possible, restic ends with an agent that is killed.
-  const wrapper = existsSync(SETPRIV) ? [SETPRIV, '--pdeathsig=INT', '--'] : [];
-  const [program = '', ...rest] = [
-    ...wrapper,
-    restic.build.executable,
+  const limits = limitsOf(restic.storage, memory);
+  const [program, rest] = endingWithParent(restic.build.executable, [
     '--json',
     limits.option,
     ...options,
     ...args,
-  ];
+  ]);
   const child = spawn(program, rest, {
     cwd,
     stdio: 'pipe',

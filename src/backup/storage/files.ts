@@ -39,17 +39,19 @@ export interface StorageFiles {
   close?(): void;
 }
 
-function nullIfMissing(error: NodeJS.ErrnoException): null {
+export function nullIfMissing(error: NodeJS.ErrnoException): null {
   if (error.code === 'ENOENT') return null;
   throw error;
 }
 
+/** Parts of a key come from files on the storage. */
+export function insideStorage(key: string): string {
+  if (key.split('/').includes('..')) throw new Error(`${key} is outside the storage`);
+  return key;
+}
+
 export function directoryFiles(root: string, signal: AbortSignal): StorageFiles {
-  // Parts of a key come from files on the storage.
-  const pathOf = (key: string): string => {
-    if (key.split('/').includes('..')) throw new Error(`${key} is outside the storage`);
-    return join(root, key);
-  };
+  const pathOf = (key: string): string => join(root, insideStorage(key));
   return {
     async *list(directory, options) {
       const entries = await readdir(pathOf(directory), { withFileTypes: true }).catch(nullIfMissing);

@@ -1,18 +1,14 @@
 /** The files below a prefix of an S3 bucket. Imported on demand, because the SDK is large. */
 
 import { posix } from 'node:path';
-import { Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
 import { createSecureContext, getCACertificates } from 'node:tls';
-import {
-  type GetObjectCommandOutput,
-  paginateListObjectsV2,
-  S3,
-  type ServerSideEncryption,
-} from '@aws-sdk/client-s3';
+import { paginateListObjectsV2, S3, type ServerSideEncryption } from '@aws-sdk/client-s3';
 import { agentProxy } from '../../net/proxy.ts';
 import type { PbmStorage } from '../../protocol/pbm.ts';
 import { isArchiveError } from './coldStorage.ts';
 import type { StorageFiles } from './files.ts';
+import { resuming } from './resuming.ts';
 import { uploadStream, withChecksum } from './s3Upload.ts';
 
 type S3Storage = Extract<PbmStorage, { type: 's3' }>;
@@ -56,45 +52,6 @@ export function s3Client({
       },
     },
   });
-}
-
-/** Continues a download after a broken connection, as long as each connection brings some data. */
-function resuming(
-  first: GetObjectCommandOutput,
-  from: (offset: number) => Promise<GetObjectCommandOutput>,
-): Readable {
-  let body = first.Body as Readable;
-  async function* chunks(): AsyncGenerator<Buffer> {
-    for (let offset = 0; ; ) {
-      const start = offset;
-      try {
-        for await (const chunk of body) {
-          offset += chunk.length;
-          yield chunk;
-        }
-        return;
-      } catch (error) {
-        if (offset === start || stream.destroyed) throw error;
-        const next = await from(offset);
-        body = next.Body as Readable;
-        if (next.ETag !== first.ETag || next.ContentRange === undefined) throw error;
-      }
-    }
-  }
-  const source = chunks();
-  // Readable.from would not close a connection that hangs.
-  const stream: Readable = new Readable({
-    read: () =>
-      void source.next().then(
-        ({ value }) => stream.push(value ?? null),
-        (error) => stream.destroy(error),
-      ),
-    destroy: (error, done) => {
-      body.destroy();
-      done(error);
-    },
-  });
-  return stream;
 }
 
 export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFiles {
@@ -143,12 +100,11 @@ export function s3Files(storage: S3Storage, abortSignal: AbortSignal): StorageFi
     stream: (key) =>
       client.getObject({ Bucket, Key: root + key }, options).then(
         (first) =>
-          resuming(first, (offset) =>
-            client.getObject(
-              { Bucket, Key: root + key, Range: `bytes=${offset}-`, IfMatch: first.ETag },
-              options,
-            ),
-          ),
+          resuming(first.Body as Readable, async (offset) => {
+            const request = { Bucket, Key: root + key, Range: `bytes=${offset}-`, IfMatch: first.ETag };
+            const { Body, ETag, ContentRange } = await client.getObject(request, options);
+            return { body: Body as Readable, continues: ETag === first.ETag && ContentRange !== undefined };
+          }),
         (error: Error) => (error.name === 'NoSuchKey' ? null : Promise.reject(error)),
       ),
     size: async (key) => (await client.headObject({ Bucket, Key: root + key }, options)).ContentLength ?? 0,

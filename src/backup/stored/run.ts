@@ -33,6 +33,8 @@ const background = new Map<string, Promise<StorageResult>>();
 
 export async function openStorage(storage: PbmStorage, signal: AbortSignal): Promise<StorageFiles> {
   if (storage.type === 's3') return (await import('../storage/s3.ts')).s3Files(storage, signal);
+  if (storage.type !== 'filesystem')
+    return (await import('../storage/rclone.ts')).rcloneFiles(storage, signal);
   await requireMarker(storage);
   return directoryFiles(storage.path, signal);
 }

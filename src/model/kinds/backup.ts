@@ -47,7 +47,7 @@ const certificates = checkedText('-----BEGIN CERTIFICATE-----', (text) =>
 );
 
 const STORAGE_TYPE =
-  'S3 (or an S3-compatible service) or Filesystem (a directory mounted on every host of the cluster).';
+  'S3 (or an S3-compatible service), Filesystem (a directory mounted on every host of the cluster) or, for databases with a recovery window, Azure, GCS or SFTP.';
 
 const encryption = z
   .strictObject({
@@ -69,7 +69,11 @@ const s3Schema = z.strictObject({
   type: z.literal('S3').describe(STORAGE_TYPE),
   bucket: bucket.describe('Name of the bucket.'),
   region: z.string().default('us-east-1').describe('Region of the bucket.'),
-  endpointUrl: url.optional().describe('URL of an S3-compatible service. Defaults to Amazon S3.'),
+  endpointUrl: url
+    .optional()
+    .describe(
+      'URL of an S3-compatible service, or another endpoint of Azure or GCS. Defaults to the public cloud.',
+    ),
   prefix: prefix.default('').describe('Key prefix in the bucket. Each cluster uses its own path under it.'),
   client: z
     .enum(['aws', 'minio'])
@@ -99,7 +103,9 @@ const s3Schema = z.strictObject({
         .describe('Key in the secret that contains the secret access key.'),
     })
     .optional()
-    .describe("Secret that contains the credentials. If omitted, the machine's identity is used."),
+    .describe(
+      "Secret that contains the credentials. If S3 has none, the machine's identity is used. Azure, GCS and SFTP require a name, and accept a key.",
+    ),
   serverSideEncryption: z
     .strictObject({
       algorithm: z.enum(['AES256', 'aws:kms']).describe('AES256 or aws:kms.'),
@@ -112,9 +118,73 @@ const s3Schema = z.strictObject({
 });
 const filesystemSchema = z.strictObject({
   type: z.literal('Filesystem').describe(STORAGE_TYPE),
-  path: absolutePath.describe('Directory path, identical on every host.'),
+  path: absolutePath.describe('Directory path: identical on every host, or on the SFTP server.'),
   encryption,
   requireEncryptedClones,
+});
+
+const matching = (example: string, pattern: RegExp, rule: string): z.ZodString =>
+  checkedText(example, (text) => (pattern.test(text) ? undefined : `must be ${rule}`));
+
+const alwaysEncrypted = {
+  encryption: encryption.unwrap().describe('Encryption of snapshots and of the oplog archive.'),
+  requireEncryptedClones,
+};
+const azureSchema = z.strictObject({
+  type: z.literal('Azure').describe(STORAGE_TYPE),
+  account: matching('shopbackups', /^[a-z0-9]{3,24}$/, '3 to 24 lower-case letters or digits').describe(
+    'Name of the Azure storage account.',
+  ),
+  container: matching(
+    'belay-backups',
+    /^(?=.{3,63}$)[a-z0-9]+(-[a-z0-9]+)*$/,
+    '3 to 63 lower-case letters, digits or single dashes',
+  ).describe('Name of the Azure container.'),
+  endpointUrl: url
+    .optional()
+    .describe("URL of the account's Blob service. Defaults to Azure's public cloud."),
+  prefix: s3Schema.shape.prefix,
+  credentialsSecretRef: secretKeyReference('accountKey').describe(
+    'Secret that contains an access key of the account.',
+  ),
+  ...alwaysEncrypted,
+});
+const gcsSchema = z.strictObject({
+  type: z.literal('GCS').describe(STORAGE_TYPE),
+  bucket: matching(
+    'belay-backups',
+    /^[a-z0-9][a-z0-9._-]{1,220}[a-z0-9]$/,
+    '3 to 222 lower-case letters, digits, dots, dashes or underscores',
+  ).describe('Name of the bucket.'),
+  endpointUrl: url
+    .optional()
+    .describe("URL of a regional or private endpoint. Defaults to Google's global one."),
+  prefix: s3Schema.shape.prefix,
+  credentialsSecretRef: secretKeyReference('serviceAccountKey').describe(
+    'Secret that contains the JSON key of a service account.',
+  ),
+  ...alwaysEncrypted,
+});
+const hostKey = matching(
+  'ssh-ed25519 AAAA…',
+  /^(ssh-(ed25519|rsa)|ecdsa-sha2-nistp(256|384|521)) AAAA[A-Za-z0-9+/]{60,}={0,2}( .*)?$/,
+  "one public key without a host name, as in the server's /etc/ssh/ssh_host_ed25519_key.pub",
+);
+const sftpSchema = z.strictObject({
+  type: z.literal('SFTP').describe(STORAGE_TYPE),
+  host: matching(
+    'backup.example.com',
+    /^\w[\w.-]*$/,
+    'a host name or an IPv4 address, without a port',
+  ).describe('Host name or IPv4 address of the SFTP server.'),
+  port: z.int().min(1).max(65_535).default(22).describe('Port of the SFTP server.'),
+  user: matching('belay', /^\P{Cc}+$/u, 'a user name').describe('User on the SFTP server.'),
+  hostKeys: z.array(hostKey).min(1).describe('Public SSH host keys. The SFTP server must have one of them.'),
+  path: absolutePath.describe('Directory on the SFTP server.'),
+  credentialsSecretRef: secretKeyReference('ssh-privatekey').describe(
+    "Secret that contains the user's private SSH key, without a passphrase.",
+  ),
+  ...alwaysEncrypted,
 });
 
 const storageStatus = z.strictObject({
@@ -174,7 +244,7 @@ const storageStatus = z.strictObject({
 /** Where backups are kept. */
 export const backupStorageSchema = envelope(
   'BackupStorage',
-  z.discriminatedUnion('type', [s3Schema, filesystemSchema]),
+  z.discriminatedUnion('type', [s3Schema, filesystemSchema, azureSchema, gcsSchema, sftpSchema]),
   storageStatus,
 );
 export type BackupStorage = DeepReadonly<z.output<typeof backupStorageSchema>>;

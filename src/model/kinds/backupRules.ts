@@ -84,7 +84,11 @@ export function backupStorageRules(document: Loose): Found {
       path: 'spec.caBundle',
       message: 'has no effect, because no certificate is checked',
     });
-  if (spec['encryption'] !== undefined && /^https?:\/\/[^/]+\/+[^/]/i.test(textAt(spec, 'endpointUrl') ?? ''))
+  if (
+    spec['type'] === 'S3' &&
+    spec['encryption'] !== undefined &&
+    /^https?:\/\/[^/]+\/+[^/]/i.test(textAt(spec, 'endpointUrl') ?? '')
+  )
     found.problems.push({
       path: 'spec.endpointUrl',
       message: 'must be a URL without a path when spec.encryption is set, because restic supports no other',

@@ -90,9 +90,13 @@ export async function publishStorage(
     accessKeyId: await scope.value('Secret', scope.namespace, ref.name, ref.accessKeyIdKey),
     secretAccessKey: await scope.value('Secret', scope.namespace, ref.name, ref.secretAccessKeyKey),
   };
+  const single = spec.type === 'S3' || spec.type === 'Filesystem' ? undefined : spec.credentialsSecretRef;
+  const credential = single && (await scope.value('Secret', scope.namespace, single.name, single.key));
   const key = spec.encryption?.passwordSecretKeyRef;
   const password = key && (await scope.value('Secret', scope.namespace, key.name, key.key));
-  return scope.asLeader(project).putStorage(name, { spec, credentials, ...(key && { password }) });
+  return scope
+    .asLeader(project)
+    .putStorage(name, { spec, credentials, ...(single && { credential }), ...(key && { password }) });
 }
 
 export async function reconcileStorage(scope: Scope): Promise<Outcome> {

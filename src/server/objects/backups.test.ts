@@ -38,6 +38,28 @@ test('A11.2 physical backups are refused on MongoDB Community', async () => {
   );
 });
 
+test('an Azure storage refuses all that needs PBM, and cannot move with its backups', async () => {
+  const secrets = {
+    credentialsSecretRef: { name: 'key' },
+    encryption: { passwordSecretKeyRef: { name: 'key' } },
+  };
+  const azure = { type: 'Azure', account: 'shop', container: 'backups', ...secrets };
+  await apply('BackupStorage', 'main', azure);
+  const refusal = { status: 422, text: expect.stringContaining('main holds only snapshots') };
+  const backup = { ...POLICY, recoveryWindow: '14d' };
+  const schedules = [{ name: 'n', cron: '@daily', type: 'logical', storage: 'other' }];
+  expect(await database('orders', { backup: POLICY })).toMatchObject(refusal);
+  expect(await database('orders', { backup: { ...backup, schedules } })).toMatchObject(refusal);
+  expect((await database('orders', { backup })).status).toBe(200);
+  expect(await apply('Backup', 'a', { ...OF_ORDERS, type: 'logical' })).toMatchObject(refusal);
+  expect((await apply('Backup', 'a', { ...OF_ORDERS, type: 'snapshot' })).status).toBe(200);
+  await storeBackup();
+  for (const field of ['account', 'container', 'prefix'])
+    expect((await apply('BackupStorage', 'main', { ...azure, [field]: 'other' })).text).toContain(
+      'cannot be changed',
+    );
+});
+
 test('a missing reference warns, and a database without spec.backup refuses a Backup', async () => {
   expect(await database('early', { backup: POLICY })).toMatchObject({
     status: 200,

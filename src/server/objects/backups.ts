@@ -122,7 +122,7 @@ async function moveProblems(
   current: StoredObject | null,
 ): Promise<readonly Problem[]> {
   if (current === null) return [];
-  const changed = ['type', 'bucket', 'prefix', 'path'].filter(
+  const changed = ['type', 'account', 'container', 'bucket', 'prefix', 'path'].filter(
     (field) => (textAt(spec, field) ?? '') !== (textAt(current.spec, field) ?? ''),
   );
   const [backup] = changed.length === 0 ? [] : await backupsOn(store, current.metadata);

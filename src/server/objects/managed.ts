@@ -2,6 +2,7 @@
 import { type BelayError, type Problem, permanent, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
+import { credentialsSecretOf } from '../../model/kinds/storageTypes.ts';
 import { kubectl } from '../../model/remedies/kubectl.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
@@ -80,9 +81,7 @@ export function checkManagedDeletion(object: StoredObject, manager: string | und
 export async function refuseManagedSecret(store: Store, namespace: string, name: string): Promise<void> {
   const user = await store.get({ kind: 'MongoDBUser', namespace, name });
   const storages = (await listAll(store, 'BackupStorage', { namespace })).filter(
-    ({ spec }) =>
-      (spec.type === 'S3' && spec.credentialsSecretRef?.name === name) ||
-      spec.encryption?.passwordSecretKeyRef.name === name,
+    ({ spec }) => credentialsSecretOf(spec) === name || spec.encryption?.passwordSecretKeyRef.name === name,
   );
   const owner = [...(user === null ? [] : [user]), ...storages].find((one) => managerOf(one) !== undefined);
   if (owner !== undefined) throw managedError(owner, 'secret', `secret ${name} of ${describe(owner)}`);

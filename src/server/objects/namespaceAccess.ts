@@ -78,8 +78,8 @@ export function authorizeOptions(
 /** The hosts' directories and cloud identity also reach the backups of other namespaces. */
 function authorizeStorage(by: Identity, role: Role, document: unknown): void {
   const spec = mapAt(document, 'spec');
-  if (spec['type'] !== 'S3' || !isMap(spec['credentialsSecretRef']))
-    requireRole(by, role, null, 'Apply a BackupStorage other than S3 with credentialsSecretRef');
+  if (spec['type'] === 'Filesystem' || !isMap(spec['credentialsSecretRef']))
+    requireRole(by, role, null, 'Apply a BackupStorage without credentialsSecretRef');
 }
 
 /** Deleting a user or cancelling an operation changes its database, which may be in another namespace. */

@@ -32,6 +32,7 @@ import { restoreSettingsWarnings } from './restoreSettings.ts';
 import { hasNewSource, newRestoreProblems, refuseRunningRestore } from './restores.ts';
 import { deletedByChange, deletionWarnings } from './retention.ts';
 import { applySecret } from './secretDocuments.ts';
+import { storageTypeProblems } from './storageTypes.ts';
 import {
   certificateProblems,
   lacksCertificates,
@@ -172,6 +173,12 @@ async function applyOver(
     ...platformProblems(document, conditions.manager),
     ...(await zeropsProblems(deps, document, current)),
     ...(await nameClashes(deps, document)),
+    ...(await storageTypeProblems(
+      deps.store,
+      keyOf(document, DEFAULT_NAMESPACE),
+      document,
+      current === null,
+    )),
     ...(await backupProblems(deps, keyOf(document, DEFAULT_NAMESPACE), document, current)),
     ...(await reservedDomainProblems(deps, document, current)),
     ...(await lostHostProblems(deps, document, current)),

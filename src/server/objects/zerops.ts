@@ -45,7 +45,7 @@ export async function zeropsProblems(
   const storage =
     name &&
     (await store.get({ kind: 'BackupStorage', namespace: namespaceOfDocument(document) ?? '', name }));
-  if (storage && storage.spec.type !== 'S3')
+  if (storage && storage.spec.type === 'Filesystem')
     problems.push({
       path: 'spec.backup.storage',
       message: 'must be an S3 storage: members on Zerops share no filesystem',

@@ -452,6 +452,15 @@ test('B4.1 TEN-01 backup settings become a policy, and use only the storages of 
     .spec.encryption.passwordSecretKeyRef;
   expect([name, key]).toEqual([expect.stringMatching(/^storage-/), 'password']);
   expect((await rest('GET', `/namespaces/backups/secrets/${name}`)).spec.keys).toEqual([key]);
+  const azure = { type: 'Azure', account: 'shop', container: 'backups', endpointUrl: server.url };
+  // A blank key fails the storage's check before rclone is needed.
+  const copied = await om.call('PUT', `${storages}/encrypted`, {
+    spec: azure,
+    credential: ' ',
+    password: 'p',
+  });
+  expect(copied.spec.credentialsSecretRef).toEqual({ name, key: 'credential' });
+  expect((await rest('GET', `/namespaces/backups/secrets/${name}`)).spec.keys).toEqual(['credential', key]);
   await om.call('DELETE', `${storages}/encrypted`);
   await om.call('PATCH', settings, {
     statusName: 'STARTED',

@@ -99,7 +99,8 @@ const credentialsName = (call: ProjectCall): string =>
   `storage-${derivedId(call.project.orgId, nameOf(call))}`;
 
 async function applyStorage(call: ProjectCall, body: z.output<typeof storageSchema>): Promise<ApiObject> {
-  const { spec: given, credentials, password } = body;
+  const { spec: given, credential, password } = body;
+  const credentials = credential === undefined ? body.credentials : { credential };
   const name = credentialsName(call);
   if (credentials === undefined && given['credentialsSecretRef'] !== undefined)
     throw invalidRequest([
@@ -109,7 +110,7 @@ async function applyStorage(call: ProjectCall, body: z.output<typeof storageSche
     throw invalidRequest([{ path: 'password', message: 'is required instead of spec.encryption' }]);
   const spec = {
     ...given,
-    ...(credentials && { credentialsSecretRef: { name } }),
+    ...(credentials && { credentialsSecretRef: { name, ...(credential && { key: 'credential' }) } }),
     ...(password && { encryption: { passwordSecretKeyRef: { name } } }),
   };
   const values = Object.entries({ ...credentials, ...(password && { password }) });
@@ -141,7 +142,7 @@ async function applyWithHostAccess(call: ProjectCall, spec: Loose): Promise<ApiO
   const stored = await ownObject(deps.store, project, 'BackupStorage', nameOf(call));
   audit.changed = false;
   if (stored !== null && equalValues(stored.spec, wanted.spec)) return presentObject(stored);
-  const detail = `API key ${key.publicKey} is limited to namespaces, so its storages must be S3 with credentials; add credentials, or have this storage created with an unlimited key`;
+  const detail = `API key ${key.publicKey} is limited to namespaces, so its storages must have credentials; add credentials, or have this storage created with an unlimited key`;
   throw new ApiError(403, 'USER_UNAUTHORIZED', detail);
 }
 

@@ -1,5 +1,6 @@
 import { NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
+import { storageAddress } from '../../model/kinds/storageTypes.ts';
 import { at, call, createObject, deleteObject, documentOf, uniqueName, useList } from '../api/client.ts';
 import { useCan } from '../api/session.ts';
 import type { BackupStorage, ObjectName } from '../api/types.ts';
@@ -93,7 +94,7 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
               State: ({ status }) => <State of={status?.phase} />,
               Details: ({ spec, status }) => (
                 <>
-                  <code>{spec.type === 'S3' ? `s3://${spec.bucket}/${spec.prefix}` : spec.path}</code>
+                  <code>{storageAddress(spec)}</code>
                   <div className="muted small">{status?.message}</div>
                 </>
               ),
@@ -119,7 +120,7 @@ export function Storages({ namespace, mayEdit }: { namespace: string; mayEdit: b
           onClose={() => setDeleting(undefined)}
         >
           Its files are kept.
-          {deleting.spec.type === 'S3' &&
+          {deleting.spec.type !== 'Filesystem' &&
             deleting.spec.credentialsSecretRef &&
             ` Its keys stay in the Secret ${deleting.spec.credentialsSecretRef.name}.`}
         </FormDialog>

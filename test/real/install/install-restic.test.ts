@@ -1,12 +1,16 @@
-/** Installs real restic from a release with the vendor's layout, served on loopback. */
+/** Installs real restic and rclone from a release with the vendor's layout, served on loopback. */
 import { execFile, execFileSync } from 'node:child_process';
+import { mkdirSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { Installer } from '../../../src/install/installer.ts';
-import { obtainRestic, RESTIC, resticInstaller, resticVendorSource } from '../../../src/install/restic.ts';
+import { rcloneExecutable } from '../../../src/install/rclone.ts';
+import { obtainRestic, RESTIC, resticInstaller } from '../../../src/install/restic.ts';
+import { GO_ARCH } from '../../../src/install/tool.ts';
 import { scratch } from '../../support/agent/scratch.ts';
 import { checksumLine, startSite } from '../../support/agent/site.ts';
+import { installRclone } from '../../support/remoteStorages.ts';
 import { resticBuild } from '../../support/restic.ts';
 import { ROOT } from '../../support/stack.ts';
 
@@ -26,7 +30,7 @@ test('restic is found on PATH, and installed from the vendor or a mirror', async
   const files = ['darwin_arm64', 'linux_amd64', 'linux_arm64'].map((os) => `restic_${version}_${os}.bz2`);
   for (const file of files) site.files.set(`/v${version}/${file}`, archive);
   site.files.set(`/v${version}/SHA256SUMS`, files.map((file) => checksumLine(file, archive)).join(''));
-  await obtainRestic(new Installer(RESTIC, [folder.path], [resticVendorSource(site.url)]), '');
+  await obtainRestic(new Installer(RESTIC, [folder.path], [RESTIC.vendorSource(site.url)]), '');
   expect(await obtainRestic(off, '')).toEqual({
     executable: join(folder.path, version, 'bin/restic'),
     version,
@@ -41,4 +45,21 @@ test('restic is found on PATH, and installed from the vendor or a mirror', async
   };
   const { stdout } = await promisify(execFile)(join(ROOT, 'bin/belay'), ['install', 'restic'], { env });
   expect(stdout.trim()).toBe(join(cache, version, 'bin'));
+});
+
+test("rclone is installed from an archive with the vendor's layout", async () => {
+  await installRclone();
+  const folder = scratch();
+  onTestFinished(() => folder.remove());
+  const [cwd, name] = [folder.path, `rclone-v1.73.3-linux-${GO_ARCH}`];
+  mkdirSync(join(cwd, name));
+  symlinkSync(await rcloneExecutable(), join(cwd, name, 'rclone'));
+  execFileSync('zip', ['-0r', `${name}.zip`, name], { cwd });
+  const env = { ...process.env, BELAY_RCLONE_DIR: cwd, BELAY_INSTALL_SOURCES: 'none' };
+  const { stdout } = await promisify(execFile)(
+    join(ROOT, 'bin/belay'),
+    ['install', 'rclone', '--archive', `${name}.zip`],
+    { cwd, env },
+  );
+  expect(stdout.trim()).toBe(join(cwd, '1.73.3/bin'));
 });

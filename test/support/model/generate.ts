@@ -33,6 +33,7 @@ const SCALARS: readonly unknown[] = [
     'db.shop.test:443',
     'https://s3.shop.test',
     '/srv/a b',
+    `ssh-ed25519 ${'A'.repeat(68)}`,
   ],
   ...['ü "q": #\n- $x', '$external', 'find', 'read', 'shop.*', '10.0.0.0/8', '::/0', '203.0.113.7'],
   ...[

@@ -26,17 +26,17 @@ spec:
               type: object
               x-kubernetes-preserve-unknown-fields: true
               properties:
-                type: {description: S3 (or an S3-compatible service) or Filesystem (a directory mounted on every host of the cluster)., type: string}
+                type: {description: "S3 (or an S3-compatible service), Filesystem (a directory mounted on every host of the cluster) or, for databases with a recovery window, Azure, GCS or SFTP.", type: string}
                 bucket: {description: Name of the bucket., type: string}
                 region: {description: Region of the bucket., type: string}
-                endpointUrl: {description: URL of an S3-compatible service. Defaults to Amazon S3., type: string}
+                endpointUrl: {description: "URL of an S3-compatible service, or another endpoint of Azure or GCS. Defaults to the public cloud.", type: string}
                 prefix: {description: Key prefix in the bucket. Each cluster uses its own path under it., type: string}
                 client: {description: "PBM's S3 client: aws (the default), or minio for a service that rejects the AWS client's uploads. PBM before 2.12 always uses aws.", type: string, enum: [aws, minio]}
                 forcePathStyle: {description: "Use path-style URLs, which most S3-compatible services require.", type: boolean}
                 insecureSkipTLSVerify: {description: Skip verification of the service's TLS certificate., type: boolean}
                 caBundle: {description: PEM certificates of the private CAs that sign the service's certificate., type: string}
                 credentialsSecretRef:
-                  description: Secret that contains the credentials. If omitted, the machine's identity is used.
+                  description: Secret that contains the credentials. If S3 has none, the machine's identity is used. Azure, GCS and SFTP require a name, and accept a key.
                   type: object
                   required: [name]
                   x-kubernetes-preserve-unknown-fields: true
@@ -44,6 +44,7 @@ spec:
                     name: {description: Name of the secret., type: string}
                     accessKeyIdKey: {description: Key in the secret that contains the access key ID., type: string, minLength: 1}
                     secretAccessKeyKey: {description: Key in the secret that contains the secret access key., type: string, minLength: 1}
+                    key: {description: Key in the secret that contains the value., type: string, minLength: 1}
                 serverSideEncryption:
                   description: Server-side encryption.
                   type: object
@@ -81,7 +82,17 @@ spec:
                       properties:
                         name: {description: Name of the ConfigMap., type: string}
                 credentials: {description: "Secret with the API key, used with opsManager. Defaults to belay-credentials.", type: string}
-                path: {description: "Directory path, identical on every host.", type: string}
+                path: {description: "Directory path: identical on every host, or on the SFTP server.", type: string}
+                account: {description: Name of the Azure storage account., type: string}
+                container: {description: Name of the Azure container., type: string}
+                host: {description: Host name or IPv4 address of the SFTP server., type: string}
+                port: {description: Port of the SFTP server., type: integer, minimum: 1, maximum: 65535}
+                user: {description: User on the SFTP server., type: string}
+                hostKeys:
+                  description: Public SSH host keys. The SFTP server must have one of them.
+                  minItems: 1
+                  type: array
+                  items: {type: string}
             status:
               description: The state that the operator last observed.
               type: object

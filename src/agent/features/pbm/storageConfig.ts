@@ -7,6 +7,7 @@ import type { PbmStorage } from '../../../protocol/pbm.ts';
 
 export function storageConfig(storage: PbmStorage, pbmVersion: string): object {
   if (storage.type === 'filesystem') return { type: 'filesystem', filesystem: { path: storage.path } };
+  if (storage.type !== 's3') throw new Error(`PBM cannot use a storage of type ${storage.type}`);
   const {
     region,
     endpointUrl,

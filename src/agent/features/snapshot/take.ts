@@ -217,7 +217,7 @@ class Snapshot {
   /** The new snapshot would depend on the archived files, or a repair would drop them from the index. */
   async #refuseArchived(): Promise<void> {
     const { storage } = this.#job.repository;
-    if (storage.type !== 's3') return;
+    if (storage.type !== 's3' && storage.type !== 'azure') return;
     const archived = await withStorage(storage, this.#signal, async (files) =>
       sampleArchived(files, await listFiles(files, `${REPOSITORY}/`)),
     );

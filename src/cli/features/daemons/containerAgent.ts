@@ -6,6 +6,7 @@ import { asBelayError, usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
+import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
 import { surviveFullDisk } from './fullDisk.ts';
@@ -36,6 +37,7 @@ try {
       installer: mongodbInstaller({}, process.env, dataDir),
       pbmInstaller: pbmInstaller({}, process.env, dataDir),
       resticInstaller: resticInstaller({}, process.env, dataDir),
+      rcloneInstaller: rcloneInstaller({}, process.env, dataDir),
       log,
     }),
   );

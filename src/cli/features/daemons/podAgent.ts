@@ -17,14 +17,21 @@ export async function podAgent(flags: Flags): Promise<void> {
     throw usage(`--probe-port ${flags.probePort} is not a port number`);
   // Repeated signals must not interrupt the shutdown of mongod.
   const stopped = new Promise((resolve) => process.on('SIGTERM', resolve).on('SIGINT', resolve));
-  const [{ runPodAgent }, { mongodbInstaller }, { pbmInstaller }, { resticInstaller }, { makeLog }] =
-    await Promise.all([
-      import('../../../agent/pod/podAgent.ts'),
-      import('../../../install/mongodb.ts'),
-      import('../../../install/pbm.ts'),
-      import('../../../install/restic.ts'),
-      import('../../../security/log.ts'),
-    ]);
+  const [
+    { runPodAgent },
+    { mongodbInstaller },
+    { pbmInstaller },
+    { resticInstaller },
+    { rcloneInstaller },
+    { makeLog },
+  ] = await Promise.all([
+    import('../../../agent/pod/podAgent.ts'),
+    import('../../../install/mongodb.ts'),
+    import('../../../install/pbm.ts'),
+    import('../../../install/restic.ts'),
+    import('../../../install/rclone.ts'),
+    import('../../../security/log.ts'),
+  ]);
   const log = makeLog({ level: 'info' });
   const settings = [
     flags.static ? { installSources: 'none' } : flags,
@@ -39,6 +46,7 @@ export async function podAgent(flags: Flags): Promise<void> {
       installer: mongodbInstaller(...settings),
       pbmInstaller: pbmInstaller(...settings),
       resticInstaller: resticInstaller(...settings),
+      rcloneInstaller: rcloneInstaller(...settings),
       log,
     }),
   );

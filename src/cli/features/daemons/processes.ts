@@ -12,6 +12,7 @@ import { usage } from '../../../base/error.ts';
 import { Secret } from '../../../base/secret.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
+import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { makeLog } from '../../../security/log.ts';
 import { parseAddress } from '../../../server/core/address.ts';
@@ -100,6 +101,7 @@ export async function agent(options: AgentFlags): Promise<void> {
       installer: mongodbInstaller(options, process.env, options.data),
       pbmInstaller: pbmInstaller(options, process.env, options.data),
       resticInstaller: resticInstaller(options, process.env, options.data),
+      rcloneInstaller: rcloneInstaller(options, process.env, options.data),
       labels: labelsOf(options.label),
       log,
     }),

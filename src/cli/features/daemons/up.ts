@@ -15,6 +15,7 @@ import { Secret } from '../../../base/secret.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
+import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { CATALOG } from '../../../model/index.ts';
 import { makeLog } from '../../../security/log.ts';
@@ -64,6 +65,7 @@ export interface LocalOptions {
   readonly installer: Installer | null;
   readonly pbmInstaller?: Installer | null;
   readonly resticInstaller?: Installer | null;
+  readonly rcloneInstaller?: Installer | null;
   readonly mcpInstaller?: Installer | null;
   readonly address: string;
   readonly logFile: string;
@@ -105,6 +107,7 @@ export async function startLocal(options: LocalOptions): Promise<Local> {
       installer: options.installer,
       pbmInstaller: options.pbmInstaller ?? null,
       resticInstaller: options.resticInstaller ?? null,
+      rcloneInstaller: options.rcloneInstaller ?? null,
       labels: {},
       log,
     });
@@ -146,7 +149,12 @@ async function chooseBinaries(
   dataDir: string,
   env: Io['env'],
   terminal: Terminal,
-): Promise<Pick<LocalOptions, 'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'mcpInstaller'>> {
+): Promise<
+  Pick<
+    LocalOptions,
+    'binDir' | 'installer' | 'pbmInstaller' | 'resticInstaller' | 'rcloneInstaller' | 'mcpInstaller'
+  >
+> {
   if (options.simulate) {
     terminal.err('MongoDB executables   the simulator (not real MongoDB)');
     return { binDir: simulatedBuilds(dataDir), installer: null };
@@ -171,6 +179,7 @@ async function chooseBinaries(
     installer,
     pbmInstaller: pbmInstaller(options, env, path.join(dataDir, 'agent')),
     resticInstaller: resticInstaller(options, env, path.join(dataDir, 'agent')),
+    rcloneInstaller: rcloneInstaller(options, env, path.join(dataDir, 'agent')),
     mcpInstaller: mcpInstaller(options, env, path.join(dataDir, 'server')),
   };
 }

@@ -12,6 +12,7 @@ import { formatDuration } from '../../../base/units.ts';
 import { INSTALL_TIMEOUT, type Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { pbmInstaller } from '../../../install/pbm.ts';
+import { rcloneInstaller } from '../../../install/rclone.ts';
 import { resticInstaller } from '../../../install/restic.ts';
 import { distributionOf } from '../../../model/index.ts';
 import { ApiClient, getObject, listAll } from '../../core/connection/client.ts';
@@ -94,6 +95,7 @@ async function run(options: DemoOptions, terminal: Terminal, io: Io): Promise<vo
       installer,
       pbmInstaller: installer && pbmInstaller(options, io.env, scratch),
       resticInstaller: installer && resticInstaller(options, io.env, scratch),
+      rcloneInstaller: installer && rcloneInstaller(options, io.env, scratch),
       mcpInstaller: installer && mcpInstaller(options, io.env, scratch),
       address: 'localhost',
       logFile: path.join(scratch, 'belay.log'),

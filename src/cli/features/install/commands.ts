@@ -1,4 +1,4 @@
-/** `belay install`: puts MongoDB, PBM, restic or the MCP server into this machine's cache. It needs no control plane. */
+/** `belay install`: puts MongoDB, PBM, restic, rclone or the MCP server into this machine's cache. It needs no control plane. */
 
 import path from 'node:path';
 import { openExecutables } from '../../../agent/core/host/executables.ts';
@@ -6,7 +6,8 @@ import { BelayError, usage } from '../../../base/error.ts';
 import type { Installer } from '../../../install/installer.ts';
 import { type InstallFlags, mongodbInstaller } from '../../../install/mongodb.ts';
 import { installPbm, pbmInstaller } from '../../../install/pbm.ts';
-import { installRestic, resticInstaller } from '../../../install/restic.ts';
+import { RCLONE, rcloneInstaller } from '../../../install/rclone.ts';
+import { RESTIC, resticInstaller } from '../../../install/restic.ts';
 import { chooseBuild, resolveVersion } from '../../../model/index.ts';
 import { findSeries, SUPPORTED_SERIES } from '../../../model/mongodb/series.ts';
 import { MCP_VERSION } from '../../../server/features/mcp/installation.ts';
@@ -18,6 +19,7 @@ import { mcpInstaller } from './mcpInstaller.ts';
 const TOOLS = new Map([
   ['pbm', pbmInstaller],
   ['restic', resticInstaller],
+  ['rclone', rcloneInstaller],
   ['mcp', mcpInstaller],
 ]);
 
@@ -47,9 +49,10 @@ export async function install(
       terminal.out(directory);
       return;
     }
-    if (wanted === 'restic') {
-      const build = await installRestic(installer, terminal.err);
-      terminal.err(`restic ${build.version} is installed`);
+    const tool = [RESTIC, RCLONE].find(({ name }) => name === wanted);
+    if (tool !== undefined) {
+      const build = await tool.install(installer, terminal.err);
+      terminal.err(`${wanted} ${build.version} is installed`);
       terminal.out(path.dirname(build.executable));
       return;
     }

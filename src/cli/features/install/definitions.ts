@@ -15,9 +15,12 @@ export const withInstallFlags = (command: CliCommand): CliCommand =>
 export function installCommand(program: CliCommand): void {
   withInstallFlags(program.command('install'))
     .description(
-      'install a MongoDB version, Percona Backup for MongoDB, restic or the MCP server on this machine',
+      'install a MongoDB version, Percona Backup for MongoDB, restic, rclone or the MCP server on this machine',
     )
-    .argument('<version>', 'an exact version such as 8.0.23, a series such as 8.0, pbm, restic or mcp')
+    .argument(
+      '<version>',
+      'an exact version such as 8.0.23, a series such as 8.0, pbm, restic, rclone or mcp',
+    )
     .option('--archive <file>', 'install from this release archive')
     .option('--mongodb <series>', 'with pbm: choose the release for this MongoDB series (default: 8.0)')
     .action(async (version, o) => (await import('./commands.ts')).install(version, o, program.io));

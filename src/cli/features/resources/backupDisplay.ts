@@ -11,6 +11,7 @@ import {
 } from '../../../base/units.ts';
 import { changeText } from '../../../model/display/rehearsalText.ts';
 import type { MongoDBStatus } from '../../../model/index.ts';
+import { storageAddress } from '../../../model/kinds/storageTypes.ts';
 import { rangeNote } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { hasKind } from '../../core/connection/client.ts';
 import { age } from '../../core/output.ts';
@@ -42,8 +43,7 @@ function state({ kind, metadata, status }: ApiObject<Job>): string {
   return (kind === 'Backup' ? status?.problem?.reason : undefined) ?? status?.state ?? 'Waiting';
 }
 
-const location = ({ spec }: ApiObject<'BackupStorage'>): string =>
-  spec.type === 'Filesystem' ? spec.path : ['s3:/', spec.bucket, spec.prefix].filter(Boolean).join('/');
+const location = ({ spec }: ApiObject<'BackupStorage'>): string => storageAddress(spec);
 
 const MESSAGE = wide('MESSAGE', ({ status }: ApiObject<Job | 'BackupStorage'>) => status?.message);
 const JOB_START: readonly Column<ApiObject<Job>>[] = [
@@ -61,7 +61,7 @@ export const BACKUP_COLUMNS: ColumnsByKind = {
     NAME,
     column('TYPE', ({ spec }) => spec.type),
     column('LOCATION', location),
-    wide('ENDPOINT', ({ spec }) => (spec.type === 'S3' ? spec.endpointUrl : undefined)),
+    wide('ENDPOINT', ({ spec }) => ('endpointUrl' in spec ? spec.endpointUrl : undefined)),
     column('PHASE', ({ status }) => status?.phase ?? 'Pending'),
     column('BACKUPS', ({ status }) => status?.backups),
     AGE,

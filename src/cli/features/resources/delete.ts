@@ -2,6 +2,7 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
+import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
@@ -64,10 +65,9 @@ function keptObjects(objects: readonly ApiObject[], options: DeleteOptions): rea
       storages.some(
         (storage) =>
           storage.metadata.namespace === metadata.namespace &&
-          [
-            storage.spec.type === 'S3' ? storage.spec.credentialsSecretRef?.name : undefined,
-            storage.spec.encryption?.passwordSecretKeyRef.name,
-          ].includes(metadata.name),
+          [credentialsSecretOf(storage.spec), storage.spec.encryption?.passwordSecretKeyRef.name].includes(
+            metadata.name,
+          ),
       ),
   );
   return [...storages, ...credentials];

@@ -83,7 +83,7 @@ export async function listStorage(
   const hosts = storageHosts({ users: [...(await backupsOn(store, metadata)), ...databases] });
   const list = async (folder: PbmStorage, through: readonly string[]): Promise<readonly StoredBackups[]> =>
     succeeded(await storages.run({ kind: 'list', storage: folder }, through, LIST_LIMIT)).found;
-  if (storage.type === 's3' || identityOf(object)?.confirmed) return list(storage, hosts);
+  if (storage.type !== 'filesystem' || identityOf(object)?.confirmed) return list(storage, hosts);
   // Nothing tells yet which hosts have the storage mounted, so the one that finds the most backups is believed.
   const command = { kind: 'list', storage: withoutMarker(storage) } as const;
   const all = new Set([

@@ -7,6 +7,7 @@ import type { Informer } from '../../../../engine/informer.ts';
 import type { Subject } from '../../../../engine/provider.ts';
 import type { Fence, Store, StoredObject } from '../../../../engine/store.ts';
 import type { TaskView } from '../../../../maintenance/service/ports.ts';
+import { worksWithPbm } from '../../../../model/kinds/storageTypes.ts';
 import { lacks } from '../../../../protocol/features.ts';
 import { storageLocation } from '../../../../protocol/pbm.ts';
 import type { Desired, State } from '../../../plan/index.ts';
@@ -154,6 +155,7 @@ async function observeStorage(
     location: storageLocation(folderOf(storage.spec, prefix)),
     revision: await storages.revision(storage),
     encrypted: storage.spec.encryption !== undefined,
+    ...(!worksWithPbm(storage.spec) && { withoutPbm: true }),
     passwordRevision: await storages.passwordRevision(storage),
     checkedAt:
       observedGeneration === storage.metadata.generation && lastChecked !== undefined

@@ -66,7 +66,7 @@ class Surveyor {
     // A local directory must not take the place of a mount that a database has seen.
     confirmed ||= view.mounted && view.seeing.some((host) => storageHosts({ users }).includes(host));
     // A bucket needs no mount, so it was emptied, or a lifecycle rule has expired the marker.
-    if (root.type === 's3' && view.seeing.length === 0) {
+    if (root.type !== 'filesystem' && view.seeing.length === 0) {
       await this.#write(marker, view.lacking);
       view = await this.#view(marker);
     }

@@ -20,6 +20,7 @@ import {
   storageLocation,
 } from '../../../../protocol/pbm.ts';
 import type { SnapshotRepository } from '../../../../protocol/snapshot.ts';
+import { usesRclone } from '../../../../protocol/storage.ts';
 import { NOT_MOUNTED } from '../../../plan/protection/backup/mounts.ts';
 import type { StorageIdentity, UnreportedBackup } from '../../../plan/protection/backup/types.ts';
 import type { UserSecrets } from '../../changes/users/userObjects.ts';
@@ -35,24 +36,24 @@ export const unreportedOf = (storage: StoredObject<'BackupStorage'>): readonly U
 /** A folder of the storage, without credentials. */
 export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorage {
   if (spec.type === 'Filesystem') return { type: 'filesystem', path: path.posix.resolve(spec.path, folder) };
-  const {
-    bucket,
-    region,
-    endpointUrl,
-    forcePathStyle,
-    insecureSkipTLSVerify,
-    caBundle,
-    serverSideEncryption: sse,
-  } = spec;
+  const prefix = path.posix.resolve('/', spec.type === 'SFTP' ? spec.path : spec.prefix, folder).slice(1);
+  if (spec.type === 'SFTP') {
+    const { host, port, user, hostKeys } = spec;
+    return { type: 'sftp', host, port, user, hostKeys, prefix };
+  }
+  const place = { prefix, ...(spec.endpointUrl && { endpointUrl: spec.endpointUrl }) };
+  if (spec.type === 'Azure')
+    return { type: 'azure', account: spec.account, bucket: spec.container, ...place };
+  if (spec.type === 'GCS') return { type: 'gcs', bucket: spec.bucket, ...place };
+  const { bucket, region, forcePathStyle, insecureSkipTLSVerify, caBundle, serverSideEncryption: sse } = spec;
   return {
     type: 's3',
     bucket,
     region,
-    prefix: path.posix.resolve('/', spec.prefix, folder).slice(1),
+    ...place,
     forcePathStyle,
     insecureSkipTLSVerify,
     ...(spec.client === 'minio' ? { client: spec.client } : {}),
-    ...(endpointUrl === undefined ? {} : { endpointUrl }),
     ...(caBundle === undefined ? {} : { caPem: caBundle }),
     ...(sse && {
       serverSideEncryption: {
@@ -63,13 +64,13 @@ export function folderOf(spec: BackupStorage['spec'], folder: string): PbmStorag
   };
 }
 
-/** The sealed secrets with the access key id and the secret access key. */
+/** The sealed secrets with the credentials: for S3, the access key id and the secret access key. */
 export function keySecretsOf(storage: StoredObject<'BackupStorage'>): readonly string[] {
   const { spec } = storage;
-  const keys = spec.type === 'S3' ? spec.credentialsSecretRef : undefined;
+  const keys = spec.type === 'Filesystem' ? undefined : spec.credentialsSecretRef;
   return keys === undefined
     ? []
-    : [keys.accessKeyIdKey, keys.secretAccessKeyKey].map((key) =>
+    : ('key' in keys ? [keys.key] : [keys.accessKeyIdKey, keys.secretAccessKeyKey]).map((key) =>
         namedSecret(storage.metadata.namespace, keys.name, key),
       );
 }
@@ -105,6 +106,7 @@ const noMarkerText = (hosts: readonly string[], file: string): string =>
 
 function noHostText({ storage }: StorageCommand, preferred: readonly string[]): string {
   const text = 'no host that can reach the storage is connected';
+  if (usesRclone(storage)) return `${text}; its type needs an agent of Belay 0.4.0 or later`;
   const hosts = [...new Set(preferred)].filter((name) => !isDedicatedHost(name)).slice(0, 5);
   return storage.type === 'filesystem' && hosts.length > 0
     ? `${text}; start the agent on ${hosts.join(' or ')}, or declare the hosts that will not return lost`
@@ -140,12 +142,13 @@ export class Storages {
     const storage = folderOf(object.spec, folder);
     const marker = markerFileOf(object);
     if (storage.type === 'filesystem') return { ...storage, ...(marker && { marker }) };
-    const [accessKeyId, secretAccessKey] = await Promise.all(
-      keySecretsOf(object).map((secret) => this.#key(secret)),
-    );
-    const credentials = accessKeyId && secretAccessKey && { accessKeyId, secretAccessKey };
-    const resolved = { ...storage, ...(credentials && { credentials }) };
-    if (credentials && this.#local?.serves(object)) this.#reachable.add(resolved);
+    const [key, secretAccessKey] = await Promise.all(keySecretsOf(object).map((secret) => this.#key(secret)));
+    const credentials = key && secretAccessKey && { accessKeyId: key, secretAccessKey };
+    const resolved =
+      storage.type === 's3'
+        ? { ...storage, ...(credentials && { credentials }) }
+        : { ...storage, ...(key && { credential: key }) };
+    if (key && this.#local?.serves(object)) this.#reachable.add(resolved);
     this.#withoutMarker.set(resolved, object.status?.hostsWithoutMarker ?? []);
     return resolved;
   }
@@ -214,6 +217,7 @@ export class Storages {
           (supports(facts, 'snapshots') || snapshots === undefined) && !excluded.includes(facts.name),
       )
       .filter((facts) => command.kind !== 'pruneOplog' || supports(facts, 'oplogArchive'))
+      .filter((facts) => !usesRclone(storage) || supports(facts, 'rcloneStorages'))
       .sort((a, b) => rank(b) - rank(a) || preferred.indexOf(a.name) - preferred.indexOf(b.name))
       .map(({ name }) => name);
     const own = usable.filter((name) => preferred.includes(name));
@@ -262,7 +266,7 @@ export class Storages {
 
 /** A backup in a container's own filesystem would be lost with the container. */
 export function usableOn(platform: keyof typeof CAPABILITIES, storage: PbmStorage): PbmStorage {
-  if (CAPABILITIES[platform].sharedFilesystem || storage.type === 's3') return storage;
+  if (CAPABILITIES[platform].sharedFilesystem || storage.type !== 'filesystem') return storage;
   throw new BelayError('Unsupported', 'members on Zerops share no filesystem; use an S3 storage', {
     retry: 'never',
   });

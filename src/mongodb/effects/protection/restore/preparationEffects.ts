@@ -2,7 +2,9 @@
 
 import { BelayError, check } from '../../../../base/error.ts';
 import { JOURNAL_COMPRESSOR } from '../../../../model/mongodb/serverOptions.ts';
+import { lacks } from '../../../../protocol/features.ts';
 import type { RecoveryJob, RecoverySource } from '../../../../protocol/recovery.ts';
+import { usesRclone } from '../../../../protocol/storage.ts';
 import type { MemberState } from '../../../plan/index.ts';
 import { views } from '../../../plan/index.ts';
 import { agentProblems } from '../../../plan/protection/restore/checks.ts';
@@ -68,12 +70,13 @@ export async function startRecovery(
   try {
     const job = await create();
     // Its agent may not have reported yet when the restore was accepted.
-    const [problem] = agentProblems(
-      views(work.state, work.reading).filter((view) => view.member.name === member),
-      job,
-    );
-    if (problem !== undefined)
-      return { outcome: { kind: 'failed', code: 'Refused', message: problem.message, retry: 'never' } };
+    const own = views(work.state, work.reading).filter((view) => view.member.name === member);
+    const message =
+      'source' in job && usesRclone(job.source.storage) && lacks(own[0]?.facts, 'rcloneStorages')
+        ? `the agent of ${member} cannot use this type of storage; upgrade it`
+        : agentProblems(own, job)[0]?.message;
+    if (message !== undefined)
+      return { outcome: { kind: 'failed', code: 'Refused', message, retry: 'never' } };
     return await command(work, member, { kind: 'startRecovery', requestId, job });
   } catch (failure) {
     if (!(failure instanceof BelayError && ['SecretMissing', 'StorageNotFound'].includes(failure.code)))

@@ -1,6 +1,7 @@
 /** Keeps PBM's config equal to the spec: one main storage with the oplog, and a profile for each other storage. */
 import { equalValues } from '../../../../base/equal.ts';
 import { MINUTE } from '../../../../base/units.ts';
+import { withoutPbmText } from '../../../../model/kinds/storageTypes.ts';
 import { profileName, storageOfProfile } from '../../../../model/mongodb/pbmSupport.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
@@ -25,12 +26,19 @@ export function storageObstacle(input: PlannerInput, name: string): Obstacle | n
   );
 }
 
+/** Why PBM cannot write to a storage until a spec changes. */
+export function pbmStorageRefusal(input: PlannerInput, name?: string): Obstacle | null {
+  const refused = [name, policyOf(input)?.storage].find((each) => storageOf(input, each)?.withoutPbm);
+  return refused === undefined ? null : { reason: 'ConfigurationFailed', message: withoutPbmText(refused) };
+}
+
 /** The job that corrects PBM's main config; null if it is right. */
 export function configTask(input: PlannerInput): PbmTask | null {
   const policy = policyOf(input);
   const storage = storageOf(input, policy?.storage);
   const inventory = inventoryOf(input);
   if (policy === undefined || storage === undefined || inventory === null || !usesPbm(input)) return null;
+  if (storage.withoutPbm) return null;
   const { applied } = backupState(input.state);
   // PBM saves the oplog until the archive has its first snapshot.
   if (
@@ -114,7 +122,10 @@ export function failureOf({ state }: PlannerInput, task: PbmTask): string | unde
 
 /** Why PBM is not set up to use a storage. It needs a working main storage even to write to another. */
 export function configObstacle(input: PlannerInput, name: string): Obstacle | null {
-  const obstacle = storageObstacle(input, name) ?? storageObstacle(input, policyOf(input)?.storage ?? name);
+  const obstacle =
+    (isContinuous(input) ? null : pbmStorageRefusal(input, name)) ??
+    storageObstacle(input, name) ??
+    storageObstacle(input, policyOf(input)?.storage ?? name);
   const task = configTask(input) ?? profileTask(input, name);
   if (obstacle !== null || task === null) return obstacle;
   const failure = failureOf(input, task);

@@ -3,7 +3,7 @@ import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { backupsOf, baseBackups, hasArchive, storageOf, unfinishedBackups } from './catalog.ts';
-import { storageObstacle } from './config.ts';
+import { pbmStorageRefusal, storageObstacle } from './config.ts';
 import { ownsPbm } from './existingPbm.ts';
 import { inventoryOf, pbmGoalsAcknowledged, pbmLeader } from './goals.ts';
 import { isContinuous } from './policy.ts';
@@ -53,8 +53,9 @@ export function updateArchive(input: PlannerInput): State {
 
 function requestsPbm(input: PlannerInput): boolean {
   const { source } = input.state.restore?.active ?? {};
+  if (source != null && source.snapshot === undefined) return true;
+  if (pbmStorageRefusal(input) !== null) return false;
   return (
-    (source != null && source.snapshot === undefined) ||
     input.desired.backup?.schedules.some(({ type }) => type !== 'snapshot') === true ||
     !unfinishedBackups(input).every(isSnapshot)
   );
@@ -70,7 +71,9 @@ export function updatePbmUse(input: PlannerInput): State {
   if (!ownsPbm(state) || Object.values(backup.goals).every((goal) => goal.withoutPbm))
     return withBackup(state, { withoutPbm: 'clean' });
   const slicing = backup.applied?.config.pitr.enabled === true || inventoryOf(input)?.pitr.running === true;
-  const works = input.all.some(({ facts }) => facts?.pbm?.agent === 'running') || pbmLeader(input) === null;
+  const works =
+    pbmStorageRefusal(input) === null &&
+    (input.all.some(({ facts }) => facts?.pbm?.agent === 'running') || pbmLeader(input) === null);
   if (backup.job !== null || restoreOwnsPbm(state) || (slicing && (works || baseBackups(input).length === 0)))
     return state;
   return withBackup(state, { withoutPbm: 'hasKeys', applied: null, profiles: {} });

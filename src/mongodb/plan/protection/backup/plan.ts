@@ -10,7 +10,7 @@ import { backingOff, type PlannerInput, soon } from '../../core/planner.ts';
 import { componentOf } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
-import { configTask, isRepeatedRepair, profileTask, storageObstacle } from './config.ts';
+import { configTask, isRepeatedRepair, pbmStorageRefusal, profileTask, storageObstacle } from './config.ts';
 import { releaseSteps } from './continuous.ts';
 import { claimSteps } from './existingPbm.ts';
 import { fileLayoutOf } from './fileLayout.ts';
@@ -140,7 +140,8 @@ function nextJob(input: PlannerInput, busy: string | null): readonly BackupStep[
   const snapshots = unfinishedBackups(input)
     .filter((backup) => !needsPbm(input, backup) && queueReason(input, backup, busy) === null)
     .map((backup) => backupTask(input, backup));
-  const pbmWorks = (databaseObstacle(input, true) ?? storageObstacle(input, main)) === null;
+  const pbmWorks =
+    (databaseObstacle(input, true) ?? storageObstacle(input, main) ?? pbmStorageRefusal(input)) === null;
   const task = [...snapshots, ...(pbmWorks ? candidateTasks(input, busy) : [])]
     .filter((candidate) => candidate !== null)
     .find((candidate) =>

@@ -23,7 +23,7 @@ import {
   timeText,
   unfinishedBackups,
 } from './catalog.ts';
-import { bypassesPbm, configObstacle, failureOf, storageObstacle } from './config.ts';
+import { bypassesPbm, configObstacle, failureOf, pbmStorageRefusal, storageObstacle } from './config.ts';
 import { backupEncryptionWarnings, encryptionWarnings } from './encryption.ts';
 import { foreignAgents } from './existingPbm.ts';
 import { inventoryOf, isResharding, usesPbm } from './goals.ts';
@@ -323,6 +323,7 @@ function policyObstacle(input: PlannerInput): Notice | null {
     schedules.flatMap(
       ({ storage = main, type }) =>
         storageNotice(input, storage) ??
+        (type === 'snapshot' && isContinuous(input) ? null : pbmStorageRefusal(input, storage)) ??
         (type === 'snapshot' ? (snapshotRefusal(input, storage) ?? outdatedAgent(input)) : null) ??
         [],
     )[0];

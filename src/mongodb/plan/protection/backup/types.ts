@@ -51,6 +51,8 @@ export interface ObservedStorage {
   readonly location: string;
   /** Changes with the spec and the credentials. */
   readonly revision: string;
+  /** PBM cannot use its type. */
+  readonly withoutPbm?: boolean;
   /** It names a password for snapshots. */
   readonly encrypted?: boolean;
   /** Changes with that password; null while its Secret is missing. */

@@ -8,14 +8,14 @@ import { views } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { Desired, Observed, State } from '../../core/types.ts';
 import { backupsOf, isUnfinished, storageNameOf, storageOf, unfinishedBackups } from './catalog.ts';
-import { bypassesPbm } from './config.ts';
+import { bypassesPbm, pbmStorageRefusal } from './config.ts';
 import { updateArchive, updatePbmUse } from './continuous.ts';
 import { leaveMixedDirectory } from './histories.ts';
 import { followJob, withResult } from './jobs.ts';
 import { policyOf } from './policy.ts';
 import { queueReason, waitedFor } from './queue.ts';
 import { updateBase, updateSchedules } from './schedules.ts';
-import { isSnapshot, snapshotRefusal } from './snapshots.ts';
+import { isSnapshot, needsPbm, snapshotRefusal } from './snapshots.ts';
 import { backupState, isBackupAction, withBackup } from './state.ts';
 import type { BackupRequest, BackupStatus } from './types.ts';
 import { updateCatalogued } from './uncatalogued.ts';
@@ -122,7 +122,9 @@ function earlyResult(input: PlannerInput, backup: BackupRequest): Partial<Backup
   const unsupported = backup.spec.type === 'physical' ? physicalBackupProblem(desired.version) : null;
   if (unsupported !== null) return { state: 'Failed', message: unsupported };
   const name = storageNameOf(input, backup);
-  const refusal = isSnapshot(backup) ? snapshotRefusal(input, name) : null;
+  const refusal =
+    (needsPbm(input, backup) ? pbmStorageRefusal(input, name) : null) ??
+    (isSnapshot(backup) ? snapshotRefusal(input, name) : null);
   if (refusal !== null) return { state: 'Failed', message: refusal.message };
   const storage = storageOf(input, name);
   if (storage?.problem?.reason === 'StorageAccessDenied' && (storage.checkedAt ?? 0) >= backup.createdAt)

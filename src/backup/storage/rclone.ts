@@ -1,0 +1,137 @@
+/** The files of a storage in Azure Blob Storage, in Google Cloud Storage or on an SFTP server. */
+import { randomUUID } from 'node:crypto';
+import { dirname } from 'node:path';
+import type { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { SECOND } from '../../base/units.ts';
+import type { RcloneStorage } from '../../protocol/storage.ts';
+import { inBatches, insideStorage, nullIfMissing, type StorageFiles, type StoredFile } from './files.ts';
+import { FOLDER } from './rcloneConfig.ts';
+import { RcloneServer } from './rcloneServer.ts';
+import { resuming } from './resuming.ts';
+
+interface Item {
+  readonly Path: string;
+  readonly Size: number;
+  readonly ModTime: string;
+  readonly IsDir: boolean;
+  readonly Tier?: string;
+}
+
+const fileOf = ({ Path, Size, ModTime, IsDir, Tier }: Item): StoredFile =>
+  IsDir
+    ? { key: `${Path}/`, size: 0, version: '' }
+    : { key: Path, size: Size, version: `${Size} ${ModTime}`, cold: Tier === 'Archive' };
+
+const remoteOf = (key: string): string => insideStorage(key).replace(/\/$/, '');
+
+/** Null if the bucket does not exist or, on an SFTP server, the directory. */
+async function listing(
+  server: RcloneServer,
+  directory: string,
+  recurse: boolean,
+): Promise<readonly StoredFile[] | null> {
+  const parameters = { remote: remoteOf(directory), opt: { recurse, filesOnly: recurse, noMimeType: true } };
+  const answer = await server
+    .call<{ list: readonly Item[] }>('operations/list', parameters)
+    .catch(nullIfMissing);
+  return answer?.list.map(fileOf) ?? null;
+}
+
+function bucketFiles(server: RcloneServer): StorageFiles {
+  const stat = async (key: string): Promise<StoredFile> => {
+    const parameters = { remote: remoteOf(key), opt: { filesOnly: true } };
+    const { item } = await server.call<{ item: Item | null }>('operations/stat', parameters);
+    if (item === null) throw new Error(`${key} does not exist`);
+    return fileOf(item);
+  };
+  const stream = async (key: string): Promise<Readable | null> => {
+    const open = (): ReturnType<RcloneServer['download']> => server.download(remoteOf(key));
+    // rclone gives no reason if the file was deleted after it had looked it up.
+    const first = await open().catch(nullIfMissing).catch(open).catch(nullIfMissing);
+    if (first === null) return null;
+    return resuming(first, async (offset) => {
+      const body = await server.download(key, { range: `bytes=${offset}-` });
+      return {
+        body,
+        continues:
+          body.statusCode === 206 && body.headers['last-modified'] === first.headers['last-modified'],
+      };
+    });
+  };
+  return {
+    async *list(directory, options) {
+      const found = await listing(server, directory, !options?.shallow);
+      if (found === null) throw new Error('the bucket or container does not exist; create it');
+      yield* found;
+    },
+    isArchived: async (key) => (await stat(key)).cold === true,
+    read: (key) => stream(key).then((data) => data && buffer(data)),
+    stream,
+    size: async (key) => (await stat(key)).size,
+    write: async (key, data) => {
+      const remote = remoteOf(key);
+      if (typeof data !== 'string' && !Buffer.isBuffer(data)) return server.upload(remote, data);
+      // rclone does not repeat an upload.
+      await server
+        .upload(remote, [data])
+        .catch(() => sleep(SECOND).then(() => server.upload(remote, [data])));
+    },
+    remove: async (key) => {
+      await server.call('operations/deletefile', { remote: remoteOf(key) }).catch(nullIfMissing);
+    },
+    close: () => server.close(),
+  };
+}
+
+function sftpFiles(server: RcloneServer): StorageFiles {
+  const files = bucketFiles(server);
+  // rclone's own recursion fails as a whole if a subdirectory is deleted meanwhile.
+  const walk = async (directory: string, shallow = false): Promise<readonly StoredFile[]> => {
+    const found = ((await listing(server, directory, false)) ?? []).filter(
+      ({ key }) => key !== 'lost+found/',
+    );
+    return shallow
+      ? found
+      : (await inBatches(found, async (file) => (file.key.endsWith('/') ? walk(file.key) : [file]))).flat();
+  };
+  const succeeds = (command: string, directory: string): Promise<boolean> =>
+    server.call(command, { remote: remoteOf(directory) }).then(
+      () => true,
+      () => false,
+    );
+  return {
+    ...files,
+    async *list(directory, options) {
+      yield* await walk(directory, options?.shallow);
+    },
+    write: async (key, data) => {
+      const temporary = `${key}.${randomUUID()}.tmp`;
+      try {
+        await files.write(temporary, data);
+        await server.call('operations/movefile', {
+          srcFs: FOLDER,
+          srcRemote: temporary,
+          dstFs: FOLDER,
+          dstRemote: key,
+        });
+      } catch (error) {
+        await files.remove(temporary).catch(() => {});
+        throw error;
+      }
+    },
+    remove: async (key) => {
+      await files.remove(key);
+      // rmdir fails unless the directory is empty.
+      let parent = dirname(key);
+      while (parent !== '.' && (await succeeds('operations/rmdir', parent))) parent = dirname(parent);
+    },
+    removeEmpty: async (directory) => void (await succeeds('operations/rmdirs', directory)),
+  };
+}
+
+export async function rcloneFiles(storage: RcloneStorage, signal: AbortSignal): Promise<StorageFiles> {
+  const server = await RcloneServer.start(storage, signal);
+  return storage.type === 'sftp' ? sftpFiles(server) : bucketFiles(server);
+}

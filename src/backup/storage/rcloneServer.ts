@@ -1,0 +1,193 @@
+/** Runs `rclone rcd` for one storage. It listens on a Unix socket in a private directory, and requires a random password. */
+import { spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { mkdtemp } from 'node:fs/promises';
+import {
+  Agent,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type RequestOptions,
+  request,
+} from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Bytes, MIB, MINUTE, type Millis } from '../../base/units.ts';
+import { rcloneExecutable } from '../../install/rclone.ts';
+import type { RcloneStorage } from '../../protocol/storage.ts';
+import { abortable } from '../../system/clock.ts';
+import { endingWithParent, processEnvironment } from '../../system/environment.ts';
+import { goLimits } from '../../system/memoryBudget.ts';
+import { Redactor } from '../redact.ts';
+import { FOLDER, rcloneEnvironment, variables } from './rcloneConfig.ts';
+
+const START_LIMIT: Millis = MINUTE;
+const START_POLL: Millis = 20;
+const MEMORY: Bytes = 64 * MIB;
+/** Each needs a connection, and OpenSSH drops some of more than ten that log in at once. */
+const PARALLEL_CALLS = 4;
+const DENIED =
+  /(RESPONSE|Error) 40[13]\b|cannot fetch token: 40[01]|unable to authenticate|permission denied/;
+
+const ARGUMENTS = [
+  'rcd',
+  '--rc-serve',
+  '--rc-server-read-timeout=1y',
+  '--rc-server-write-timeout=1y',
+  // Below the cutoff, rclone stores an interrupted upload as if it were complete.
+  '--streaming-upload-cutoff=0',
+  // A move would first delete the file that it replaces.
+  '--no-check-dest',
+];
+
+/** Its message is redacted. */
+class RcloneError extends Error {
+  readonly code: 'ENOENT' | 'EACCES' | undefined;
+
+  constructor(message: string, status?: number) {
+    super(message);
+    this.code = status === 404 ? 'ENOENT' : DENIED.test(message) ? 'EACCES' : undefined;
+  }
+}
+
+type Body = Iterable<string | Buffer> | AsyncIterable<string | Buffer>;
+
+export class RcloneServer {
+  readonly #directory: string;
+  readonly #redactor: Redactor;
+  readonly #password = randomUUID();
+  readonly #ended = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #calls = new Agent({ maxSockets: PARALLEL_CALLS });
+
+  /** It runs until `close`, or until the signal is aborted. */
+  static async start(storage: RcloneStorage, signal: AbortSignal): Promise<RcloneServer> {
+    const directory = await mkdtemp(join(tmpdir(), 'belay-rclone-'));
+    const server = new RcloneServer(storage, directory, signal);
+    try {
+      const environment = await rcloneEnvironment(storage, directory);
+      server.#spawn(await abortable(rcloneExecutable(), signal), environment);
+      await server.#untilListening();
+      return server;
+    } catch (error) {
+      server.close();
+      throw error;
+    }
+  }
+
+  private constructor(storage: RcloneStorage, directory: string, signal: AbortSignal) {
+    this.#directory = directory;
+    this.#redactor = new Redactor().add(storage);
+    this.#signal = AbortSignal.any([signal, this.#ended.signal]);
+  }
+
+  close(reason: Error = new Error('the storage was closed')): void {
+    this.#ended.abort(reason);
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+
+  /** Runs a command of rclone's remote control API on the storage's directory. */
+  async call<T>(command: string, parameters: object): Promise<T> {
+    const headers = { 'content-type': 'application/json' };
+    const options = { method: 'POST', path: `/${command}`, headers, agent: this.#calls };
+    return JSON.parse(await text(await this.#send(options, [JSON.stringify({ fs: FOLDER, ...parameters })])));
+  }
+
+  download(key: string, headers: OutgoingHttpHeaders = {}): Promise<IncomingMessage> {
+    return this.#send(
+      { path: `/[${FOLDER}]/${key.split('/').map(encodeURIComponent).join('/')}`, headers },
+      [],
+    );
+  }
+
+  /** Throws the error of `data`, if it has one. */
+  async upload(key: string, data: Body): Promise<void> {
+    const [boundary, slash] = [randomUUID(), key.lastIndexOf('/') + 1];
+    const name = Buffer.from(key.slice(slash)).toString('hex').replace(/../g, '%$&');
+    let failure: unknown;
+    async function* form(): AsyncGenerator<string | Buffer> {
+      yield `--${boundary}\r\nContent-Disposition: form-data; name="file"; filename*=UTF-8''${name}\r\n\r\n`;
+      try {
+        yield* data;
+      } catch (error) {
+        failure = error;
+        throw error;
+      }
+      yield `\r\n--${boundary}--\r\n`;
+    }
+    const path = `/operations/uploadfile?${new URLSearchParams({ fs: FOLDER, remote: key.slice(0, slash) })}`;
+    const headers = { 'content-type': `multipart/form-data; boundary=${boundary}` };
+    await this.#send({ method: 'POST', path, headers }, form()).then(text, (error) =>
+      Promise.reject(failure ?? error),
+    );
+  }
+
+  #spawn(executable: string, environment: Record<string, string>): void {
+    this.#signal.throwIfAborted();
+    const login = variables('RCLONE_RC', { user: 'belay', pass: this.#password });
+    const child = spawn(
+      ...endingWithParent(executable, [...ARGUMENTS, `--rc-addr=unix://${this.#directory}/rc`]),
+      {
+        cwd: '/',
+        stdio: ['ignore', 'ignore', 'pipe'],
+        env: processEnvironment({ ...environment, ...login, ...goLimits(MEMORY, 2) }),
+        signal: this.#signal,
+        killSignal: 'SIGKILL',
+      },
+    );
+    let output = '';
+    child.stderr.on('data', (data) => {
+      output = String(data);
+    });
+    child.on('error', (error) => this.close(error));
+    child.on('close', (code, killedBy) =>
+      this.close(
+        this.#error(
+          killedBy ? `rclone was killed by ${killedBy}` : `rclone exited with code ${code}: ${output}`,
+        ),
+      ),
+    );
+  }
+
+  async #untilListening(): Promise<void> {
+    for (const deadline = performance.now() + START_LIMIT; ; await sleep(START_POLL)) {
+      try {
+        return await this.call('rc/noop', {});
+      } catch (error) {
+        if (this.#signal.aborted || performance.now() > deadline) throw error;
+      }
+    }
+  }
+
+  /** A request needs no signal, because it ends with the process. */
+  async #send(options: RequestOptions, body: Body): Promise<IncomingMessage> {
+    this.#signal.throwIfAborted();
+    const sent = request({
+      agent: false,
+      ...options,
+      socketPath: `${this.#directory}/rc`,
+      auth: `belay:${this.#password}`,
+    });
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      sent
+        .on('response', resolve)
+        .on('error', (error) => reject(this.#signal.reason ?? this.#error(`rclone: ${error.message}`)));
+      pipeline(body, sent).catch(reject);
+    });
+    const { statusCode = 500, headers } = response;
+    if (statusCode < 300) return response;
+    const answer = await text(response).finally(() => sent.destroy());
+    // A download that fails for any reason is answered with a plain 404.
+    if (!headers['content-type']?.includes('json'))
+      throw this.#error('rclone could not read a file from the storage');
+    throw this.#error(JSON.parse(answer).error, statusCode);
+  }
+
+  /** Azure's errors end with a response body that differs for each request. */
+  #error(message: string, status?: number): RcloneError {
+    return new RcloneError(this.#redactor.message(message.replace(/-{20,}|<\?xml.*/gs, '')), status);
+  }
+}
