@@ -34,8 +34,10 @@ function spaceNeeded(request: CollectionRequest): Bytes {
   return Math.max(0, ...(source?.replicaSets.map((set) => filesBytesOf(source, set)) ?? [])) + SPACE_MARGIN;
 }
 
-const canRun = ({ member, facts }: MemberView): boolean =>
-  !isRouter(member) && supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
+const canRun = ({ member, facts }: MemberView, request: CollectionRequest): boolean =>
+  (request.time === null || !sourceOf(request)?.continuous || supports(facts, 'oplogArchive')) &&
+  !isRouter(member) &&
+  supports(facts, member.role === 'replicaSet' ? 'recoveryJobs' : 'shardedSnapshots');
 const freeSpace = ({ facts }: MemberView): Bytes => facts?.volume?.freeBytes ?? Number.POSITIVE_INFINITY;
 
 /** Checked at admission, and again until the restore begins. */
@@ -63,12 +65,12 @@ export function collectionProblems(
   ).concat(agentProblems(input.all, request));
   const reporting = input.all.filter(({ facts }) => facts !== null);
   if (problems.length > 0 || reporting.length < input.all.length) return problems;
-  const able = reporting.filter(canRun);
+  const able = reporting.filter((view) => canRun(view, request));
   const [roomiest] = able.toSorted((a, b) => freeSpace(b) - freeSpace(a));
   if (roomiest === undefined)
     return reporting.length === 0
       ? []
-      : refused("the members' agents cannot restore snapshots; upgrade them");
+      : refused("the members' agents cannot restore snapshots or read their oplog; upgrade them");
   // Another restore may be using the space for now.
   const busy = reporting.some(({ facts }) => facts?.recoveries?.length);
   if (busy) return [];
@@ -115,7 +117,7 @@ export function chooseMember(
   return (
     untried.find((view) => reportOf(view, request.uid) !== undefined) ??
     untried
-      .filter((view) => canRun(view) && isHealthy(view, all))
+      .filter((view) => canRun(view, request) && isHealthy(view, all))
       .filter((view) => freeSpace(view) >= spaceNeeded(request) && hasMemory(input, view, JOB_MEMORY.small))
       .sort((a, b) => isPrimary(a) - isPrimary(b))[0]
   );
