@@ -1,11 +1,11 @@
-# A server with nightly snapshots, point-in-time recovery and a weekly restore drill.
+# A server that can be restored to any moment of the last 14 days, with a weekly restore drill.
 # With several hosts, use S3 or a directory that all of them mount.
 apiVersion: v1
 kind: Secret
 metadata:
   name: snapshot-password
 stringData:
-  # Choose your own, and keep a copy: no snapshot can be restored without it.
+  # Choose your own, and keep a copy: nothing can be restored without it.
   password: replace-this-password
 ---
 apiVersion: belay.dev/v1
@@ -32,13 +32,7 @@ spec:
     interruption: Allowed
   backup:
     storage: local
-    schedules:
-      - name: nightly
-        cron: "0 2 * * *"
-        type: snapshot
-        keep: 7
-    pitr:
-      enabled: true
+    recoveryWindow: 14d
     drill:
       cron: "0 4 * * sun"
       timeLimit: auto

@@ -15,6 +15,10 @@ spec:
     authentication:
       enabled: true
       modes: [SCRAM]
+  backup:
+    # Backups begin once this BackupStorage exists. It needs a password; see docs/tasks/backups.md.
+    storage: main
+    recoveryWindow: 14d
   podSpec:
     memory: 2Gi
     persistence:

@@ -8,7 +8,7 @@ import { MajorityWriter } from '../../src/selftest/writer.ts';
 import { type AddedNode, killNode, ownCluster, startNode } from '../support/kubernetes/cluster.ts';
 import { Installation, mongodb } from '../support/kubernetes/installation.ts';
 import { kubectl, until } from '../support/kubernetes/kubectl.ts';
-import { advised, follow, paste, resource, s3Keys, s3Storage } from '../support/kubernetes/recovery.ts';
+import { advised, follow, paste, resource, snapshotStorage } from '../support/kubernetes/recovery.ts';
 import { NODE_ADDRESS } from '../support/kubernetes/vault.ts';
 import { read } from '../support/pages.ts';
 import { startS3 } from '../support/s3.ts';
@@ -217,8 +217,7 @@ describe.skipIf(!ownCluster())('three nodes', { timeout: 1_200_000 }, () => {
     onTestFinished(() => s3.close());
     belay = await Installation.create('production');
     onTestFinished(() => belay.remove());
-    await belay.apply(s3Keys(s3), s3Storage(s3), read('examples/kubernetes/production.yaml'));
-    await belay.patch('mdb/ledger', { spec: { backup: { storage: 'main' } } });
+    await belay.apply(...snapshotStorage(s3), read('examples/kubernetes/production.yaml'));
     await belay.phase('mdb/ledger', 'Running');
     expect((await Promise.all([0, 1, 2].map((i) => nodeOf(`ledger-${i}`)))).sort()).toEqual(NODES);
     for (const kind of ['Backup', 'RestoreDrill']) {

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { commandsOf, filesOf, missingLines, trackedFiles } from './markdown.ts';
 import { MONGODB_DIR } from './mongodb.ts';
-import { pbmEnvironment } from './pbm.ts';
+import { resticEnvironment } from './restic.ts';
 import { ROOT, Stack } from './stack.ts';
 
 export const PAGES: readonly string[] = trackedFiles(ROOT).filter(
@@ -29,11 +29,11 @@ export const isRun = (text: string): boolean =>
   !text.startsWith('belay selftest') &&
   (firstWord(text) === 'belay' || text === 'simulator/bin/mongod --version');
 
-/** A new installation that ends with the current test. It has PBM if `text` names the backup example. */
+/** A new installation that ends with the current test. It has restic if `text` names the backup example. */
 export async function installation(text = ''): Promise<Stack> {
   const stack = await Stack.up(
     ['--bin-dir', MONGODB_DIR],
-    text.includes('backup.yaml') ? await pbmEnvironment() : {},
+    text.includes('backup.yaml') ? await resticEnvironment() : {},
   );
   onTestFinished(() => stack.stop());
   return stack;

@@ -21,7 +21,8 @@ import { Stack } from '../../support/stack.ts';
 const EXAMPLE = 'examples/backup.yaml';
 const SHOP = parseAllDocuments(read(EXAMPLE)).at(-1)?.toJS();
 SHOP.spec.version = MONGODB_7;
-SHOP.spec.backup.pitr.oplogSpan = '3s';
+// The test of the page runs the same commands with the example's recovery window.
+SHOP.spec.backup = { storage: 'local', pitr: { enabled: true, oplogSpan: '3s' } };
 
 let s3: TestS3;
 let stack: Stack;
