@@ -161,7 +161,7 @@ function belayCommand(remedy: Remedy, { namespace, name }: RemedyScope): string 
     case 'RaiseFCV':
       return belay(namespace, 'raise-fcv', name);
     case 'CreateBackup':
-      return belay(namespace, 'backup', 'create', name, '--type', remedy.backupType);
+      return belay(namespace, 'backup', 'create', name, ...option('--type', remedy.backupType));
     case 'DeleteRestore':
       return belay(namespace, 'delete', 'restores', remedy.restore);
     case 'ResumeExpiry':
