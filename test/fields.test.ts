@@ -191,6 +191,7 @@ function databaseEffect(object: StoredObject<'MongoDB'>): unknown {
     ...desired,
     ...perMember,
     lockLimits: limits,
+    deletionProtection: spec.deletionProtection === true,
     watch: valueAt(spec, ['watch']),
     groups: groupsOf(desired),
     drill: scheduledDrill(object),

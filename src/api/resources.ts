@@ -28,7 +28,11 @@ const dryRun = z.enum(MODES, 'must be validate or plan').optional().meta({
 });
 const IF_MATCH = { 'If-Match': 'Required resourceVersion, or * for any existing object' };
 const keepBackups = flagParameter('true: leave the backup files on the storage');
-const KEEP = { keepVolumes: flagParameter('Remove only the runtimes'), keepBackups };
+const KEEP = {
+  keepVolumes: flagParameter('Remove only the runtimes'),
+  keepBackups,
+  deleteBackups: flagParameter('true: delete the backups, even if the database has a recovery window'),
+};
 
 const DELETES: Readonly<Record<string, string>> = {
   MongoDB: ' and its data, unless keepVolumes is set',

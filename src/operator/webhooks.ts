@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { belay, commandLine } from '../base/commandLine.ts';
 import { equalValues } from '../base/equal.ts';
 import { SECOND } from '../base/units.ts';
+import { protectedText, UNPROTECT } from '../model/kinds/deletion.ts';
 import { kubectl } from '../model/remedies/kubectl.ts';
 import { isMap } from '../model/schema/paths.ts';
 import { checkAdmission } from './controllers/admission.ts';
@@ -18,7 +19,14 @@ import { holdOf } from './plan/claims.ts';
 import { type Database, describeDatabase } from './plan/database.ts';
 import { controlPlaneRefusal } from './plan/drainOrder.ts';
 import { merge } from './plan/merge.ts';
-import { idOf, isDeleting, type KubeObject, OWNER_LABEL, STATEFULSET_LABEL } from './plan/objects.ts';
+import {
+  idOf,
+  isDeleting,
+  isProtected,
+  type KubeObject,
+  OWNER_LABEL,
+  STATEFULSET_LABEL,
+} from './plan/objects.ts';
 import { operatorOf } from './plan/ownership.ts';
 import { isAboutToStop, isRunning } from './plan/pods.ts';
 import { riskText } from './plan/risks.ts';
@@ -57,6 +65,7 @@ const denied = (message: string): Verdict => ({
 export async function reviewResource(context: Context, request: AdmissionRequest): Promise<Verdict> {
   const id = `${request.namespace}/${request.name}`;
   if (request.resource?.resource === 'statefulsets') return reviewStatefulSetScale(context, id);
+  if (request.resource?.resource === 'namespaces') return reviewNamespaceDeletion(context, request);
   // A Scale omits zero.
   if (request.subResource === 'scale') return reviewScale(context, id, request.object?.spec?.replicas ?? 0);
   const [resource, previous] = [request.object, request.oldObject].map((value: unknown) =>
@@ -66,8 +75,20 @@ export async function reviewResource(context: Context, request: AdmissionRequest
   return previous?.kind === 'MongoDB' ? reviewDeletion(previous, request) : { allowed: true };
 }
 
-/** In a foreground deletion, Kubernetes deletes the pods without waiting for the finalizer. */
+const deniedByProtection = (database: KubeObject): Verdict =>
+  denied(`${protectedText(idOf(database))}; ${UNPROTECT}`);
+
+/** Kubernetes would delete the pods and claims, even if the MongoDB stays. */
+function reviewNamespaceDeletion({ cache }: Context, { name }: AdmissionRequest): Verdict {
+  const database = [...cache.all()].find(
+    (object) => object.metadata.namespace === name && isProtected(object),
+  );
+  return database === undefined ? { allowed: true } : deniedByProtection(database);
+}
+
 function reviewDeletion(database: Resource, request: AdmissionRequest): Verdict {
+  if (isProtected(database)) return deniedByProtection(database);
+  // In a foreground deletion, Kubernetes deletes the pods without waiting for the finalizer.
   if (request.options?.propagationPolicy !== 'Foreground' || !sharesReplicaSet(database))
     return { allowed: true };
   const { namespace, name } = database.metadata;
@@ -82,8 +103,10 @@ async function reviewSpec(
   previous: KubeObject | undefined,
 ): Promise<Verdict> {
   const reader = new Reader(context);
-  // Finalizers and labels of an invalid resource must stay editable.
-  if (previous !== undefined && equalValues(resource.spec, previous.spec)) return { allowed: true };
+  // Finalizers, labels and the deletion protection of an invalid resource must stay editable.
+  const checkedSpec = ({ spec }: KubeObject): object => ({ ...spec, deletionProtection: false });
+  if (previous !== undefined && equalValues(checkedSpec(resource), checkedSpec(previous)))
+    return { allowed: true };
   if (resource.kind === 'MongoDB' && previous !== undefined && belongsToAnother(reader, resource))
     return { allowed: true };
   const checked = await checkAdmission(reader, resource, previous);

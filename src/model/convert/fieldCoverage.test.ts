@@ -43,6 +43,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   'spec.dataSource': [{ backup: 'a' }, { backup: 'b' }],
   'spec.adoption': ['a:1', 'b:1'].map((seed) => ({ seeds: [seed], keyFileSecretRef: { name: 'key' } })),
   'spec.dataAccess': [{}, { readWrite: true }],
+  'spec.deletionProtection': [true, false],
   'spec.paused': [true, false],
   'spec.suspend': [true, false],
 };

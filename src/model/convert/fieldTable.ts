@@ -299,6 +299,7 @@ export const FIELD_TABLE: Table<MongodbComSpec> = {
       ),
     },
   },
+  deletionProtection: everywhere('refuses the deletion of the database'),
   paused: withBelay('Belay makes no changes'),
   suspend: withBelay('stops the processes and keeps their data'),
 };

@@ -22,6 +22,7 @@ export const SPEC_EXTENSIONS = {
   exposure: extension,
   resources: extension,
   storage: extension,
+  deletionProtection: extension,
   paused: extension,
   suspend: extension,
   dataSource: extension,

@@ -140,6 +140,10 @@ const common = {
   backup: backupSchema.optional().describe('Scheduled backups and point-in-time recovery.'),
   dataSource: dataSourceSchema.optional().describe('Backup to initialize a new cluster from. Immutable.'),
   dataAccess: dataAccessSchema.optional().describe('Data access for assistants through mongodb-mcp-server.'),
+  deletionProtection: z
+    .boolean()
+    .optional()
+    .describe('Refuse the deletion of the database while this is true.'),
   suspend: z.boolean().default(false).describe('Stop all members and keep their volumes and credentials.'),
   paused: z
     .boolean()

@@ -41,7 +41,7 @@ import { planVolumes } from './lifecycle/provisioning/volumes.ts';
 import { planDeletion, planSuspend } from './lifecycle/removal/removal.ts';
 import { planSuspension } from './lifecycle/removal/suspension.ts';
 import { planShards } from './lifecycle/sharding/sharding.ts';
-import { planBackupCleanup } from './protection/backup/cleanup.ts';
+import { planBackupCleanup, planLastUpload } from './protection/backup/cleanup.ts';
 import { planBackups } from './protection/backup/plan.ts';
 import { planCollectionRestores } from './protection/collectionRestore/steps.ts';
 import { planRehearsals } from './protection/rehearsal/steps.ts';
@@ -64,6 +64,7 @@ const URGENT: readonly Planner[] = [
   planAdoptionChecks,
   planBackupCleanup,
   planRoutes,
+  planLastUpload,
   planDeletion,
 ];
 

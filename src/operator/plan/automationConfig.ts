@@ -106,7 +106,15 @@ export interface ConfigInputs {
 
 const MECHANISMS = { 'SCRAM-SHA-256': 'SCRAM-SHA-256', 'SCRAM-SHA-1': 'MONGODB-CR', X509: 'MONGODB-X509' };
 /** Fields that have no place in an Ops Manager automation config. */
-const BELAY_FIELDS = ['maintenance', 'paused', 'suspend', 'dataSource', 'dataAccess', 'adoption'] as const;
+const BELAY_FIELDS = [
+  'maintenance',
+  'paused',
+  'suspend',
+  'dataSource',
+  'dataAccess',
+  'adoption',
+  'deletionProtection',
+] as const;
 
 const find = <T>(list: readonly T[] | undefined, key: keyof T, value: string): Partial<T> =>
   list?.find((item) => item[key] === value) ?? {};

@@ -7,9 +7,9 @@ import type { Resource } from './shapes.ts';
 /** Revision 1 is that of Belay 0.2.0, which did not record it. */
 const CURRENT_REVISION = 2;
 
-/** Changes with the spec. Pausing or suspending a database is not a change. */
+/** Changes with the spec. Pausing, suspending or protecting a database is not a change. */
 export const changeHash = ({ spec }: KubeObject): string =>
-  hashOf(JSON.stringify({ ...spec, paused: undefined, suspend: undefined }));
+  hashOf(JSON.stringify({ ...spec, paused: undefined, suspend: undefined, deletionProtection: undefined }));
 
 /** The value of `status.defaults`. */
 export function defaultsStatus(resource: Resource): Loose {

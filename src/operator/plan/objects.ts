@@ -96,7 +96,13 @@ export function ownedBy(owner: KubeObject, kind: Kind, name: string): Manifest {
 export const controllerOf = (object: Manifest): OwnerReference | undefined =>
   object.metadata.ownerReferences?.find(({ controller }) => controller === true);
 
-export const isDeleting = (object: KubeObject): boolean => object.metadata.deletionTimestamp !== undefined;
+export const isProtected = ({ kind, spec }: KubeObject): boolean =>
+  kind === 'MongoDB' && spec?.['deletionProtection'] === true;
+
+/** If no webhook refused the deletion of a protected MongoDB, it stays in service, unless Kubernetes is deleting its pods. */
+export const isDeleting = (object: KubeObject): boolean =>
+  object.metadata.deletionTimestamp !== undefined &&
+  (!isProtected(object) || object.metadata.finalizers?.includes('foregroundDeletion') === true);
 
 export const idOf = ({ metadata }: Manifest): string => `${metadata.namespace}/${metadata.name}`;
 

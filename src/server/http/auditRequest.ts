@@ -30,6 +30,7 @@ const RECORDED_FIELDS = new Set([
   'disabled',
   'keepVolumes',
   'keepBackups',
+  'deleteBackups',
 ]);
 const DENIALS = new Set([401, 403, 429]);
 

@@ -16,8 +16,8 @@ const apply = (kind: string, name: string, spec: unknown): Promise<Answer> =>
 const database = (name: string, spec = {}): Promise<Answer> =>
   apply('MongoDB', name, orders({ paused: true, ...spec })['spec']);
 
-async function storeBackup(): Promise<void> {
-  const status = { state: 'Succeeded', storage: 'main' };
+async function storeBackup(fields = {}): Promise<void> {
+  const status = { state: 'Succeeded', storage: 'main', ...fields };
   await api.store.create({
     kind: 'Backup',
     namespace: 'default',
@@ -108,4 +108,26 @@ test('A11.6 a backup that a clone needs is deleted neither alone nor with its da
       /"a MongoDB in another namespace \(uid [^)]+\) needs backup b/,
     );
   expect((await api.call('DELETE', `${ORDERS}?keepBackups=true`)).status).toBe(202);
+});
+
+test.each([
+  { backup: POLICY, query: '', kept: false },
+  { backup: POLICY, continuous: true, query: '', kept: true },
+  { backup: { ...POLICY, recoveryWindow: '1d', enabled: false }, query: '', kept: true },
+  { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?keepBackups=false', kept: true },
+  { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?deleteBackups=true', kept: false },
+])('the backups after a deletion: %j', async ({ backup, continuous, query, kept }) => {
+  await database('orders', { backup });
+  await storeBackup({ continuous });
+  const { status, text } = await api.call('DELETE', ORDERS + query);
+  expect([status, text.includes('belay.dev/keep-backups')]).toEqual([202, kept]);
+});
+
+test('no option deletes a protected database', async () => {
+  await database('orders', { deletionProtection: true });
+  for (const query of ['', '?keepBackups=true', '?deleteBackups=true', '?keepVolumes=true'])
+    expect((await api.call('DELETE', ORDERS + query)).text).toContain('is protected from deletion');
+  await database('orders');
+  expect((await api.call('DELETE', `${ORDERS}?keepBackups=true&deleteBackups=true`)).status).toBe(400);
+  expect((await api.call('DELETE', ORDERS)).status).toBe(202);
 });

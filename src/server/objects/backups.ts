@@ -7,6 +7,7 @@ import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/
 import { isKind } from '../../engine/store.ts';
 import type { Backup, BelayObject, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
+import { keepsBackupsByDefault } from '../../model/kinds/deletion.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/schema/paths.ts';
 import {
@@ -182,27 +183,33 @@ async function encryptionWarnings(
     : [{ path: 'spec.type', message: notEncryptedText(name, `this ${type} backup`) }];
 }
 
-/** Refuses a deletion that would lose a backup in use. Returns what `keep` adds to the deletion. */
+/** Refuses a deletion that would lose a backup in use. Returns what the choice about the backups adds to the deletion. */
 export async function backupDeletion(
   { store }: Deps,
   object: StoredObject,
-  keep: boolean,
+  { keepBackups: keep, deleteBackups }: { readonly keepBackups?: boolean; readonly deleteBackups?: boolean },
 ): Promise<ObjectChange> {
   const { kind, metadata } = object;
   if (keep && kind !== 'MongoDB' && kind !== 'Backup')
     throw malformed('keepBackups is for the kinds MongoDB and Backup');
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
-  if (kind === 'MongoDB') {
-    if (keep) return { annotations: { ...metadata.annotations, [KEEP_BACKUPS_ANNOTATION]: 'true' } };
+  if (isKind(object, 'MongoDB')) {
+    const { [KEEP_BACKUPS_ANNOTATION]: kept, ...annotations } = metadata.annotations;
     const own = (await listAll(store, 'Backup', { namespace: metadata.namespace })).filter((backup) =>
       isBackupOf(backup, object),
     );
+    // A repeated request keeps the choice of the first.
+    const byDefault =
+      metadata.deletionTimestamp === null ? keepsBackupsByDefault(object.spec, own) : kept !== undefined;
+    if (keep || (byDefault && !deleteBackups))
+      return { annotations: { ...annotations, [KEEP_BACKUPS_ANNOTATION]: 'true' } };
     await refuseNeeded(
       store,
       own,
       object,
       'wait until the restore has finished, or delete the database with --keep-backups',
     );
+    if (deleteBackups) return { annotations };
   }
   if (!isKind(object, 'Backup')) return {};
   await refuseNeeded(store, [object], object, 'wait until the restore has finished, or delete its target');

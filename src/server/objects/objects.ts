@@ -5,6 +5,7 @@ import { BelayError, malformed, type Problem, permanent } from '../../base/error
 import type { ObjectChange, ObjectKey, StoredObject } from '../../engine/store.ts';
 import { isKind } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE, findKind, type MaintenanceTask, type Warning } from '../../model/index.ts';
+import { refuseProtected } from '../../model/kinds/deletion.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { KEPT_ANNOTATION, MANAGER_ANNOTATION } from '../../mongodb/effects/core/names.ts';
@@ -448,21 +449,25 @@ export async function deleteObject(
   options: {
     readonly keepVolumes: boolean;
     readonly keepBackups?: boolean;
+    readonly deleteBackups?: boolean;
     readonly ifMatch?: string | undefined;
     readonly by?: string;
     readonly manager?: string;
   },
 ): Promise<StoredObject | null> {
+  if (options.deleteBackups && (options.keepBackups || options.keepVolumes))
+    throw malformed('deleteBackups cannot be combined with keepBackups or keepVolumes');
   return untilSettled(async () => {
     const object = await getObject(deps, key);
     checkManagedDeletion(object, options.manager);
+    if (isKind(object, 'MongoDB')) refuseProtected(key.name, object.spec);
     if (options.ifMatch !== undefined)
       checkIfMatch(`${key.kind} ${key.namespace}/${key.name}`, object, options.ifMatch);
     const change = options.keepVolumes
       ? suspension(object)
       : {
           ...(await deletionOf(deps, object)),
-          ...(await backupDeletion(deps, object, options.keepBackups === true)),
+          ...(await backupDeletion(deps, object, options)),
         };
     await refuseInUse(deps, key);
     refuseRunningRestore(object);

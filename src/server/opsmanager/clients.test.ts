@@ -97,6 +97,19 @@ test('a new database inherits neither the settings nor the deletion of a removed
   expect((await om.call('PUT', url, config('next'))).belay).toBeUndefined();
 });
 
+test('a protected database is removed only after a request that ends the protection', async () => {
+  const { id, url } = await project('guarded', {
+    ...config(),
+    belay: { spec: { deletionProtection: true } },
+  });
+  for (const body of [removed, { belay: { deleteData: true } }])
+    expect(JSON.stringify(await om.send('PUT', url, body))).toContain('is protected from deletion');
+  await om.call('PUT', url, { ...config(), belay: {} });
+  await om.call('PUT', url, { belay: { deleteData: true } });
+  await om.until(id, ({ belay }) => belay.ready);
+  expect((await rest('GET', '/namespaces/guarded/mongodb')).items).toEqual([]);
+});
+
 test('a change that is based on an older version gets 409', async () => {
   const { url } = await project('stale', config());
   const read = asTyped(await om.call('GET', url));

@@ -9,7 +9,8 @@ import { BelayError, type Problem } from '../../base/error.ts';
 import { secret } from '../../base/secret.ts';
 import { isKind, type StoredObject } from '../../engine/store.ts';
 import { seriesOf } from '../../model/index.ts';
-import { type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
+import { protectedText } from '../../model/kinds/deletion.ts';
+import { booleanAt, type Loose, listAt, mapAt, textAt } from '../../model/schema/paths.ts';
 import { hasCode, randomId } from '../core/records.ts';
 import type { ApiDeps } from '../deps.ts';
 import { configSchema, withDefaults } from '../features/projects/config.ts';
@@ -67,6 +68,12 @@ export async function publish(
     const translation = translate(next.config, project);
     const { requests, problems } = nextRequests(project, current.config, next.config, deps.clock.now());
     problems.push(...unsupportedChanges(current.config, input));
+    const removes = translation === null && project.goal.processes.length > 0;
+    if (removes && booleanAt(current.config, 'belay', 'spec', 'deletionProtection'))
+      problems.push({
+        path: 'processes',
+        message: `${protectedText(project.database ?? '')}; first set belay.spec.deletionProtection to false, in a request of its own`,
+      });
     if (problems.length > 0) throw invalidConfig(problems);
     const deletions = translation === null ? [] : await checkAdmission(deps, project, translation, requests);
     const goal = { ...nextGoal(project, translation, next, deletions), requests };

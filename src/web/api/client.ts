@@ -87,7 +87,7 @@ export const createObject = (plural: keyof Plurals, ns: string, body: unknown): 
 export async function deleteObject(
   plural: keyof Plurals,
   seen: ObjectName & { readonly uid?: string },
-  query: { readonly keepBackups?: boolean } = {},
+  query: { readonly keepBackups?: boolean; readonly deleteBackups?: boolean } = {},
   attempts = 5,
 ): Promise<void> {
   const params = { ...at(seen).params, plural };

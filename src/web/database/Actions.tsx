@@ -19,7 +19,11 @@ export function Actions({ database }: DatabaseProps): ReactNode {
   );
   const fcv = status?.featureCompatibilityVersion;
   const remove = async ({ keep }: Readonly<Record<string, string>>): Promise<void> => {
-    await deleteObject('mongodb', metadata, { keepBackups: keep !== undefined });
+    await deleteObject(
+      'mongodb',
+      metadata,
+      keep === undefined ? { deleteBackups: true } : { keepBackups: true },
+    );
     navigate('/');
   };
   return (
@@ -41,8 +45,12 @@ export function Actions({ database }: DatabaseProps): ReactNode {
               {fcv && fcv !== seriesOf(spec.version) && item('RaiseFCV', 'Raise the FCV')}
               {spec.suspend ? item('Resume', 'Resume') : item('Suspend', 'Suspend')}
               <Menu.Divider />
-              <Menu.Item c="var(--bad)" onClick={() => setDeleting(true)}>
-                Delete…
+              <Menu.Item
+                c="var(--bad)"
+                disabled={spec.deletionProtection === true}
+                onClick={() => setDeleting(true)}
+              >
+                {spec.deletionProtection ? 'Protected from deletion' : 'Delete…'}
               </Menu.Item>
             </>
           )}

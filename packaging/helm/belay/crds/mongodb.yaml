@@ -421,6 +421,7 @@ spec:
                 exposure: {description: "External access to the database. If omitted, the database is private.", x-kubernetes-preserve-unknown-fields: true}
                 resources: {description: CPU and memory per member., x-kubernetes-preserve-unknown-fields: true}
                 storage: {description: Data volume of each member., x-kubernetes-preserve-unknown-fields: true}
+                deletionProtection: {description: Refuse the deletion of the database while this is true., x-kubernetes-preserve-unknown-fields: true}
                 paused: {description: Pause reconciliation. Belay makes no changes to the cluster while this is true., x-kubernetes-preserve-unknown-fields: true}
                 suspend: {description: Stop all members and keep their volumes and credentials., x-kubernetes-preserve-unknown-fields: true}
                 dataSource: {description: Backup to initialize a new cluster from. Immutable., x-kubernetes-preserve-unknown-fields: true}

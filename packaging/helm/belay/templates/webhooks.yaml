@@ -39,6 +39,19 @@ webhooks:
     rules: [{apiGroups: [mongodb.com], apiVersions: [v1], operations: [DELETE], resources: [mongodb]}]
     matchConditions:
       - {name: adopting, expression: "oldObject.?status.?adoption.hasValue()"}
+  - {{- include "belay.webhook" (list . "deletion-protection") | nindent 4 }}
+    sideEffects: None
+    # The field can be removed without the operator.
+    failurePolicy: Fail
+    rules: [{apiGroups: [mongodb.com], apiVersions: [v1], operations: [DELETE], resources: [mongodb]}]
+    matchConditions:
+      - {name: protected, expression: "oldObject.?spec.?deletionProtection.orValue(false) == true"}
+  - {{- include "belay.webhook" (list . "namespace") | nindent 4 }}
+    sideEffects: None
+    failurePolicy: Ignore
+    rules: [{apiGroups: [""], apiVersions: [v1], operations: [DELETE], resources: [namespaces]}]
+    matchConditions:
+      - {name: first-request, expression: "!has(oldObject.metadata.deletionTimestamp)"}
   - {{- include "belay.webhook" (list . "evict") | nindent 4 }}
     sideEffects: NoneOnDryRun
     failurePolicy: {{ .Values.webhook.evictionFailurePolicy }}

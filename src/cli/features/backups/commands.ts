@@ -26,6 +26,7 @@ import { untilReady } from '../resources/apply.ts';
 import { print } from '../resources/get.ts';
 import { candidateOf, listCandidates } from './candidates.ts';
 import { cloneWarnings } from './cloneWarnings.ts';
+import { deletedSource } from './deletedDatabase.ts';
 import { LATEST } from './time.ts';
 import { unsavedOplogFix } from './unsavedOplog.ts';
 
@@ -222,18 +223,22 @@ async function clone(
   const backup = await chooseBackup(context, source, options);
   const pointInTime = await pointInTimeOf(context, backup.name, options);
   const file = text(options, 'filename');
+  const deleted = await deletedSource(context, backup);
+  const own = name === source && options['members'] === undefined ? deleted : undefined;
   const document =
     file === undefined
       ? {
           apiVersion: API_VERSION,
           kind: 'MongoDB',
-          metadata: { name },
-          spec: specForBackup(
-            { type: backup.type, status: backup.status },
-            options['members'] as number | undefined,
-            (await findDatabase(context, source))?.spec,
-            {},
-          ),
+          metadata: { name, labels: own?.labels },
+          spec:
+            own?.spec ??
+            specForBackup(
+              { type: backup.type, status: backup.status },
+              options['members'] as number | undefined,
+              deleted?.spec ?? (await findDatabase(context, source))?.spec,
+              {},
+            ),
         }
       : await declaredDatabase(context, file, name);
   const dataSource = {

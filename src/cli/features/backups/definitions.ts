@@ -1,6 +1,7 @@
 /** The options of `belay backup` and `belay restore`. Their code is loaded when they run. */
 
 import { InvalidArgumentError, Option } from 'commander';
+import { usage } from '../../../base/error.ts';
 import { POSITION_EXAMPLE, parsePosition } from '../../../base/oplogPosition.ts';
 import type { CliCommand } from '../../core/command.ts';
 import { type Action, collect, flag, parseCount, text, timeOption } from '../../core/options.ts';
@@ -56,8 +57,14 @@ export function backupCommands(program: CliCommand): void {
   waiting(backup.subcommand('cancel <backup>', 'cancel a waiting or running backup'), '5m').run(
     action('cancelBackup'),
   );
-  const remove: Action = async (context, options, words) =>
-    (await import('../resources/delete.ts')).remove(context, ['backup', ...words.map(bare)], {
+  const remove: Action = async (context, options, words) => {
+    const database = text(options, 'ofDeleted');
+    if (database !== undefined && words.length > 0) throw usage('specify names or --of-deleted, not both');
+    const names =
+      database === undefined
+        ? words.map(bare)
+        : await (await import('./deletedDatabase.ts')).backupsOfDeleted(context, database);
+    return (await import('../resources/delete.ts')).remove(context, ['backup', ...names], {
       keepVolumes: false,
       keepBackups: flag(options, 'keepBackups'),
       yes: flag(options, 'yes'),
@@ -65,7 +72,9 @@ export function backupCommands(program: CliCommand): void {
       timeoutMillis: options['timeout'] as number,
       files: [],
     });
-  waiting(backup.subcommand('delete <backups...>', 'delete backups and their files'), '5m')
+  };
+  waiting(backup.subcommand('delete [backups...]', 'delete backups and their files'), '5m')
+    .option('--of-deleted <database>', 'delete all backups of the deleted databases with this name')
     .option('--keep-backups', 'delete only the objects and leave the files on the storage')
     .option('-y, --yes', 'skip the confirmation prompt')
     .run(remove);

@@ -1,8 +1,10 @@
-/** The questions that are asked before backups are deleted. */
+/** What a deletion asks and says about backups. */
 
 import type { ApiObject } from '../../../api/objects.ts';
-import { formatCount } from '../../../base/units.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { formatCount, formatMoment } from '../../../base/units.ts';
 import { timeLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
+import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { confirm } from '../../core/input/confirm.ts';
@@ -48,19 +50,48 @@ export async function confirmBackupDeletion(
     );
 }
 
-/** Prints the backups that are deleted with the databases among `objects`, and returns their number. */
-export async function listAffectedBackups(context: Context, objects: readonly ApiObject[]): Promise<number> {
-  const databases = objects.filter(({ kind }) => kind === 'MongoDB').map(({ metadata }) => metadata);
-  const backups: ApiObject[] = [];
-  for (const namespace of new Set(databases.map((database) => database.namespace)))
-    for (const backup of await listAll(context.client, 'backups', namespace))
-      if (databases.some(({ uid }) => uid === backup.status?.source?.uid)) backups.push(backup);
-  if (backups.length === 0 || context.quiet) return backups.length;
+export async function backupsOf(
+  { client }: Context,
+  databases: readonly ApiObject[],
+): Promise<readonly ApiObject<'Backup'>[]> {
+  const backups: ApiObject<'Backup'>[] = [];
+  for (const namespace of new Set(databases.map(({ metadata }) => metadata.namespace)))
+    backups.push(...(await listAll(client, 'backups', namespace)));
+  return backups.filter((backup) => databases.some((database) => isBackupOf(backup, database)));
+}
+
+export const isBackupOf = ({ status }: ApiObject<'Backup'>, { metadata }: ApiObject): boolean =>
+  status?.source?.uid === metadata.uid;
+
+/** Says how to bring a database with a recovery window back, and how to delete its backups. */
+export async function reportKeptBackups(context: Context, database: ApiObject<'MongoDB'>): Promise<void> {
+  const { namespace, name } = database.metadata;
+  const backups = await backupsOf(context, [database]);
+  if (backups.length === 0) return;
+  const candidates = backups.map(({ metadata, status = {} }) => ({ name: metadata.name, status }));
+  const best = selectBackup(candidates, { database: name, latest: true });
+  const { err } = context.terminal;
+  err(
+    `kept ${formatCount(backups.length, 'backup')} of ${name}${best.ok ? `, restorable up to ${formatMoment(reachOf(best.value))}` : ''}`,
+  );
+  if (best.ok && database.spec.kubernetes === undefined)
+    err(
+      `to bring it back: ${belay(namespace, 'restore', 'clone', name, name, '--backup', best.value.name, '--time', 'latest')}`,
+    );
+  err(`to delete its backups: ${belay(namespace, 'backup', 'delete', '--of-deleted', name)}`);
+}
+
+/** Prints the backups that are deleted with their databases. */
+export function listAffectedBackups(
+  context: Context,
+  backups: readonly ApiObject[],
+  requested: boolean,
+): void {
+  if (backups.length === 0 || context.quiet) return;
   const { headings, rows } = rowsOf('Backup', backups.slice(-MAX_LISTED), false, false, context.now());
   context.terminal.err(
-    `Deleting the database also deletes ${formatCount(backups.length, 'backup')} and any saved oplog, unless you pass --keep-backups:`,
+    `Deleting the database also deletes ${formatCount(backups.length, 'backup')} and any saved oplog${requested ? '' : ', unless you pass --keep-backups'}:`,
   );
   context.terminal.err(table(headings, rows));
   if (backups.length > rows.length) context.terminal.err(`and ${backups.length - rows.length} more`);
-  return backups.length;
 }

@@ -146,3 +146,16 @@ test('a document that is too large is not reported as a problem of its name', as
   expect([code, err]).toEqual([4, expect.stringMatching(/larger than|the maximum is/)]);
   expect(err).not.toContain('metadata.name');
 });
+
+test('delete -f deletes nothing if a database is protected', async () => {
+  const documents = [
+    object('MongoDB', { type: 'Standalone', deletionProtection: true }),
+    secretOf('password', { password: 'unrelated' }),
+  ];
+  expect(await run('apply', ...documents)).toMatchObject({ code: 0 });
+  expect(await run('delete --yes', ...documents)).toMatchObject({
+    code: 4,
+    out: '',
+    err: expect.stringContaining('spec.deletionProtection'),
+  });
+});

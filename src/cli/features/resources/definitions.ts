@@ -1,4 +1,6 @@
 /** Declares the commands that read and change objects of any kind. */
+
+import { Option } from 'commander';
 import type { CliCommand } from '../../core/command.ts';
 import { fileOption, files, flag, parseCount, parseTimeout, text, timeOption } from '../../core/options.ts';
 
@@ -86,7 +88,13 @@ export function deleteCommand(program: CliCommand): void {
   program
     .subcommand('delete [kind] [names...]', "delete objects, including a database's data")
     .addOption(fileOption())
-    .option('--keep-backups', 'leave the backups on their storage')
+    .option('--keep-backups', 'leave the backups on their storage (the default with a recovery window)')
+    .addOption(
+      new Option('--delete-backups', 'delete the backups, even with a recovery window').conflicts([
+        'keepBackups',
+        'keepVolumes',
+      ]),
+    )
     .option('--keep-volumes', 'remove the processes but keep data and credentials')
     .option('-y, --yes', 'skip the confirmation prompt')
     .option('--no-wait', 'do not wait for the deletion to finish')
@@ -96,6 +104,7 @@ export function deleteCommand(program: CliCommand): void {
       (await import('./delete.ts')).remove(c, words, {
         keepVolumes: flag(o, 'keepVolumes'),
         keepBackups: flag(o, 'keepBackups'),
+        deleteBackups: flag(o, 'deleteBackups'),
         yes: flag(o, 'yes'),
         wait: o['wait'] !== false,
         timeoutMillis: o['timeout'] as number,

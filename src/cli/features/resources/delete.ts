@@ -3,6 +3,7 @@ import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
+import { keepsBackupsByDefault, refuseProtected } from '../../../model/kinds/deletion.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
@@ -10,11 +11,18 @@ import { follow } from '../../core/display/progress.ts';
 import { readDocuments } from '../../core/display/reports.ts';
 import { statusOf } from '../../core/display/status.ts';
 import { EXIT, Exit } from '../../core/exit.ts';
-import { confirmBackupDeletion, listAffectedBackups } from './backupDeletion.ts';
+import {
+  backupsOf,
+  confirmBackupDeletion,
+  isBackupOf,
+  listAffectedBackups,
+  reportKeptBackups,
+} from './backupDeletion.ts';
 
 export interface DeleteOptions {
   readonly keepVolumes: boolean;
   readonly keepBackups: boolean;
+  readonly deleteBackups?: boolean;
   readonly yes: boolean;
   readonly wait: boolean;
   readonly timeoutMillis: Millis;
@@ -41,8 +49,28 @@ export async function remove(
   const objects: ApiObject[] = [];
   for (const { kind, namespace, name } of targets)
     objects.push(await getObject(context.client, kind.plural, kind.namespaced ? namespace : null, name));
-  const agreed = await confirmAll(context, objects, options);
-  const kept = keptObjects(objects, agreed);
+  const databases = objects.filter((object) => hasKind(object, 'MongoDB'));
+  for (const { metadata, spec } of databases) refuseProtected(metadata.name, spec);
+  if (options.deleteBackups && databases.length === 0)
+    throw usage('--delete-backups applies only to databases');
+  const backups = await backupsOf(context, databases);
+  const recoverable =
+    options.deleteBackups || options.keepVolumes
+      ? []
+      : databases.filter((database) =>
+          keepsBackupsByDefault(
+            database.spec,
+            backups.filter((backup) => isBackupOf(backup, database)),
+          ),
+        );
+  const stays = (object: ApiObject): boolean =>
+    hasKind(object, 'Backup') && recoverable.some((database) => isBackupOf(object, database));
+  const goes = (object: ApiObject): boolean => !stays(object);
+  const agreed = await confirmAll(context, objects.filter(goes), backups.filter(goes), options);
+  const kept = [
+    ...objects.filter(stays),
+    ...keptObjects(objects, { ...agreed, keepBackups: agreed.keepBackups || recoverable.length > 0 }),
+  ];
   for (const { kind, metadata } of kept) context.terminal.err(`keeping ${kind} ${metadata.name}`);
   const unneeded = targets.filter((_, index) => !kept.some((object) => object === objects[index]));
   for (const batch of batchesOf(unneeded)) {
@@ -51,6 +79,7 @@ export async function remove(
       requested.push({ target, remaining: await requestDeletion(context, target, agreed) });
     for (const { target, remaining } of requested) await awaitDeletion(context, target, remaining, options);
   }
+  if (!context.quiet) for (const database of recoverable) await reportKeptBackups(context, database);
 }
 
 /** A suspended database needs everything declared with it. Kept backups need their storages and credentials. */
@@ -116,26 +145,29 @@ async function fromFiles(context: Context, files: readonly string[]): Promise<re
 async function confirmAll(
   context: Context,
   objects: readonly ApiObject[],
+  backups: readonly ApiObject<'Backup'>[],
   options: DeleteOptions,
 ): Promise<DeleteOptions> {
-  const { keepVolumes, keepBackups, yes } = options;
+  const { keepVolumes, keepBackups, deleteBackups = false, yes } = options;
   if (keepBackups && !objects.some(({ kind }) => hasBackups(kind)))
     throw usage('--keep-backups applies only to databases and backups');
   if (keepVolumes) return options;
   if (!keepBackups) await confirmBackupDeletion(context, objects, yes);
-  const backups = keepBackups ? 0 : await listAffectedBackups(context, objects);
+  const affected = keepBackups ? [] : backups;
+  listAffectedBackups(context, affected, deleteBackups);
   const databases = objects.filter((object) => object.kind === 'MongoDB' && !isWatched(object));
   if (yes || databases.length === 0) return options;
-  await confirmDataLoss(context, databases);
+  await confirmDataLoss(context, databases, affected.length > 0 && !deleteBackups);
+  const owners = databases.filter((database) => affected.some((backup) => isBackupOf(backup, database)));
   if (
-    backups === 0 ||
+    owners.length === 0 ||
     (await context.io.ask?.(
-      `Delete the backups of ${namesOf(databases)} too? If you keep them, you can clone the database later.`,
+      `Delete the backups of ${namesOf(owners)} too? If you keep them, you can clone the database later.`,
     ))
   )
     return options;
   context.terminal.err('keeping the backups');
-  return { ...options, keepBackups: true };
+  return { ...options, keepBackups: true, deleteBackups: false };
 }
 
 const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Backup';
@@ -143,13 +175,17 @@ const hasBackups = (kind: string): boolean => kind === 'MongoDB' || kind === 'Ba
 const namesOf = (objects: readonly ApiObject[]): string =>
   objects.map(({ metadata }) => `${metadata.namespace}/${metadata.name}`).join(', ');
 
-async function confirmDataLoss(context: Context, databases: readonly ApiObject[]): Promise<void> {
+async function confirmDataLoss(
+  context: Context,
+  databases: readonly ApiObject[],
+  losesBackups: boolean,
+): Promise<void> {
   const names = namesOf(databases);
   const { ask } = context.io;
   if (ask === null) {
     throw usage(
       `deleting MongoDB ${names} destroys its data`,
-      'add --yes, or --keep-volumes to keep data and credentials',
+      `add --yes${losesBackups ? ' (with --keep-backups to keep the backups)' : ''}, or --keep-volumes to keep data and credentials`,
     );
   }
   if (await ask(`Delete MongoDB ${names} with all data? This cannot be undone.`)) return;
@@ -166,7 +202,8 @@ function requestDeletion(
   const { object, params } = locate(kind.plural, kind.namespaced ? namespace : null, name);
   const keepVolumes = options.keepVolumes || undefined;
   const keepBackups = (options.keepBackups && hasBackups(kind.kind)) || undefined;
-  return client.call(`DELETE ${object}`, { params, query: { keepVolumes, keepBackups } });
+  const deleteBackups = (options.deleteBackups && kind.kind === 'MongoDB') || undefined;
+  return client.call(`DELETE ${object}`, { params, query: { keepVolumes, keepBackups, deleteBackups } });
 }
 
 async function awaitDeletion(

@@ -1,7 +1,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { BelayError, refused } from '../../../base/error.ts';
 import { SELFTEST_LABEL } from '../../../model/kinds/selftest.ts';
-import { type ApiClient, getObject, listAll } from '../../core/connection/client.ts';
+import { type ApiClient, getObject, hasKind, listAll } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { commonSpec, ignoreNotFound, isMarked, type Platform } from './platform.ts';
 
@@ -12,6 +12,8 @@ export async function requestDeletion(client: ApiClient, plural: string, object:
     if (deletionTimestamp === undefined)
       await client.call('DELETE namespaces/{ns}/{plural}/{name}', {
         params: { ns: namespace, plural, name },
+        query:
+          hasKind(object, 'MongoDB') && object.spec.backup?.recoveryWindow ? { deleteBackups: true } : {},
       });
   } catch (error) {
     if (error instanceof BelayError && error.code === 'Refused')

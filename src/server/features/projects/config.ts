@@ -82,6 +82,7 @@ const extensionSchema = z.strictObject({
     .strictObject({
       maintenance: map.optional(),
       paused: value,
+      deletionProtection: value,
       dataAccess: map.optional(),
       suspend: value,
       persistent: value,

@@ -241,6 +241,7 @@ export async function remove(
   const object = await deleteObject(deps, keyOfCall(call, info), {
     keepVolumes: call.query('keepVolumes') === true,
     keepBackups: call.query('keepBackups') === true,
+    deleteBackups: call.query('deleteBackups') === true,
     ifMatch: etag(call.header('if-match')),
     ...(call.identity === null ? {} : { by: call.identity.name }),
   });

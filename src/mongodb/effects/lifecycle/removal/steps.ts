@@ -1,5 +1,6 @@
 import { BelayError } from '../../../../base/error.ts';
 import { keyOf } from '../../../../engine/informer.ts';
+import { DELETED_SOURCE_ANNOTATION, keepsBackupsByDefault } from '../../../../model/kinds/deletion.ts';
 import type { RemovalStep } from '../../../plan/lifecycle/removal/types.ts';
 import type { Effect } from '../../core/effect.ts';
 import { deleteRuntime, deleteVolume } from '../../core/infrastructure.ts';
@@ -38,6 +39,7 @@ async function setSuspend({ store, informer, object }: Work, suspend: boolean): 
 async function forget(work: Work): Promise<Effect> {
   const { object } = work;
   await forgetOperations(work);
+  await recordSource(work);
   const release = { key: keyOf(object), uid: object.metadata.uid, finalizer: CLUSTER_FINALIZER };
   return {
     ...done({}),
@@ -56,5 +58,21 @@ async function forgetOperations({ informer, store, object }: Work): Promise<void
     await store.update(keyOf(operation), { finalizers: [], delete: true }).catch((failure: unknown) => {
       if (!(failure instanceof BelayError && failure.code === 'NotFound')) throw failure;
     });
+  }
+}
+
+/** Lets a clone bring the database back. In pods, only its Kubernetes resource can do that. */
+async function recordSource({ backupIndex, store, object }: Work): Promise<void> {
+  const { uid, labels } = object.metadata;
+  const backups = backupIndex
+    .backupsNaming(object.metadata)
+    .filter(({ status }) => status?.source?.uid === uid);
+  if (object.spec.kubernetes !== undefined || !keepsBackupsByDefault(object.spec, backups)) return;
+  const record = JSON.stringify({ labels, spec: object.spec });
+  for (const key of backups.map(keyOf)) {
+    const { metadata } = (await store.get(key)) ?? {};
+    if (metadata === undefined || metadata.annotations[DELETED_SOURCE_ANNOTATION] === record) continue;
+    const annotations = { ...metadata.annotations, [DELETED_SOURCE_ANNOTATION]: record };
+    await store.update(key, { annotations }, metadata.resourceVersion);
   }
 }

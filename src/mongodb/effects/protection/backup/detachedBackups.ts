@@ -55,12 +55,26 @@ async function reconcile(deps: ReconcilerDeps, uid: string): Promise<Millis | nu
     else await report({ ...status, message: `deletion is pending: ${obstacle}` });
     return obstacle === null ? null : clock.now() + RETRY;
   }
-  const expiry = expiryOf({ spec: backup.spec, status });
+  const expiry = isLastBase(deps, backup)
+    ? Number.POSITIVE_INFINITY
+    : expiryOf({ spec: backup.spec, status });
   if (expiry <= clock.now() && neededBy === null) {
     await recordExpiry(deps, backup, backup);
     await store.update(key, { delete: true }, backup.metadata.resourceVersion);
   } else await report(detachedStatus(deps, backup));
   return Number.isFinite(expiry) ? Math.min(Math.max(expiry, clock.now() + RETRY), clock.now() + HOUR) : null;
+}
+
+/** The newest good snapshot of a recovery window may be the only way to the last writes, so it does not expire. */
+function isLastBase({ backupIndex }: ReconcilerDeps, backup: StoredObject<'Backup'>): boolean {
+  if (!backup.status?.continuous || backup.spec.expireAfter === undefined) return false;
+  const last = backupIndex
+    .backupsNaming(databaseKeyOf(backup))
+    .findLast(
+      ({ status }) =>
+        status?.continuous && status.phase === 'Ready' && status.destination === backup.status?.destination,
+    );
+  return last?.metadata.uid === backup.metadata.uid;
 }
 
 /** The database still saves backups and oplog in the folder of this backup. */

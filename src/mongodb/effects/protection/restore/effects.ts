@@ -18,7 +18,7 @@ import { groupsOf, memberHost } from '../../../plan/core/topology.ts';
 import { oldestVersion, views } from '../../../plan/index.ts';
 import { workingRouter } from '../../../plan/lifecycle/sharding/routers.ts';
 import { replicaSetMapping, selects } from '../../../plan/protection/restore/checks.ts';
-import { safetySource } from '../../../plan/protection/restore/kept.ts';
+import { safetySource, safetyType } from '../../../plan/protection/restore/kept.ts';
 import { foundingConfig } from '../../../plan/protection/restore/members.ts';
 import { replacedPasswords } from '../../../plan/protection/restore/replacedPasswords.ts';
 import { savedBalancer } from '../../../plan/protection/restore/settings.ts';
@@ -40,6 +40,7 @@ import { BACKUP_FINALIZER, OPERATION_TARGET_LABEL } from '../../core/names.ts';
 import { systemUser } from '../../core/systemUsers.ts';
 import { done, type EffectTable, member, ref, type StepEffect, type Work } from '../../core/work.ts';
 import { storageHosts } from '../backup/storageHosts.ts';
+import { succeeded } from '../backup/storages.ts';
 import { DATA_EFFECTS, reopen, resetSystemUsers, setUsers } from './dataEffects.ts';
 import { cloneSpec, isRestoreOpen } from './objects.ts';
 import {
@@ -250,7 +251,7 @@ async function createSafetyBackup(
   restore: ActiveRestore,
 ): Promise<Effect> {
   const key = { kind: 'Backup', namespace: desired.namespace, name: safetyBackupOf(restore) };
-  const spec = { mongodbResourceRef: { name: desired.name }, type: 'logical' };
+  const spec = { mongodbResourceRef: { name: desired.name }, type: safetyType({ desired }, restore) };
   const labels = { [OPERATION_TARGET_LABEL]: desired.name };
   informer.upsert(
     (await store.get(key)) ?? (await store.create({ ...key, spec, labels, finalizers: [BACKUP_FINALIZER] })),
@@ -261,8 +262,22 @@ async function createSafetyBackup(
 async function verifySafetyBackup(work: Work, _: string, restore: ActiveRestore): Promise<Effect> {
   const source = safetySource(inputOf(work), safetyBackupOf(restore));
   if ('unavailable' in source) throw new BelayError(NOT_RESTORABLE, source.unavailable);
-  await checkFiles(work, source, { time: null, namespaces: restore.namespaces });
+  if (source.snapshot !== undefined) await checkSnapshot(work, source);
+  else await checkFiles(work, source, { time: null, namespaces: restore.namespaces });
   return done({});
+}
+
+/** A listing with the password finds the files that the snapshot's repository lacks. */
+async function checkSnapshot(work: Work, source: RestoreSource): Promise<void> {
+  const { storages, state } = work;
+  const storage = await storageOf(work, source);
+  const snapshots = await storages.snapshotAccess(source.namespace, source.storage);
+  const { found } = succeeded(
+    await storages.run({ kind: 'list', storage, snapshots }, storageHosts({ state })),
+  );
+  const listed = found.flatMap(({ backups }) => backups).find(({ name }) => name === source.pbmName);
+  const problem = listed === undefined ? 'it is not on its storage' : listed.problem;
+  if (problem) throw new BelayError(NOT_RESTORABLE, `snapshot ${source.name}: ${problem}`);
 }
 
 /** Reads the storage itself: PBM still lists the backups of an emptied bucket. */

@@ -1,5 +1,6 @@
-/** Deletes a database's backups before its members. */
+/** Before a database's members stop: archives their last writes, or deletes its backups. */
 
+import { type Millis, SECOND } from '../../../../base/units.ts';
 import { manual, type Remedy } from '../../../../model/remedies/remedy.ts';
 import type { Decision } from '../../core/decisions.ts';
 import {
@@ -13,6 +14,7 @@ import {
   wait,
 } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
+import { isArchiving } from './archive.ts';
 import { backupsOf } from './catalog.ts';
 import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
 import { backupState } from './state.ts';
@@ -21,6 +23,24 @@ const KEEP: Remedy = {
   action: 'DeleteDatabase',
   keepBackups: true,
   description: 'delete the database and keep its backups',
+};
+
+/** Longer than the agent's own limit. */
+const LAST_UPLOAD_LIMIT: Millis = 40 * SECOND;
+
+/** A member uploads its last writes when its goal no longer has the archive. */
+export const planLastUpload: Planner = (input) => {
+  const since = backupState(input.state).archive?.stoppingSince;
+  if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
+  const name = input.all.find(isArchiving)?.member.name;
+  if (name === undefined) return null;
+  const uploading = wait(
+    'SnapshotNotAcknowledged',
+    soon(input),
+    `${name} is archiving its last writes`,
+    name,
+  );
+  return verdict([...(planPbmGoals(input)?.decisions ?? []), uploading], true);
 };
 
 /** Needs only a host agent, so it also works for a suspended or broken database. */

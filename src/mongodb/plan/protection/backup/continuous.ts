@@ -1,7 +1,10 @@
 /** Moves a database between PBM and the oplog archive. Each keeps saving the oplog until the other has a base backup. */
+
+import type { Millis } from '../../../../base/units.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
+import { isArchiving } from './archive.ts';
 import { backupsOf, baseBackups, hasArchive, storageOf, unfinishedBackups } from './catalog.ts';
 import { pbmStorageRefusal, storageObstacle } from './config.ts';
 import { ownsPbm } from './existingPbm.ts';
@@ -33,12 +36,23 @@ function targetOf(input: PlannerInput, known: ArchiveTarget | undefined): Archiv
   };
 }
 
+/** Since when the members have been uploading their last writes. They keep archiving while a suspension waits for other work. */
+function stoppingSince({ desired, state, observed, all, now }: PlannerInput): Millis | undefined {
+  const { archive, job } = backupState(state);
+  const deleting = desired.deleting !== null;
+  if (!deleting && !desired.suspend) return undefined;
+  const waits = desired.paused || job !== null || state.restore?.active || observed.maintenance?.length;
+  return archive?.stoppingSince ?? (all.some(isArchiving) && (deleting || !waits) ? now : undefined);
+}
+
 export function updateArchive(input: PlannerInput): State {
   const { state, desired } = input;
   const { archive, used } = backupState(state);
   const window = desired.backup?.continuous?.window ?? archive?.window;
   if (window === undefined) return state;
-  const target = desired.deleting === null ? targetOf(input, archive?.target) : undefined;
+  const since = stoppingSince(input);
+  const target =
+    desired.deleting === null && since === undefined ? targetOf(input, archive?.target) : undefined;
   const obsolete = !isContinuous(input) && target === undefined && !backupsOf(input).some(hasArchive);
   if (obsolete && archivePruning(input).length === 0) {
     const { archive: _, ...backup } = backupState(state);
@@ -46,7 +60,12 @@ export function updateArchive(input: PlannerInput): State {
   }
   const pruned = { ...(target && { [target.storage]: { before: 0, done: true } }), ...archive?.pruned };
   return withBackup(state, {
-    archive: { window, pruned, ...(target && { target }) },
+    archive: {
+      window,
+      pruned,
+      ...(target && { target }),
+      ...(since !== undefined && { stoppingSince: since }),
+    },
     ...(target && !used.includes(target.storage) && { used: [...used, target.storage] }),
   });
 }

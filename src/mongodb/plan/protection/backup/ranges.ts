@@ -161,11 +161,30 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
   if (isEarlier(input, backup)) return withListedRange(status, listed);
   const restoreTo = timeOf(status.restoreTo);
   if (restoreTo < (backupState(input.state).archive?.pruned[status.storage ?? '']?.before ?? 0)) return {};
-  const ranges = reportedArchive(input, storageOf(input, status.storage)?.location);
+  const location = storageOf(input, status.storage)?.location;
+  const ranges = reportedArchive(input, location);
   const sets = status.replicaSets ?? [];
   const reported =
     ranges && sets.every((set) => ranges.archiveRanges?.[set]) && archiveRange(ranges, sets, restoreTo);
-  return withListedRange(reported || status, listed);
+  if (reported) return withListedRange(reported, listed);
+  const last = archiveRange(stoppedArchive(input, location), sets, restoreTo);
+  return withListedRange(
+    timeOf(last.restorableUntil) > timeOf(status.restorableUntil) ? withListedRange(status, last) : status,
+    listed,
+  );
+}
+
+/** What the members saw at their last upload. */
+function stoppedArchive({ all }: PlannerInput, location: string | undefined): CheckedRanges {
+  const reports = all
+    .flatMap(({ member, facts }) => {
+      const archive = facts?.pbm?.archive;
+      return archive?.state === 'stopped' && archive.location === location
+        ? [[member.replicaSet, archive.ranges ?? []] as const]
+        : [];
+    })
+    .sort(([, a], [, b]) => (a.at(-1)?.end ?? 0) - (b.at(-1)?.end ?? 0));
+  return { ranges: [], archiveRanges: Object.fromEntries(reports) };
 }
 
 /** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */

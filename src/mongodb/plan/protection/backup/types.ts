@@ -201,6 +201,8 @@ export interface ArchiveTarget {
 interface ArchiveState {
   readonly window: Millis;
   readonly target?: ArchiveTarget;
+  /** The start of the last upload before a deletion or suspension. */
+  readonly stoppingSince?: Millis;
   /** For each storage that has been a target: the time before which the oplog is deleted. */
   readonly pruned: Readonly<Record<string, { readonly before: Millis; readonly done: boolean }>>;
 }

@@ -7,11 +7,18 @@ import { isHealthy, type MemberView } from '../../core/interpret.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import type { State } from '../../core/types.ts';
 import { backupsOf } from '../backup/catalog.ts';
+import { isContinuous } from '../backup/policy.ts';
 import { hasPrimaries, keptMember } from './members.ts';
 import { preparedDirectory } from './preparation.ts';
 import { sourceOf } from './source.ts';
 import { keptBy, withKept, withRestore } from './state.ts';
 import type { ActiveRestore, KeptData, KeptDirectories } from './types.ts';
+
+/** PBM's restores roll back with PBM. */
+export const safetyType = (
+  input: Pick<PlannerInput, 'desired'>,
+  { source }: Pick<ActiveRestore, 'source'>,
+): 'snapshot' | 'logical' => (isContinuous(input) && source?.snapshot !== undefined ? 'snapshot' : 'logical');
 
 export const safetySource = (input: PlannerInput, name: string): ReturnType<typeof sourceOf> =>
   sourceOf(

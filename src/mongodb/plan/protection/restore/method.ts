@@ -14,7 +14,7 @@ import { storageOf } from '../backup/catalog.ts';
 import { restoreObstacle } from '../backup/existingPbm.ts';
 import { runningPbm } from '../backup/pbmVersions.ts';
 import { agentProblems, type RestoreProblem, restoreProblems, selects } from './checks.ts';
-import { safetySource, setWithoutCopy } from './kept.ts';
+import { safetySource, safetyType, setWithoutCopy } from './kept.ts';
 import { hasPrimaries } from './members.ts';
 import { snapshotMethod } from './snapshotMethod.ts';
 import { keptFor } from './state.ts';
@@ -69,7 +69,9 @@ export function acceptRestore(
 function withEncryptionNote(input: PlannerInput, request: AcceptedRestore): AcceptedRestore {
   const { keeps, safetyStorage, sourceStorage } = request;
   const storage = storageOf(input, safetyStorage ?? input.desired.backup?.storage) ?? sourceStorage;
-  return keeps === 'backup' && storage?.encrypted ? { ...request, unencrypted: true } : request;
+  return keeps === 'backup' && safetyType(input, request) === 'logical' && storage?.encrypted
+    ? { ...request, unencrypted: true }
+    : request;
 }
 
 function resolveUndo(input: PlannerInput, request: RestoreRequest): RestoreRequest {

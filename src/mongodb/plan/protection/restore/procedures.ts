@@ -276,7 +276,7 @@ const SNAPSHOT: Procedure = {
   access: [],
   check: [
     ...when(canCheck, 'restoreSettings'),
-    ...when(({ unfinishedIndexes }) => unfinishedIndexes !== undefined, 'dropIndexes'),
+    ...when(({ unfinishedIndexes = [] }) => unfinishedIndexes.length > 0, 'dropIndexes'),
     ...CHECK_RESULT,
   ],
   cleanup: [

@@ -111,7 +111,8 @@ function proceed(input: PlannerInput, restore: ActiveRestore): State {
   if (desired.paused)
     return restore.waitingSince === null ? state : withActive(state, { waitingSince: null });
   if (restore.stage === 'verifyBackup' && !includesStage(stagesOf(restore), restore.stage)) {
-    const readsBalancer = desired.sharded !== null && restore.source?.snapshot !== undefined;
+    const readsBalancer =
+      desired.sharded !== null && restore.source?.snapshot !== undefined && restore.failure === undefined;
     return nextStage(input, readsBalancer ? { ...restore, balancer: keptBalancer(input, restore) } : restore);
   }
   const failure = snapshotFailure(input, restore);
@@ -280,6 +281,7 @@ function rollBack(input: PlannerInput, restore: ActiveRestore, failure: RestoreO
       dropOnly: false,
       clusterSettings: undefined,
       restoredSettings: undefined,
+      ...(source?.snapshot && { before: 'nothing', unfinishedIndexes: [] }),
     },
     'verifyBackup',
   );

@@ -55,7 +55,10 @@ export function trackPreparation(input: PlannerInput): State {
   const queue = queuedRestores(input);
   if (preparation !== undefined) {
     const { uid } = preparation.request;
-    const running = active?.uid === uid && (active.outcome ?? active.failure) === undefined;
+    const running =
+      active?.uid === uid &&
+      active.outcome === undefined &&
+      (active.failure === undefined || active.stage === 'loadSnapshot');
     if (!running && !queue.some((request) => request.uid === uid)) return endPreparation(state);
     return desired.paused ? state : checkInstead({ ...input, state: followPreparation(input, preparation) });
   }

@@ -1,0 +1,72 @@
+/** The suspension, deletion and return of a database with a recovery window. PBM cannot be installed. */
+import { globSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startWithoutPbm, windowPolicy } from '../../support/archive.ts';
+import { Backups, documentOf } from '../../support/backups.ts';
+import { Database } from '../../support/database.ts';
+import { MONGODB_7 } from '../../support/mongodb.ts';
+import { contents, insert, ONE_MEMBER } from '../../support/restores.ts';
+import { nextBackup } from '../../support/snapshotRestores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let backups: Backups;
+let base: string;
+
+const files = (directory = `${stack.dir}/backups/default`): readonly string[] =>
+  globSync(`${directory}/**`, { withFileTypes: true }).flatMap((entry) => (entry.isFile() ? entry.name : []));
+const writeAsApplication = (_id: number): Promise<unknown> =>
+  db.withClient((client) => client.db('shop').collection<{ _id: number }>('marks').insertOne({ _id }));
+
+beforeAll(async () => {
+  stack = await startWithoutPbm();
+  db = await Database.create(stack, 'shop', {
+    ...ONE_MEMBER,
+    version: MONGODB_7,
+    maintenance: { interruption: 'Allowed' },
+    // Only a last upload archives the writes of these tests.
+    ...windowPolicy('disk', { archiveInterval: '10m' }),
+  });
+  backups = new Backups(db);
+  base = await nextBackup(db);
+});
+afterAll(() => stack?.stop());
+
+test('a suspension archives the last writes', async () => {
+  await insert(db, 'shop.marks', [1]);
+  const written = Date.now();
+  await stack.run('suspend', 'shop');
+  expect(Date.parse((await backups.finished(base)).restorableUntil ?? '')).toBeGreaterThan(written);
+  await stack.run('resume', 'shop');
+  await backups.condition('Configured');
+  expect((await backups.finished(base)).rangeEndReason).toBeUndefined();
+});
+
+test('the command that a deletion prints brings back the spec, the users and the last write', async () => {
+  const { spec } = (await stack.object('mongodb', 'shop'))!;
+  const file = `${stack.dir}/shop.yaml`;
+  const documents = [documentOf('BackupStorage', 'disk', {}), db.document(), documentOf('Backup', base, {})];
+  writeFileSync(file, documents.map((document) => JSON.stringify(document)).join('\n---\n'));
+  await writeAsApplication(2);
+  const { code, err } = await stack.belay(['delete', '-f', file, '--yes']);
+  expect([code, err]).toEqual([0, expect.stringContaining('to bring it back')]);
+  await stack.run(...(/to bring it back: belay (.*)/.exec(err)?.[1] ?? '').split(' '));
+  expect((await stack.object('mongodb', 'shop'))?.spec).toEqual({
+    ...(spec as object),
+    dataSource: expect.anything(),
+  });
+  await stack.run('wait', 'mongodbusers', 'shop-app');
+  await writeAsApplication(3);
+  expect(await contents(db)).toEqual({ 'shop.marks': [1, 2, 3] });
+});
+
+test('--delete-backups spares the backups of the earlier database, which have their own command', async () => {
+  const { destination } = await backups.finished(base);
+  const earlier = files(destination);
+  await backups.condition('Configured');
+  await stack.run('delete', 'mongodb', 'shop', '--delete-backups', '--yes');
+  expect(files().toSorted()).toEqual(earlier.toSorted());
+  await stack.run('backup', 'delete', '--of-deleted', 'shop', '--yes');
+  expect(files()).toEqual([]);
+});
