@@ -3,6 +3,7 @@
 import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { formatCount, formatMoment } from '../../../base/units.ts';
+import { keepsBackupsByDefault } from '../../../model/kinds/deletion.ts';
 import { timeLostWith } from '../../../mongodb/plan/preview/lostTime.ts';
 import { reachOf, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
 import { hasKind, listAll } from '../../core/connection/client.ts';
@@ -62,6 +63,18 @@ export async function backupsOf(
 
 export const isBackupOf = ({ status }: ApiObject<'Backup'>, { metadata }: ApiObject): boolean =>
   status?.source?.uid === metadata.uid;
+
+/** Those whose deletion keeps the backups by default. */
+export const recoverableAmong = (
+  databases: readonly ApiObject<'MongoDB'>[],
+  backups: readonly ApiObject<'Backup'>[],
+): readonly ApiObject<'MongoDB'>[] =>
+  databases.filter((database) =>
+    keepsBackupsByDefault(
+      database.spec,
+      backups.filter((backup) => isBackupOf(backup, database)),
+    ),
+  );
 
 /** Says how to bring a database with a recovery window back, and how to delete its backups. */
 export async function reportKeptBackups(context: Context, database: ApiObject<'MongoDB'>): Promise<void> {

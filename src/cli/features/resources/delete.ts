@@ -2,8 +2,8 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
+import { refuseProtected } from '../../../model/kinds/deletion.ts';
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
-import { keepsBackupsByDefault, refuseProtected } from '../../../model/kinds/deletion.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
 import { type ApiKind, type Context, kindOf, namespaceFor, targetsOf } from '../../core/context.ts';
@@ -16,6 +16,7 @@ import {
   confirmBackupDeletion,
   isBackupOf,
   listAffectedBackups,
+  recoverableAmong,
   reportKeptBackups,
 } from './backupDeletion.ts';
 
@@ -55,14 +56,7 @@ export async function remove(
     throw usage('--delete-backups applies only to databases');
   const backups = await backupsOf(context, databases);
   const recoverable =
-    options.deleteBackups || options.keepVolumes
-      ? []
-      : databases.filter((database) =>
-          keepsBackupsByDefault(
-            database.spec,
-            backups.filter((backup) => isBackupOf(backup, database)),
-          ),
-        );
+    options.deleteBackups || options.keepVolumes ? [] : recoverableAmong(databases, backups);
   const stays = (object: ApiObject): boolean =>
     hasKind(object, 'Backup') && recoverable.some((database) => isBackupOf(object, database));
   const goes = (object: ApiObject): boolean => !stays(object);

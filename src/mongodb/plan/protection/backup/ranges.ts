@@ -168,10 +168,8 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
     ranges && sets.every((set) => ranges.archiveRanges?.[set]) && archiveRange(ranges, sets, restoreTo);
   if (reported) return withListedRange(reported, listed);
   const last = archiveRange(stoppedArchive(input, location), sets, restoreTo);
-  return withListedRange(
-    timeOf(last.restorableUntil) > timeOf(status.restorableUntil) ? withListedRange(status, last) : status,
-    listed,
-  );
+  const isLater = timeOf(last.restorableUntil) > timeOf(status.restorableUntil);
+  return withListedRange(isLater ? withListedRange(status, last) : status, listed);
 }
 
 /** What the members saw at their last upload. */
