@@ -10,6 +10,7 @@ import type { MAINTENANCE } from './maintenance.ts';
 import type { mcpTransport } from './mcp.ts';
 import type { NOTIFICATIONS } from './notifications.ts';
 import type { OPERATIONS } from './operations.ts';
+import type { OPLOG_SEARCH } from './oplogSearch.ts';
 import type { PODS } from './pods.ts';
 import type { API_KEYS } from './projects.ts';
 import type { QUERIES } from './queries.ts';
@@ -32,6 +33,7 @@ export type RestRoute = Values<
   | typeof MAINTENANCE
   | typeof NOTIFICATIONS
   | typeof OPERATIONS
+  | typeof OPLOG_SEARCH
   | typeof PODS
   | typeof API_KEYS
   | typeof QUERIES

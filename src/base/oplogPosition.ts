@@ -26,3 +26,5 @@ export function pointOf(spec: {
 
 export const formatPoint = ({ time, increment }: RestorePoint): string =>
   `${formatMoment(time)}${increment === undefined ? '' : ` (before position ${time / SECOND}:${increment})`}`;
+
+export const formatPosition = (ts: bigint): string => `${ts >> 32n}:${ts & 0xffff_ffffn}`;

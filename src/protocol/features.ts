@@ -56,7 +56,7 @@ export const FEATURES = [
   'rehearsals',
   /** Disables the replaced passwords in restored data. */
   'replacedPasswords',
-  /** Restores to an oplog position. */
+  /** Searches the saved oplog, and restores to a position in it. */
   'oplogPositions',
   /** Reaches storages of the types Azure, GCS and SFTP. */
   'rcloneStorages',

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { archiveFacts, archiveGoal, oplogRange } from './archive.ts';
 import { backupOrigin } from './backupOrigin.ts';
 import { login } from './login.ts';
+import { SEARCH_FIELDS, searchResult } from './oplogSearch.ts';
 import { clusterSettings, databaseSettings } from './recordedSettings.ts';
 import {
   flag,
@@ -298,6 +299,8 @@ export const storageCommand = union('kind', {
     continuous: optionalFlag,
     ...withoutSnapshots,
   },
+  /** Finds drops and bursts in the saved oplog. */
+  searchOplog: { storage, snapshots, ...SEARCH_FIELDS },
   /** Deletes the segments of the oplog archive, and PBM's chunks, that end before these times. */
   pruneOplog: { storage, before: number, chunksBefore: number, ...withoutSnapshots },
   /** Deletes one backup's files, also those of an unfinished one. */
@@ -326,6 +329,7 @@ const succeeded = {
   uuids: record(text).exactOptional(),
   /** For `measureOplog`. */
   replayBytes: number.exactOptional(),
+  search: searchResult.exactOptional(),
   /** For `marker`. `mounted`: it is on another file system than the root directory. */
   marker: object({ present: flag, mounted: flag }).exactOptional(),
 };

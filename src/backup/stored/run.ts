@@ -17,6 +17,7 @@ import { pruneOplog, savedSpace } from '../archive/saved.ts';
 import { Redactor } from '../redact.ts';
 import type { ResticRun } from '../restic/cli.ts';
 import { checkSnapshots, deleteSnapshot, type ResticTools } from '../restic/stored.ts';
+import { searchOplog } from '../search/searches.ts';
 import { directoryFiles, inBatches, type StorageFiles, withReadProgress } from '../storage/files.ts';
 import { MarkerMissing, requireMarker, runMarkerCommand } from '../storage/marker.ts';
 import { deleteBackups, listBackups } from './backups.ts';
@@ -97,6 +98,10 @@ async function run(
   try {
     const { measure, onSpawn } = childActivity();
     const work = async (advance?: () => void): Promise<StorageResult> => {
+      if (command.kind === 'searchOplog') {
+        const search = await searchOplog(command, (stop, read) => withStorage(storage, stop, read));
+        return { ok: true, found: [], search };
+      }
       files = await openStorage(storage, signal);
       if (advance) files = withReadProgress(files, advance);
       // The mount may have gone meanwhile, and then the files only seemed to be absent.
@@ -127,7 +132,7 @@ async function run(
 
 async function dispatch(
   files: StorageFiles,
-  command: StorageCommand,
+  command: Exclude<StorageCommand, { readonly kind: 'searchOplog' }>,
   tools: ResticTools,
   resticRun: ResticRun,
 ): Promise<StorageResult> {

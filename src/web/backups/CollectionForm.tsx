@@ -5,13 +5,15 @@ import type { Job } from '../change/Review.tsx';
 
 /** `source` is absent while no snapshot reaches the chosen moment. */
 export function CollectionForm({
+  initial,
   source,
   review,
 }: {
+  initial: string;
   source: object | undefined;
   review: (job: Job) => void;
 }): ReactNode {
-  const [from, setFrom] = useState('');
+  const [from, setFrom] = useState(initial);
   const [named, setNamed] = useState('');
   const suggested = `${from || 'shop.orders'}_restored`;
   const restoreAs = named || suggested;

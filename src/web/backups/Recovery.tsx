@@ -1,22 +1,32 @@
 /** The timeline of what can be restored, and the choice of a moment on it. */
+
 import { Button, Checkbox, Group, NativeSelect, TextInput } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import { formatMoment, MINUTE } from '../../base/units.ts';
-import { rangeNote, selectBackup, selectSnapshot } from '../../mongodb/plan/protection/backup/selection.ts';
+import {
+  latestTimeOf,
+  rangeNote,
+  reachOf,
+  selectBackup,
+  selectSnapshot,
+} from '../../mongodb/plan/protection/backup/selection.ts';
 import { specForBackup } from '../../mongodb/plan/protection/restore/cloneSpec.ts';
 import { documentOf } from '../api/client.ts';
 import type { Backup, RestoreDrill } from '../api/types.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
 import { type DatabaseProps, useRights } from '../database/rights.ts';
 import { utc } from '../ui/format.ts';
-import { Card } from '../ui/parts.tsx';
+import { Card, Notice } from '../ui/parts.tsx';
 import { CollectionForm } from './CollectionForm.tsx';
+import { describeWrite, useWriteSearch, type Write, WriteSearch } from './WriteSearch.tsx';
 
 /** A backup by name, or a point in time as the value of a datetime-local input. Neither means the newest backup. */
 interface Choice {
   readonly backup?: string;
   readonly time?: string;
+  /** Makes the time exact. */
+  readonly before?: Write;
 }
 
 const atTime = (time: number | string): Choice => ({ time: utc(time).replace(' ', 'T') });
@@ -38,7 +48,15 @@ export function Recovery({
       ? { name: metadata.name, type: spec.type, status, at: Date.parse(status.restoreTo) }
       : [],
   );
+  const oplogEnd = Math.max(
+    0,
+    ...points.filter((each) => each.type === 'snapshot' && latestTimeOf(each)).map(reachOf),
+  );
+  const search = useWriteSearch(database, oplogEnd);
   if (points.length === 0) return null;
+  const { before } = choice;
+  const chooseBefore = (write: Write): void =>
+    choose({ ...atTime(write.time), ...(write.backup && { backup: write.backup }), before: write });
   const ranges = database.status?.backup?.restorable ?? [];
   const time = choice.time === undefined ? undefined : Date.parse(`${choice.time}Z`);
   const found = Number.isNaN(time)
@@ -47,7 +65,9 @@ export function Recovery({
   const chosen = points.find((each) => found.ok && each.name === found.value.name);
   const source = chosen && {
     backup: chosen.name,
-    ...(time !== undefined && { pointInTime: formatMoment(time) }),
+    ...(before
+      ? { oplogPosition: before.position }
+      : time !== undefined && { pointInTime: formatMoment(time) }),
   };
   const snapshot = source && selectSnapshot(points, { database: name, uid, backup: choice.backup, time });
   const clone = (): void => {
@@ -100,6 +120,25 @@ export function Recovery({
             />
           ))}
         </div>
+        {search.report && (
+          <>
+            <span>Found</span>
+            <div className="lane">
+              {search.report.items.map((write) => (
+                <button
+                  key={describeWrite(write)}
+                  type="button"
+                  tabIndex={-1}
+                  className="point"
+                  data-tone="bad"
+                  style={{ left: `${percent(write.time)}%` }}
+                  title={describeWrite(write)}
+                  onClick={() => chooseBefore(write)}
+                />
+              ))}
+            </div>
+          </>
+        )}
         <span>Drills</span>
         <div className="lane">
           {drills.map(
@@ -123,6 +162,12 @@ export function Recovery({
           <span>now</span>
         </div>
       </div>
+      {operate && oplogEnd > 0 && <WriteSearch search={search} choose={chooseBefore} />}
+      {before && (
+        <Notice tone="info" title="Selected moment">
+          Just before the {describeWrite(before)}.
+        </Notice>
+      )}
       <Group gap="xs" align="end">
         <NativeSelect
           label="Recover from"
@@ -190,6 +235,8 @@ export function Recovery({
       )}
       {operate && points.some(({ type }) => type === 'snapshot') && (
         <CollectionForm
+          key={before && describeWrite(before)}
+          initial={before?.copyable ? before.namespace : ''}
           source={snapshot?.ok ? { ...source, backup: snapshot.value.name } : undefined}
           review={setJob}
         />

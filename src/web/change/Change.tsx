@@ -8,11 +8,12 @@ import { stringify } from 'yaml';
 import { urlOf } from '../../api/client.ts';
 import type { Plan } from '../../api/preview.ts';
 import { equalValues } from '../../base/equal.ts';
+import { formatPoint, pointOf } from '../../base/oplogPosition.ts';
 import { parseDocuments } from '../../model/input/yaml.ts';
 import { isWatched } from '../../model/kinds/watch.ts';
 import { DEFAULT_SERIES } from '../../model/mongodb/series.ts';
 import { editable, sameDocument } from '../../model/schema/editable.ts';
-import { textAt } from '../../model/schema/paths.ts';
+import { mapAt, textAt } from '../../model/schema/paths.ts';
 import { ApiError, at, call, documentOf, hasStatus, queries } from '../api/client.ts';
 import { useCan, useIdentity } from '../api/session.ts';
 import type { MongoDB } from '../api/types.ts';
@@ -30,7 +31,7 @@ export function NewDatabase(): ReactNode {
     ? 'default'
     : (Object.keys(grants).find((key) => grants[key] !== 'viewer') ?? '');
   const clone: object | undefined = history.state?.clone;
-  const time = textAt(clone, 'spec', 'dataSource', 'pointInTime');
+  const point = pointOf(mapAt(clone, 'spec', 'dataSource'));
   const blank = documentOf(
     'MongoDB',
     { name: '', namespace },
@@ -40,7 +41,7 @@ export function NewDatabase(): ReactNode {
     <>
       <PageHeader title={clone ? 'Clone a database' : 'New database'}>
         {clone
-          ? `From backup ${textAt(clone, 'spec', 'dataSource', 'backup')}${time ? `, replayed to ${time}` : ''}.`
+          ? `From backup ${textAt(clone, 'spec', 'dataSource', 'backup')}${point ? `, replayed to ${formatPoint(point)}` : ''}.`
           : 'TLS and authentication are on by default.'}
       </PageHeader>
       {role === 'viewer' ? (

@@ -49,7 +49,7 @@ const read = <Plural extends string>(
 ): Promise<ObjectOf<Plural>> => getObject(client, plural, namespace, name);
 
 /** Backups can outlive their database. */
-const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoDB'> | null> =>
+export const findDatabase = (context: Context, name: string): Promise<ApiObject<'MongoDB'> | null> =>
   read(context, 'mongodb', name).catch((error: unknown) => {
     if (error instanceof BelayError && error.code === 'NotFound') return null;
     throw error;

@@ -187,6 +187,27 @@ export function restoreCommands(program: CliCommand): void {
       'belay restore clone orders orders --time latest -f orders.yaml',
     )
     .run(action('clone'));
+  restore
+    .subcommand(
+      'find <database>',
+      'find drops and bursts of deletes or updates, and how to restore to before them',
+    )
+    .option(
+      '--since <time>',
+      'a time such as 2026-11-29T10:00:00Z, or a duration ago such as 2d (default: 1h before --until)',
+    )
+    .option('--until <time>', 'a time, or a duration ago (default: the end of the saved oplog)')
+    .option('--collection <namespace>', 'only this DATABASE or DATABASE.COLLECTION')
+    .option('--all', 'include recurring writes, such as those of TTL indexes')
+    .option(
+      '--limit <number>',
+      'number of results; the largest of each kind are chosen (default: 20)',
+      parseCount,
+    )
+    .examples('belay restore find orders --since 2d --collection shop.orders')
+    .run(async (context, options, [name = '']) =>
+      (await import('./find.ts')).find(context, options, bare(name)),
+    );
   replacing(restore.subcommand('undo <restore>', 'return to the data that a restore replaced'))
     .examples('belay restore undo orders-20261129-100000-3fa1')
     .run(action('undoRestore'));

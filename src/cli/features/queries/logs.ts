@@ -1,11 +1,12 @@
 import { belay } from '../../../base/commandLine.ts';
 import { asBelayError, BelayError, usage } from '../../../base/error.ts';
-import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
+import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import { readableEntry } from '../../../protocol/logEntry.ts';
 import type { LogPage } from '../../../protocol/monitor.ts';
 import { getObject } from '../../core/connection/client.ts';
 import type { Context } from '../../core/context.ts';
 import { statusOf } from '../../core/display/status.ts';
+import { timeOf } from '../../core/pastTime.ts';
 
 const LOG = 'GET namespaces/{ns}/mongodb/{name}/members/{member}/log';
 const POLL: Millis = SECOND;
@@ -13,7 +14,6 @@ const REQUEST_TIMEOUT: Millis = 30 * SECOND;
 /** Long enough for a host to reboot. */
 const OUTAGE_LIMIT: Millis = 10 * MINUTE;
 const DEFAULT_TAIL = 100;
-const ZONED_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
 interface Options {
   readonly tail: number | undefined;
@@ -22,20 +22,6 @@ interface Options {
   readonly follow: boolean;
   readonly pretty: boolean;
 }
-
-/** Milliseconds since the epoch. */
-function timeOf(flag: string, text: string, now: Millis): string {
-  const isDuration = /^\d+(\.\d+)?[smhd]$/.test(text);
-  const at = isDuration ? now - parseDuration(text) : ZONED_TIME.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(at)) return String(Math.max(0, Math.round(at)));
-  throw usage(
-    `--${flag} ${text} is not a time`,
-    'use a duration such as 15m, or a time with its zone such as 2026-01-31T12:00:00Z',
-  );
-}
-
-const UNITS: Readonly<Record<string, Millis>> = { s: SECOND, m: MINUTE, h: HOUR, d: DAY };
-const parseDuration = (text: string): Millis => Number.parseFloat(text) * (UNITS[text.slice(-1)] ?? SECOND);
 
 /** `belay logs NAME [MEMBER] [-f]`. */
 export async function logs(

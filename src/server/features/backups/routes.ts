@@ -1,16 +1,31 @@
 import { BACKUPS } from '../../../api/backups.ts';
+import { OPLOG_SEARCH } from '../../../api/oplogSearch.ts';
 import type { ApiDeps } from '../../deps.ts';
 import { type CallOf, type Endpoint, implement } from '../../http/route.ts';
 import { presentList } from '../../objects/present.ts';
+import { findDestructiveWrites } from './search.ts';
 import { importAll, present, scan } from './service.ts';
 
 export function backupRoutes(deps: ApiDeps): readonly Endpoint[] {
   const entries = ({ key, query }: CallOf<(typeof BACKUPS)[keyof typeof BACKUPS]>): ReturnType<typeof scan> =>
     scan(deps, key('BackupStorage'), query('source'), query('originalNames') === 'true');
-  return implement(BACKUPS, {
-    listBackupStorageContents: async (call) =>
-      presentList('Backup', (await entries(call)).map(present), '', null),
-    importBackups: async (call) =>
-      presentList('Backup', await importAll(deps, await entries(call)), '', null),
-  });
+  return implement(
+    { ...BACKUPS, ...OPLOG_SEARCH },
+    {
+      findDestructiveWrites: ({ key, query }) => {
+        const collection = query('collection');
+        const filter = { all: query('all'), limit: query('limit'), ...(collection && { collection }) };
+        return findDestructiveWrites(
+          deps,
+          key('MongoDB'),
+          { since: query('since'), until: query('until') },
+          filter,
+        );
+      },
+      listBackupStorageContents: async (call) =>
+        presentList('Backup', (await entries(call)).map(present), '', null),
+      importBackups: async (call) =>
+        presentList('Backup', await importAll(deps, await entries(call)), '', null),
+    },
+  );
 }

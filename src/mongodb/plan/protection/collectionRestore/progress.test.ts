@@ -4,8 +4,9 @@ import { GIB, MINUTE } from '../../../../base/units.ts';
 import type { MemberFacts } from '../../../../protocol/facts.ts';
 import type { RecoveryReport } from '../../../../protocol/recovery.ts';
 import { withoutBackupSteps } from '../backup/plan.ts';
+import { restoreProblems } from '../restore/checks.ts';
 import type { RestoreSource } from '../restore/types.ts';
-import { requestIdOf } from './checks.ts';
+import { collectionProblems, requestIdOf } from './checks.ts';
 import { collectionStatus } from './status.ts';
 import type { CollectionRequest } from './types.ts';
 
@@ -171,5 +172,28 @@ test('the job goes to a member with enough memory, and is refused if there is no
   expect(none.status).toMatchObject({
     state: 'Failed',
     message: expect.stringContaining('free or add memory'),
+  });
+});
+
+const ENDED = { ...LOGICAL, snapshot: { id: 'abc', filesBytes: GIB }, rangeEndReason: 'a gap' };
+
+test.each<[Partial<CollectionRequest>, string[], RegExp]>([
+  [{ time: 20_000 }, ['oplogPositions'], /^$/],
+  [{ time: 15_000 }, [], /cannot restore to an oplog position/],
+  [{ time: 10_000 }, ['oplogPositions'], /taken in the same second/],
+  [{ time: 21_000 }, ['oplogPositions'], /outside the range/],
+  [{ time: 20_000, source: ENDED }, ['oplogPositions'], /ends in that second/],
+])('a position needs a current agent and a second inside the range: %#', (change, features, message) => {
+  const f = new Fixture({ increment: 7, ...change });
+  f.facts(ALL, { features });
+  expect(collectionProblems(f.scene(), f.request)[0]?.message ?? '').toMatch(message);
+});
+
+test("PBM's backups refuse a position, even without checks", () => {
+  const f = new Fixture({ source: LOGICAL, time: 15_000, increment: 7, skipChecks: true });
+  const { desired, state } = f.scene();
+  expect(restoreProblems(f.request, desired, state)).toContainEqual({
+    field: 'oplogPosition',
+    message: expect.stringContaining('is not a snapshot'),
   });
 });

@@ -1,0 +1,56 @@
+/** A bounded list of the destructive writes that a search has found. */
+import { type DestructiveWrite, mostNotable } from '../../protocol/oplogSearch.ts';
+
+const MAX_FINDINGS = 10_000;
+/** A write is recurring if this many of the latest of its kind, in its collection, were at least half as large. */
+const [REPEATS, LATEST] = [3, 8];
+
+export interface Finding extends Pick<DestructiveWrite, 'kind' | 'namespace'> {
+  readonly ts: bigint;
+  count: number;
+  recurring: boolean;
+  copyable: boolean;
+}
+
+export const finding = (kind: Finding['kind'], namespace: string, ts: bigint): Finding => ({
+  kind,
+  namespace,
+  ts,
+  count: 0,
+  recurring: false,
+  copyable: false,
+});
+
+/** Each name is that of a database or a collection. */
+export const overlaps = (a: string, b: string = a): boolean =>
+  a === b || a === b.split('.', 1)[0] || b === a.split('.', 1)[0];
+
+export class Findings {
+  list: Finding[] = [];
+  /** Whether some were discarded. Those that are not `wanted` go first. */
+  overflowed = false;
+  readonly #wanted: (found: Finding) => boolean;
+  readonly #latest = new Map<string, readonly Finding[]>();
+
+  constructor(wanted: (found: Finding) => boolean) {
+    this.#wanted = wanted;
+  }
+
+  add(found: Finding): void {
+    if (!found.kind.startsWith('drop')) this.#markRecurring(found);
+    if (this.list.push(found) <= MAX_FINDINGS) return;
+    this.list = mostNotable(this.list.filter(this.#wanted), MAX_FINDINGS / 2);
+    this.overflowed = true;
+  }
+
+  #markRecurring(found: Finding): void {
+    const key = `${found.kind} ${found.namespace}`;
+    const latest = this.#latest.get(key) ?? [];
+    const peers = latest.filter(({ count }) => 2 * count >= found.count);
+    if (peers.length >= REPEATS)
+      for (const each of [found, ...peers]) each.recurring ||= each.count <= 2 * found.count;
+    this.#latest.delete(key);
+    this.#latest.set(key, [...latest.slice(1 - LATEST), found]);
+    if (this.#latest.size > MAX_FINDINGS) this.#latest.delete(this.#latest.keys().next().value!);
+  }
+}

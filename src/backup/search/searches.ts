@@ -1,0 +1,92 @@
+/** Runs scans in the background while someone asks for them, and keeps the latest ones for further searches. */
+import { hash } from 'node:crypto';
+import { HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
+import type { SearchResult } from '../../protocol/oplogSearch.ts';
+import { type StorageCommand, storageLocation } from '../../protocol/pbm.ts';
+import { bounded, systemClock } from '../../system/clock.ts';
+import { whileProgressing } from '../../system/progress.ts';
+import { type StorageFiles, withReadProgress } from '../storage/files.ts';
+import { Scan } from './scan.ts';
+
+const ANSWER_WITHIN: Millis = 2 * SECOND;
+const PAUSE_AFTER: Millis = 30 * SECOND;
+const STALL_LIMIT: Millis = 5 * MINUTE;
+const KEPT_FOR: Millis = HOUR;
+const [MAX_RUNNING, MAX_PAUSED] = [2, 4];
+
+type Command = Extract<StorageCommand, { readonly kind: 'searchOplog' }>;
+type WithFiles = (signal: AbortSignal, work: (files: StorageFiles) => Promise<void>) => Promise<void>;
+
+interface Search {
+  readonly source: string;
+  readonly scan: Scan;
+  paused?: boolean;
+  timer?: NodeJS.Timeout;
+  running?: { readonly ended: Promise<void>; readonly stop: AbortController } | undefined;
+  /** For the next request. */
+  readonly errors: unknown[];
+}
+
+/** The most recently used is last. */
+const searches = new Set<Search>();
+
+function pause(search: Search): void {
+  search.paused = true;
+  search.running?.stop.abort();
+  search.errors.length = 0;
+  search.timer = setTimeout(() => searches.delete(search), KEPT_FOR).unref();
+  for (const old of [...searches].filter(({ paused }) => paused).slice(0, -MAX_PAUSED)) forget(old);
+}
+
+function forget(search: Search): void {
+  clearTimeout(search.timer);
+  searches.delete(search);
+}
+
+function searchFor(command: Command): Search {
+  const { storage, replicaSets, continuous, snapshots: { password } = {} } = command;
+  // Results go only to those who could read the oplog themselves.
+  const source = hash(
+    'sha256',
+    JSON.stringify([storageLocation(storage), replicaSets, continuous, password?.reveal()]),
+  );
+  const search: Search = [...searches].findLast(
+    (each) => each.source === source && each.scan.serves(command),
+  ) ?? {
+    source,
+    scan: new Scan(command, password),
+    errors: [],
+  };
+  forget(search);
+  searches.add(search);
+  search.paused = false;
+  search.timer = setTimeout(pause, PAUSE_AFTER, search).unref();
+  return search;
+}
+
+function start(search: Search, until: Millis, withFiles: WithFiles): void {
+  const stop = new AbortController();
+  const ended = whileProgressing(
+    { what: 'reading the oplog', limit: STALL_LIMIT, signal: stop.signal },
+    (progress) =>
+      withFiles(progress.signal, (files) =>
+        search.scan.read(withReadProgress(files, progress.advance), until, progress),
+      ),
+  )
+    .catch((error: unknown) => stop.signal.aborted || search.errors.push(error))
+    .then(() => {
+      search.running = undefined;
+    });
+  search.running = { ended, stop };
+}
+
+export async function searchOplog(command: Command, withFiles: WithFiles): Promise<SearchResult> {
+  const search = searchFor(command);
+  if (search.errors.length === 0 && !search.scan.hasRead(command.until)) {
+    const hasRoom = [...searches].filter(({ running }) => running).length < MAX_RUNNING;
+    if (search.running === undefined && hasRoom) start(search, command.until, withFiles);
+    if (search.running) await bounded(systemClock, search.running.ended, ANSWER_WITHIN).catch(() => {});
+  }
+  if (search.errors.length > 0) throw search.errors.pop();
+  return search.scan.result(command);
+}

@@ -1,0 +1,97 @@
+/** `belay restore find`. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { type Millis, SECOND } from '../../../base/units.ts';
+import { type Context, printData, structured } from '../../core/context.ts';
+import { flag, type Options, text } from '../../core/options.ts';
+import { inLine, table } from '../../core/output.ts';
+import { timeOf } from '../../core/pastTime.ts';
+import { findDatabase } from './commands.ts';
+
+type Write = DestructiveWrites['items'][number];
+
+async function search(context: Context, name: string, options: Options): Promise<DestructiveWrites> {
+  const given = (option: string): Millis | undefined => {
+    const value = text(options, option);
+    return value === undefined ? undefined : Number(timeOf(option, value, context.now()));
+  };
+  const filter = {
+    collection: text(options, 'collection'),
+    all: flag(options, 'all'),
+    limit: options['limit'] as number | undefined,
+  };
+  let period = { since: given('since'), until: given('until') };
+  for (let shown = -1; ; await sleep(SECOND)) {
+    const report = await context.client.call('GET namespaces/{ns}/mongodb/{name}/destructive-writes', {
+      params: { ns: context.namespace, name },
+      query: { ...filter, ...period },
+    });
+    if (report.done) return report;
+    period = { since: Date.parse(report.since), until: Date.parse(report.until) };
+    if (report.percent !== shown && !context.quiet)
+      context.terminal.err(`reading the oplog: ${report.percent}%, ${report.items.length} found`);
+    shown = report.percent;
+  }
+}
+
+/** The least disruptive comes first. `wanted` is the value of --collection. */
+function commandsFor(
+  write: Write,
+  database: { readonly namespace: string; readonly name: string; readonly exists: boolean },
+  wanted = '',
+): readonly string[] {
+  const [{ backup, position }, { namespace, name, exists }] = [write, database];
+  if (backup === undefined) return [];
+  const restore = (...words: string[]): string =>
+    belay(namespace, 'restore', ...words, '--backup', backup, '--position', position);
+  if (!exists) return [restore('clone', name, name)];
+  const collection = write.copyable
+    ? write.namespace
+    : write.kind === 'dropDatabase' && wanted.includes('.') && wanted;
+  const copy = collection
+    ? [
+        restore(
+          'create',
+          name,
+          '--collection',
+          collection,
+          '--as',
+          `${collection}_${position.replace(':', '_')}`,
+        ),
+      ]
+    : [];
+  return [...copy, restore('create', name)];
+}
+
+export async function find(context: Context, options: Options, name: string): Promise<void> {
+  const { terminal, namespace } = context;
+  const report = await search(context, name, options);
+  const database = { namespace, name, exists: (await findDatabase(context, name)) !== null };
+  const collection = text(options, 'collection');
+  const items = report.items.map((write) => ({
+    ...write,
+    commands: commandsFor(write, database, collection),
+  }));
+  for (const warning of report.warnings) terminal.err(inLine(`warning: ${warning}`));
+  if (structured(context)) return printData(context, { ...report, items });
+  const scope = collection
+    ? ` for the ${collection.includes('.') ? 'collection' : 'database'} ${inLine(collection)}`
+    : '';
+  terminal.out(
+    `Searched ${report.since} to ${report.until}${scope}; --since and --until select another period.`,
+  );
+  const rows = items.map((each) => [each.time, each.kind, each.namespace, String(each.count), each.position]);
+  terminal.out(
+    rows.length === 0
+      ? 'No drops or unusual bursts were found.'
+      : table(['TIME', 'WRITE', 'COLLECTION', 'DOCUMENTS', 'POSITION'], rows),
+  );
+  if (report.omitted > 0)
+    terminal.out(`Not shown: ${report.omitted} recurring or smaller; see --all, --limit and --collection.`);
+  for (const { kind, namespace: target, time, commands } of items) {
+    terminal.out(`\nBefore the ${kind} of ${inLine(target)} at ${time}:`);
+    for (const line of commands.length > 0 ? commands : ['no usable snapshot precedes it'])
+      terminal.out(`  ${inLine(line)}`);
+  }
+}

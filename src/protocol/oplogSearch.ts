@@ -1,0 +1,54 @@
+/** The search of a saved oplog for writes that destroyed data. Its results have names and counts, and no values. */
+import { z } from 'zod';
+import { flag, list, number, type ObjectOf, object, text } from './schema.ts';
+
+export const WRITE_FIELDS = {
+  kind: z.enum(['drop', 'dropDatabase', 'rename', '$out', 'delete', 'update']),
+  namespace: text.describe('The collection or database that lost data.'),
+  count: number.describe('Documents, or the buckets of a time series collection.'),
+  position: text.describe('A restore to this oplog position has none of its effects.'),
+  recurring: flag.describe('The collection often has such writes, as from a TTL index.'),
+  copyable: flag.describe('It is a collection that can be restored under a new name.'),
+};
+export type DestructiveWrite = ObjectOf<typeof WRITE_FIELDS>;
+
+export const SEARCH_FIELDS = {
+  replicaSets: list(text),
+  continuous: flag,
+  /** The oplog is one history from this time to `until`. */
+  rangeStart: number,
+  /** The first and last second in which a listed write begins. */
+  since: number,
+  until: number,
+  /** A database or a collection. */
+  collection: text.exactOptional(),
+  /** Includes recurring writes. */
+  all: flag,
+  limit: number,
+};
+export type SearchQuery = ObjectOf<typeof SEARCH_FIELDS>;
+
+export const searchResult = object({
+  /** Otherwise, the search continues while the command is repeated. */
+  done: flag,
+  /** The time that it has read up to. */
+  reached: number,
+  writes: list(object(WRITE_FIELDS)),
+  /** The matching writes that `all` and `limit` leave out. */
+  omitted: number,
+  warnings: list(text),
+});
+export type SearchResult = z.output<typeof searchResult>;
+
+/** Takes the largest of each kind in turn, so that many writes of one kind hide no other. Recurring writes come last. */
+export function mostNotable<T extends Pick<DestructiveWrite, 'kind' | 'count' | 'recurring'>>(
+  writes: readonly T[],
+  limit: number,
+): T[] {
+  const bySize = writes.toReversed().sort((a, b) => b.count - a.count);
+  return [...Map.groupBy(bySize, ({ kind, recurring }) => `${kind} ${recurring}`).values()]
+    .flatMap((group) => group.map((write, rank) => ({ write, rank })))
+    .sort((a, b) => Number(a.write.recurring) - Number(b.write.recurring) || a.rank - b.rank)
+    .slice(0, limit)
+    .map(({ write }) => write);
+}

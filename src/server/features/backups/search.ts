@@ -1,0 +1,135 @@
+/** Has agents search each restorable range of a database, and names the snapshot for each result. */
+import type { DestructiveWrites } from '../../../api/oplogSearch.ts';
+import { belay } from '../../../base/commandLine.ts';
+import { malformed, notFound, refused } from '../../../base/error.ts';
+import { parsePosition } from '../../../base/oplogPosition.ts';
+import { formatMoment, HOUR, type Millis, SECOND } from '../../../base/units.ts';
+import { listAll } from '../../../engine/listAll.ts';
+import type { ObjectKey, StoredObject } from '../../../engine/store.ts';
+import { UserSecrets } from '../../../mongodb/effects/changes/users/userObjects.ts';
+import { storageNamesOf } from '../../../mongodb/effects/protection/backup/objects.ts';
+import { storageHosts } from '../../../mongodb/effects/protection/backup/storageHosts.ts';
+import { Storages, succeeded } from '../../../mongodb/effects/protection/backup/storages.ts';
+import {
+  gapWarnings,
+  type SearchRange,
+  searchRanges,
+} from '../../../mongodb/plan/protection/backup/searchRanges.ts';
+import { type Candidate, selectBackup } from '../../../mongodb/plan/protection/backup/selection.ts';
+import { supports } from '../../../protocol/features.ts';
+import { mostNotable, type SearchQuery, type SearchResult } from '../../../protocol/oplogSearch.ts';
+import type { ApiDeps } from '../../deps.ts';
+import { LOCAL_ACCESS } from './storageAccess.ts';
+
+const DEFAULT_PERIOD: Millis = HOUR;
+/** A request begins no further range after this time. */
+const REQUEST_TIME: Millis = 20 * SECOND;
+
+type Range = SearchRange<Candidate & { readonly object: StoredObject<'Backup'> }>;
+type Filter = Pick<SearchQuery, 'collection' | 'all' | 'limit'>;
+type Period = Pick<SearchQuery, 'since' | 'until'>;
+type Wanted = { readonly [Key in keyof Period]: Millis | undefined };
+
+async function searchRange(
+  { store, secrets, agents }: ApiDeps,
+  database: StoredObject<'MongoDB'> | null,
+  { from, snapshots }: Range,
+  query: Filter & Period,
+): Promise<SearchResult> {
+  const [{ object, status }] = snapshots;
+  const { storage: name = '', prefix = '', source, continuous = false } = status;
+  const storages = new Storages(store, new UserSecrets(secrets), agents, LOCAL_ACCESS);
+  const { storage, password } = await storages.resolveRepository(object.metadata.namespace, name, prefix);
+  const replicaSets = source?.replicaSets.map((set) => set.name) ?? [];
+  const command = {
+    kind: 'searchOplog',
+    storage,
+    snapshots: { password },
+    replicaSets,
+    continuous,
+    rangeStart: from,
+    ...query,
+  } as const;
+  const current = database !== null && storageNamesOf(database).includes(name) ? [database] : [];
+  const preferred = storageHosts({ users: [...current, ...snapshots.map((each) => each.object)] });
+  const hosts = await storages.hostsFor(command, preferred);
+  const able = hosts.filter((host) => supports(agents.host(host)?.facts, 'oplogPositions'));
+  if (hosts.length > 0 && able.length === 0)
+    throw refused(`the agent on ${hosts[0]} cannot search the oplog`, 'upgrade it');
+  return succeeded(await storages.run(command, able.length > 0 ? able : preferred)).search!;
+}
+
+function periodIn(ranges: readonly Range[], wanted: Wanted): Period {
+  if ((wanted.until ?? Number.POSITIVE_INFINITY) < (wanted.since ?? 0))
+    throw malformed('until must not be before since');
+  const [start, end] = [ranges[0]!.from, Math.max(...ranges.map(({ to }) => to))];
+  const second = (time: Millis): Millis => time - (time % SECOND);
+  const until = second(Math.min(wanted.until ?? end, end));
+  const since = second(Math.max(wanted.since ?? until - DEFAULT_PERIOD, start));
+  if (since <= until) return { since, until };
+  throw refused(
+    'no oplog is saved for that period',
+    `search between ${formatMoment(start)} and ${formatMoment(end)}`,
+  );
+}
+
+export async function findDestructiveWrites(
+  deps: ApiDeps,
+  key: ObjectKey<'MongoDB'>,
+  wanted: Wanted,
+  filter: Filter,
+): Promise<DestructiveWrites> {
+  const { namespace, name } = key;
+  const deadline = deps.clock.now() + REQUEST_TIME;
+  const database = await deps.store.get(key);
+  const backups = (await listAll(deps.store, 'Backup', { namespace })).map((object) => ({
+    name: object.metadata.name,
+    status: object.status ?? {},
+    object,
+  }));
+  const ranges = searchRanges(backups, name, database?.metadata.uid);
+  if (ranges.length === 0)
+    throw (database === null ? notFound : refused)(
+      `${name} has no snapshot with a saved oplog`,
+      `spec.backup.recoveryWindow saves both; list the backups with: ${belay(namespace, 'backup', 'list', '-o', 'wide')}`,
+    );
+  const { since, until } = periodIn(ranges, wanted);
+  const warnings = [...gapWarnings(ranges, since, until)];
+  // Ranges overlap while a database changes from PBM to the archive.
+  const found = new Map<string, DestructiveWrites['items'][number]>();
+  let omitted = 0;
+  let stoppedAt: Millis | undefined;
+  for (const range of ranges.filter(({ from, to }) => from <= until && to >= since)) {
+    const part = { since: Math.max(since, range.from), until: Math.min(until, range.to) };
+    if (deps.clock.now() > deadline) stoppedAt ??= part.since;
+    if (stoppedAt !== undefined) break;
+    const result = await searchRange(deps, database, range, { ...filter, ...part });
+    for (const write of result.writes) {
+      const { time = 0 } = parsePosition(write.position) ?? {};
+      const base = selectBackup(range.snapshots, { database: name, time });
+      const id = `${write.position} ${write.kind} ${write.namespace}`;
+      found.set(id, {
+        ...found.get(id),
+        ...write,
+        time: formatMoment(time),
+        ...(base.ok && { backup: base.value.name }),
+      });
+    }
+    omitted += result.omitted;
+    warnings.push(...result.warnings);
+    if (!result.done) stoppedAt = result.reached;
+  }
+  const items = mostNotable([...found.values()], filter.limit);
+  return {
+    since: formatMoment(since),
+    until: formatMoment(until),
+    done: stoppedAt === undefined,
+    percent:
+      stoppedAt === undefined
+        ? 100
+        : Math.floor((100 * Math.max(0, stoppedAt - since)) / (until + SECOND - since)),
+    items: items.sort((a, b) => a.position.localeCompare(b.position, 'en', { numeric: true })),
+    omitted: omitted + found.size - items.length,
+    warnings,
+  };
+}

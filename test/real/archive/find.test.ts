@@ -1,0 +1,90 @@
+// @module-tag restore
+// @module-tag console
+/** `belay restore find` and the console's marks on a replica set, and the restores that they offer. */
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { formatPosition } from '../../../src/base/oplogPosition.ts';
+import { startWithoutPbm } from '../../support/archive.ts';
+import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
+import type { Database } from '../../support/database.ts';
+import {
+  findWrites,
+  MISTAKES,
+  makeMistakes,
+  runCommand,
+  searchableDatabase,
+} from '../../support/mistakes.ts';
+import { contents, ONE_MEMBER, range } from '../../support/restores.ts';
+import type { Stack } from '../../support/stack.ts';
+
+let stack: Stack;
+let db: Database;
+let found: Awaited<ReturnType<typeof findWrites>>;
+
+beforeAll(async () => {
+  stack = await startWithoutPbm();
+  db = await searchableDatabase(stack, ONE_MEMBER);
+  await makeMistakes(db);
+  found = await findWrites(db);
+});
+afterAll(() => stack?.stop());
+
+test('each mistake is one row, without values', async () => {
+  expect(found).toMatchObject(MISTAKES);
+  const printed = await stack.run('restore', 'find', 'shop');
+  for (const command of found.flatMap(({ commands }) => commands)) expect(printed).toContain(command);
+  expect(printed + JSON.stringify(found)).not.toContain('canary');
+  expect(await findWrites(db, '--collection', 'old.a')).toMatchObject([
+    { kind: 'dropDatabase', commands: [expect.stringContaining('--collection old.a'), expect.any(String)] },
+  ]);
+  await expect(findWrites(db, '--until', '1d')).rejects.toThrow('no oplog is saved for that period');
+});
+
+test('a mark in the console gets the collection back with its last insert', async () => {
+  const [browser, errors] = [await launchBrowser(), [] as string[]];
+  onTestFinished(() => browser.close());
+  const page = await openDatabase(browser, stack.server, 'shop', errors);
+  await page.goto('/databases/default/shop/backups');
+  await page.getByRole('button', { name: 'Find drops and bursts' }).click();
+  // The marks of one second cover each other.
+  await page.getByTitle(/^delete of shop.orders/).dispatchEvent('click');
+  expect(await inspect(page, 'find')).toEqual([]);
+  await page.getByRole('button', { name: 'Get collection back…' }).click();
+  await page.getByRole('button', { name: 'Apply plan' }).click();
+  await page.getByText(/^Complete$/).waitFor({ timeout: stack.patience });
+  expect([(await contents(db))['shop.orders_restored'], errors]).toEqual([range(201), []]);
+});
+
+test('a position between the entries of a large transaction restores none of it', async () => {
+  const position = await db.withClient(
+    (client) =>
+      client.withSession(async (session) => {
+        const large = range(3).map(() => ({ text: 'x'.repeat(6_000_000) }));
+        await session.withTransaction(() =>
+          client.db('shop').collection('prices').insertMany(large, { session }),
+        );
+        return formatPosition(session.operationTime?.toBigInt() ?? 0n);
+      }),
+    'databaseAdmin',
+  );
+  await findWrites(db);
+  await runCommand(db, `belay restore create shop --position ${position}`);
+  expect((await contents(db))['shop.prices']).toEqual(range(200));
+});
+
+test('after that restore, the earlier history is found, and its printed command restores exactly', async () => {
+  const again = await findWrites(db, '--collection', 'shop.carts');
+  await runCommand(db, again[0]?.commands.at(-1));
+  expect(await contents(db)).toMatchObject({
+    'shop.orders': [],
+    'shop.carts': range(201),
+    'old.a': range(200),
+  });
+});
+
+test('a deleted database is searched, and cloned to a position', async () => {
+  await stack.run('delete', 'mongodb', 'shop', '--keep-backups', '--yes');
+  await stack.untilGone('shop');
+  const printed = await stack.run('restore', 'find', 'shop', '--collection', 'shop.orders');
+  await stack.run(...(/restore clone .*/.exec(printed)?.[0].split(' ') ?? []), '--members', '1');
+  expect(await contents(db)).toMatchObject({ 'shop.orders': range(201), 'shop.carts': range(200) });
+});

@@ -1,0 +1,76 @@
+/** One destructive write of each kind, for the tests of `belay restore find`. */
+import type { DestructiveWrites } from '../../src/api/oplogSearch.ts';
+import { windowPolicy } from './archive.ts';
+import { nextSecond } from './bank.ts';
+import { Database, type Fields } from './database.ts';
+import { MONGODB_7 } from './mongodb.ts';
+import { range } from './restores.ts';
+import { nextBackup } from './snapshotRestores.ts';
+import type { Stack } from './stack.ts';
+
+type Found = DestructiveWrites['items'][number] & { readonly commands: readonly string[] };
+
+export const MISTAKES: readonly Partial<Found>[] = [
+  { kind: 'delete', namespace: 'shop.orders', count: 201 },
+  { kind: 'update', namespace: 'shop.prices', count: 200 },
+  { kind: 'drop', namespace: 'shop.carts', count: 201 },
+  { kind: '$out', namespace: 'shop.totals', count: 200 },
+  { kind: 'rename', namespace: 'shop.stock', count: 200 },
+  { kind: 'drop', namespace: 'shop.visits', count: 0 },
+  { kind: 'dropDatabase', namespace: 'old', count: 400 },
+];
+
+export async function searchableDatabase(stack: Stack, topology: Fields): Promise<Database> {
+  const db = await Database.create(stack, 'shop', {
+    ...topology,
+    version: process.env['BELAY_TEST_VERSION'] ?? MONGODB_7,
+    maintenance: { interruption: 'Allowed' },
+    ...windowPolicy(),
+  });
+  await nextBackup(db);
+  return db;
+}
+
+/** The delete and the drop each come right after an insert, which a restore to their second would lose. */
+export const makeMistakes = (db: Database, afterFilling?: () => Promise<void>): Promise<void> =>
+  db.withClient(async (client) => {
+    const of = (name: string, database = 'shop') =>
+      client.db(database).collection<{ _id: number; note?: string }>(name);
+    const inShop = ['orders', 'prices', 'carts', 'totals', 'stock'].map((name) => of(name));
+    for (const collection of [...inShop, of('a', 'old'), of('b', 'old')])
+      await collection.insertMany(range(200).map((_id) => ({ _id })));
+    await client.db('shop').createCollection('visits', { timeseries: { timeField: 'at' } });
+    await afterFilling?.();
+    await nextSecond();
+    await of('orders').insertOne({ _id: 200 });
+    await of('orders').deleteMany({});
+    await of('prices').updateMany({}, { $set: { note: 'canary' } });
+    await of('carts').insertOne({ _id: 200 });
+    await of('carts').drop();
+    await of('prices')
+      .aggregate([{ $limit: 1 }, { $out: 'totals' }])
+      .toArray();
+    await of('totals').rename('harmless');
+    await of('harmless').rename('stock', { dropTarget: true });
+    await of('visits').drop();
+    await client.db('old').dropDatabase();
+  }, 'databaseAdmin');
+
+/** Searches once the saved oplog has the writes made so far. */
+export async function findWrites({ stack, name }: Database, ...flags: string[]): Promise<readonly Found[]> {
+  const now = Date.now();
+  const reachesNow = (): Promise<boolean> =>
+    stack.server.api
+      .request<DestructiveWrites>('GET', `/api/v1/namespaces/default/mongodb/${name}/destructive-writes`)
+      .then(
+        ({ until }) => Date.parse(until) > now,
+        (error) => (/has no snapshot/.test(error) ? false : Promise.reject(error)),
+      );
+  await stack.until(reachesNow, 'the saved oplog');
+  return JSON.parse(await stack.run('restore', 'find', name, '-o', 'json', ...flags)).items;
+}
+
+export async function runCommand(db: Database, printed = ''): Promise<void> {
+  await db.stack.run(...printed.split(' ').slice(1), '--yes');
+  await db.ready();
+}
