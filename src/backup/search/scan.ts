@@ -86,14 +86,15 @@ export class Scan {
     const heads: (Entry | undefined)[] = [];
     try {
       for (const reader of readers) heads.push((await reader.next()).value);
-      for (let bytes = 0; heads.every((head) => head !== undefined); ) {
-        const first = heads.reduce((a, b) => (b.ts < a.ts ? b : a));
+      // Once one oplog ends, the start of a later command may be missing.
+      for (let bytes = 0; !heads.includes(undefined); ) {
+        const first = heads.reduce((a, b) => (b!.ts < a!.ts ? b : a))!;
         if (first.ts >= limit) break;
         signal.throwIfAborted();
         const index = heads.indexOf(first);
         this.#detector.add(first.entry, first.ts);
         this.#cursors[index]!.ts = first.ts;
-        (heads as (Entry | undefined)[])[index] = (await readers[index]!.next()).value;
+        heads[index] = (await readers[index]!.next()).value;
         bytes += first.entry.bytes.length;
         if (bytes < BYTES_PER_TURN) continue;
         advance();

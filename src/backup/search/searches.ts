@@ -34,7 +34,7 @@ function pause(search: Search): void {
   search.paused = true;
   search.running?.stop.abort();
   search.errors.length = 0;
-  search.timer = setTimeout(() => searches.delete(search), KEPT_FOR).unref();
+  search.timer = setTimeout(forget, KEPT_FOR, search).unref();
   for (const old of [...searches].filter(({ paused }) => paused).slice(0, -MAX_PAUSED)) forget(old);
 }
 

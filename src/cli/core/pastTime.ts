@@ -3,11 +3,11 @@ import { DAY, HOUR, MINUTE, type Millis, SECOND } from '../../base/units.ts';
 
 const ZONED_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
-/** Milliseconds since the epoch. */
-export function timeOf(flag: string, text: string, now: Millis): string {
+/** Takes a time with its zone, or a duration before `now`. */
+export function timeOf(flag: string, text: string, now: Millis): Millis {
   const isDuration = /^\d+(\.\d+)?[smhd]$/.test(text);
   const at = isDuration ? now - parseDuration(text) : ZONED_TIME.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(at)) return String(Math.max(0, Math.round(at)));
+  if (!Number.isNaN(at)) return Math.max(0, Math.round(at));
   throw usage(
     `--${flag} ${text} is not a time`,
     'use a duration such as 15m, or a time with its zone such as 2026-01-31T12:00:00Z',

@@ -14,7 +14,7 @@ type Write = DestructiveWrites['items'][number];
 async function search(context: Context, name: string, options: Options): Promise<DestructiveWrites> {
   const given = (option: string): Millis | undefined => {
     const value = text(options, option);
-    return value === undefined ? undefined : Number(timeOf(option, value, context.now()));
+    return value === undefined ? undefined : timeOf(option, value, context.now());
   };
   const filter = {
     collection: text(options, 'collection'),
