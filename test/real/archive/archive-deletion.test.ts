@@ -56,7 +56,7 @@ test('the command that a deletion prints brings back the spec, the users and the
     ...(spec as object),
     dataSource: expect.anything(),
   });
-  await stack.run('wait', 'mongodbusers', 'shop-app');
+  await stack.run('wait', 'mongodbusers', 'shop-app', '--for', 'Ready');
   await writeAsApplication(3);
   expect(await contents(db)).toEqual({ 'shop.marks': [1, 2, 3] });
 });
