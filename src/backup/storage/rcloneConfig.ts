@@ -24,7 +24,7 @@ const GLOBAL: Options = {
   use_server_modtime: true,
 };
 
-export const variables = (prefix: string, options: Options): Record<string, string> =>
+const variables = (prefix: string, options: Options): Record<string, string> =>
   Object.fromEntries(
     Object.entries(options).map(([name, value]) => [`${prefix}_${name.toUpperCase()}`, String(value)]),
   );

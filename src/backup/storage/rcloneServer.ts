@@ -22,7 +22,7 @@ import { abortable } from '../../system/clock.ts';
 import { endingWithParent, processEnvironment } from '../../system/environment.ts';
 import { goLimits } from '../../system/memoryBudget.ts';
 import { Redactor } from '../redact.ts';
-import { FOLDER, rcloneEnvironment, variables } from './rcloneConfig.ts';
+import { FOLDER, rcloneEnvironment } from './rcloneConfig.ts';
 
 const START_LIMIT: Millis = MINUTE;
 const START_POLL: Millis = 20;
@@ -127,7 +127,7 @@ export class RcloneServer {
 
   #spawn(executable: string, environment: Record<string, string>): void {
     this.#signal.throwIfAborted();
-    const login = variables('RCLONE_RC', { user: 'belay', pass: this.#password });
+    const login = { RCLONE_RC_USER: 'belay', RCLONE_RC_PASS: this.#password };
     const child = spawn(
       ...endingWithParent(executable, [...ARGUMENTS, `--rc-addr=unix://${this.#directory}/rc`]),
       {
@@ -186,8 +186,11 @@ export class RcloneServer {
     throw this.#error(JSON.parse(answer).error, statusCode);
   }
 
-  /** Azure's errors end with a response body that differs for each request. */
+  /** Leaves out the request's URL and Azure's response body, so that a repeated error is not a change. */
   #error(message: string, status?: number): RcloneError {
-    return new RcloneError(this.#redactor.message(message.replace(/-{20,}|<\?xml.*/gs, '')), status);
+    return new RcloneError(
+      this.#redactor.message(message.replace(/(?<=\b[A-Z]\w+) "?https?:\/\/[^"\n]+"?|-{20,}|<\?xml.*/gs, '')),
+      status,
+    );
   }
 }
