@@ -65,7 +65,7 @@ export async function applySecret(
     .map((key) => namedSecret(namespace, name, key));
   const snapshot =
     lost.length === 0 ? null : await snapshotUsing(deps.store, namespace, (one) => lost.includes(one));
-  const message = `replaces the password of ${snapshot}; keep the previous one, unless you have added this one with restic key add`;
+  const message = `replaces the password of ${snapshot}; keep the previous one, unless you have added this one with restic key add and encrypted the key of any oplog archive with it`;
   const warnings = snapshot === null ? [] : [{ path: 'data', message }];
   if (dryRun || outcome === 'unchanged') return { outcome, warnings };
   // Deletion is by prefix and may remove a longer key, so recheck the remaining keys.
