@@ -17,8 +17,8 @@ interface Deployment {
   readonly name: string;
   readonly spec: Fields;
   readonly prepare?: (database: Database) => Promise<void>;
-  /** The targets for the restore with indexes, and for its outage against that on a tenth of the data. */
-  readonly targets?: { readonly restore: number; readonly outage: number };
+  /** The target for the outage against that on a tenth of the data. */
+  readonly outageGrowth?: number;
 }
 
 /** A snapshot, and a time just after it with the contents of that time. */
@@ -121,7 +121,7 @@ const addedBy = ({ status }: Pick<Point, 'status'>): number =>
   (status.snapshot?.addedBytes ?? Number.NaN) / MIB;
 
 async function* measure(
-  { name, targets }: Deployment,
+  { name, outageGrowth }: Deployment,
   database: Database,
   orders: Orders,
 ): AsyncGenerator<BenchResult> {
@@ -133,7 +133,7 @@ async function* measure(
     load: load(),
     steps,
   });
-  const smallOutage = targets && (await cases.outageOnATenth());
+  const smallOutage = outageGrowth && (await cases.outageOnATenth());
   await orders.append(DOCUMENTS - orders.count);
   const plain = await cases.firstSnapshot();
   await orders.createIndexes();
@@ -152,9 +152,9 @@ async function* measure(
   const without = await cases.restore(plain);
   await cases.untilSlicing(await cases.snapshotAfter(without));
   const full = await cases.restore(appended);
-  if (targets !== undefined && smallOutage !== undefined)
+  if (outageGrowth !== undefined && smallOutage !== undefined)
     yield compared(`${name}: outage of a restore`, full.outage, 'ms', smallOutage, {
-      ratioAtMost: targets.outage,
+      ratioAtMost: outageGrowth,
       detail: detail('the same on a tenth of the data'),
     });
 
@@ -166,7 +166,7 @@ async function* measure(
   });
   const against = 'pbm restore --wait, without oplog';
   yield compared(`${name}: point-in-time restore to Ready`, full.millis, 'ms', bareFull, {
-    ...(targets && { ratioAtMost: targets.restore }),
+    ratioAtMost: 0.25,
     detail: detail(against, full.steps),
   });
   yield compared(`${name}: the same without secondary indexes`, without.millis, 'ms', bareWithout, {

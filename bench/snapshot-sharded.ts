@@ -29,5 +29,5 @@ export const run = (): AsyncIterable<BenchResult> =>
       configSrv: MONGOD,
     },
     prepare: distribute,
-    targets: { restore: 0.5, outage: 1.5 },
+    outageGrowth: 1.5,
   });

@@ -1,7 +1,5 @@
 /** Turns recovered data into a directory on which a member can start at once. Every member must reach the same result. */
 
-import { open, readdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import { BSON, Long, type MongoClient, Timestamp } from 'mongodb';
 import type { Cursor } from '../../../backup/oplog/cursor.ts';
 import { splitNamespace } from '../../../backup/oplog/operation.ts';
@@ -17,6 +15,7 @@ import { RECOUNTED_BYTES } from '../../jobs/limits.ts';
 import { dataPathOf, withMongod } from '../../jobs/scratchMongod.ts';
 import { compareSnapshot, removeRecordFile } from '../databaseSettings/snapshot.ts';
 import { joinCluster } from './clusterIdentity.ts';
+import { flushAll } from './flush.ts';
 import { withRecoveredData } from './replay.ts';
 
 /** These refer to oplog entries that no longer exist. A primary creates them again. */
@@ -125,19 +124,6 @@ async function seedReplicaSet(
     .insertOne({ protocolVersion: 1, ...BSON.EJSON.deserialize(config), term });
 }
 
-/** Neither restic nor mongod flushes the files that mongod has not changed. */
-async function syncFiles(context: RecoveryContext): Promise<void> {
-  const root = dataPathOf(context);
-  const names = ['.', ...(await readdir(root, { recursive: true }))];
-  context.progress('finish', 0, 0, 'flushing the files');
-  context.measures.add(() => names.length);
-  for (let name = names.pop(); name !== undefined; name = names.pop()) {
-    context.signal.throwIfAborted();
-    const file = await open(join(root, name));
-    await file.sync().finally(() => file.close());
-  }
-}
-
 export async function prepareDirectory(
   context: RecoveryContext,
   job: Extract<RecoveryJob, { kind: 'directory' }>,
@@ -156,7 +142,7 @@ export async function prepareDirectory(
   });
   // This start also deletes the file of the old oplog, which would otherwise delay the member's.
   await withMongod(context, {}, (client) => seedReplicaSet(context, client, job.seed, last));
-  await syncFiles(context);
+  await flushAll(context);
   const position = `${last.ts >> 32n}.${last.ts & 0xffff_ffffn}/${last.term}`;
   return { position, ...(job.seed.cluster && unfinishedIndexes.length > 0 && { unfinishedIndexes }) };
 }

@@ -7,15 +7,20 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ResticError, ResticOutOfMemory, type ResticRun, runRestic } from '../../../backup/restic/cli.ts';
 import { MarkerMissing } from '../../../backup/storage/marker.ts';
-import type { Bytes } from '../../../base/units.ts';
+import { type Bytes, MIB } from '../../../base/units.ts';
 import type { RecoverySource } from '../../../protocol/recovery.ts';
 import { PART_OPLOG } from '../../../protocol/snapshot.ts';
+import { workersWithin } from '../../../system/memoryBudget.ts';
 import { childActivity } from '../../../system/progress.ts';
 import { newNonce, temporaryCipher } from '../../../system/temporaryCipher.ts';
 import { MemoryShortage, measuring, type RecoveryContext, RecoveryFailure } from '../../jobs/context.ts';
 import { RESTIC_RUNS } from '../../jobs/limits.ts';
 import { dataPathOf } from '../../jobs/scratchMongod.ts';
+import { whileFlushing } from './flush.ts';
 
+const LARGE_FILE: Bytes = 32 * MIB;
+const WORKER_MEMORY: Bytes = 128 * MIB;
+const MAX_WORKERS = 8;
 const MISSING = /does not exist|no such file|not found in|no matching ID|failed to find snapshot/i;
 const DAMAGED = /ciphertext verification|invalid data|wrong (hash|data)|too short|decrypting|decompressing/i;
 
@@ -73,6 +78,8 @@ interface Contents {
   /** The data directory within the snapshot. */
   readonly tree: string;
   readonly size: Bytes;
+  /** Relative to the data directory. */
+  readonly largeFiles: readonly string[];
   /** Of the oplog of a sharded cluster's part. */
   readonly oplogSize: Bytes;
 }
@@ -92,8 +99,10 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
   const catalog = [...files.keys()].find((path) => posix.basename(path) === '_mdb_catalog.wt');
   if (catalog === undefined)
     throw new RecoveryFailure('source', 'the snapshot has no MongoDB data directory');
+  const root = posix.dirname(catalog);
   return {
-    tree: `${source.snapshot}:${posix.dirname(catalog)}`,
+    tree: `${source.snapshot}:${root}`,
+    largeFiles: [...files].flatMap(([path, size]) => (size < LARGE_FILE ? [] : posix.relative(root, path))),
     size: [...files.values()].reduce((sum, size) => sum + size, 0),
     oplogSize: (await list(source.oplog)).get(`/${PART_OPLOG}`) ?? 0,
   };
@@ -102,18 +111,22 @@ export async function inspect(context: RecoveryContext, source: RecoverySource):
 export async function restoreFiles(
   context: RecoveryContext,
   source: RecoverySource,
-  { tree, size }: Contents,
+  { tree, size, largeFiles }: Contents,
 ): Promise<void> {
   const target = dataPathOf(context);
   await mkdir(target, { recursive: true, mode: 0o700 });
   context.progress('files', 0, size);
   // restic checks the hash of every block before writing it. --verify would hash the page cache a second time.
   const args = ['restore', tree, `--target=${target}`, '--exclude-xattr=*'];
-  await read(context, source, args, {
+  // From a directory, restic would use two workers, each of which waits for its reads.
+  const workers = Math.max(2, workersWithin(context.memory(), WORKER_MEMORY, MAX_WORKERS));
+  const writing = read(context, source, [...args, `--option=local.connections=${workers}`], {
     onMessage: ({ bytes_restored: done, bytes_skipped: kept = 0 }) => {
       if (typeof done === 'number') context.progress('files', done + Number(kept), size);
     },
   });
+  const paths = largeFiles.map((name) => join(target, name));
+  await whileFlushing(paths, writing);
   await rm(join(target, 'diagnostic.data'), { recursive: true, force: true });
 }
 
