@@ -24,13 +24,33 @@ function assemble(elements: readonly Uint8Array[]): RawDocument {
 const nested = (type: number, name: string, { bytes }: { readonly bytes: Buffer }): Buffer =>
   Buffer.concat([Buffer.of(type), Buffer.from(`${name}\0`), bytes]);
 
+const MAX_REMEMBERED = 255;
+
+/** Remembers the last text of each length. Oplog entries repeat their names, and comparing is several times faster than decoding. */
+function decoder(encoding: BufferEncoding): (bytes: Buffer, at: number, length: number) => string {
+  const recent: { readonly bytes: Uint8Array; text: string }[] = [];
+  return (bytes, at, length) => {
+    if (length < 1 || length > MAX_REMEMBERED) return bytes.toString(encoding, at, at + length);
+    recent[length] ??= { bytes: new Uint8Array(length), text: '' };
+    const last = recent[length];
+    let i = 0;
+    while (i < length && last.bytes[i] === bytes[at + i]) i++;
+    if (i < length || last.text === '') last.text = bytes.toString(encoding, at, at + length);
+    for (; i < length; i++) last.bytes[i] = bytes[at + i]!;
+    return last.text;
+  };
+}
+
+const [utf8, hex] = [decoder('utf8'), decoder('hex')];
+
 export class RawDocument {
   readonly bytes: Buffer;
   readonly #elements: readonly Element[];
 
   constructor(bytes: Buffer) {
     this.bytes = bytes;
-    this.#elements = [...BSON.onDemand.parseToElements(bytes)];
+    const elements = BSON.onDemand.parseToElements(bytes);
+    this.#elements = Array.isArray(elements) ? elements : [...elements];
   }
 
   static from(document: Document): RawDocument {
@@ -61,21 +81,19 @@ export class RawDocument {
     return this.bytes.subarray(nameAt - 1, at + length);
   }
 
-  #value([, , , at, length]: Element): Buffer {
-    return this.bytes.subarray(at, at + length);
+  #value(element: Element): Buffer {
+    return this.bytes.subarray(element[3], element[3] + element[4]);
   }
 
-  /** `name` must be ASCII. */
+  /** `name` must be ASCII. This runs many times for each oplog entry, so it allocates nothing. */
   #element(name: string): Element | undefined {
-    return this.#elements.find(
-      (one) =>
-        one[2] === name.length && this.bytes[one[1]] === name.charCodeAt(0) && this.#name(one) === name,
-    );
-  }
-
-  #find(name: string, type?: number): Buffer | undefined {
-    const element = this.#element(name);
-    return element && (type ?? element[0]) === element[0] ? this.#value(element) : undefined;
+    for (const element of this.#elements) {
+      if (element[2] !== name.length) continue;
+      let i = 0;
+      while (i < name.length && this.bytes[element[1] + i] === name.charCodeAt(i)) i++;
+      if (i === name.length) return element;
+    }
+    return undefined;
   }
 
   rawField(name: string): RawField | undefined {
@@ -89,29 +107,34 @@ export class RawDocument {
   }
 
   has(name: string): boolean {
-    return this.#find(name) !== undefined;
+    return this.#element(name) !== undefined;
   }
 
   /** Empty if the field is absent or has another type. */
   text(name: string): string {
-    const value = this.#find(name, STRING);
-    return value?.toString('utf8', 4, value.length - 1) ?? '';
+    const element = this.#element(name);
+    return element?.[0] === STRING ? utf8(this.bytes, element[3] + 4, element[4] - 5) : '';
   }
 
   /** In hex; empty if absent. */
   uuid(name: string): string {
-    return this.#find(name, BINARY)?.toString('hex', 5) ?? '';
+    const element = this.#element(name);
+    return element?.[0] === BINARY ? hex(this.bytes, element[3] + 5, element[4] - 5) : '';
   }
 
   /** A timestamp or a long; 0 if absent. */
   uint64(name: string): bigint {
-    return this.#find(name)?.readBigUInt64LE() ?? 0n;
+    const element = this.#element(name);
+    if (element === undefined) return 0n;
+    if (element[4] < 8) throw new RangeError(`the field ${name} has less than 64 bits`);
+    return this.bytes.readBigUInt64LE(element[3]);
   }
 
   /** Empty if absent. */
   document(name: string): RawDocument {
-    const value = this.#find(name, DOCUMENT) ?? this.#find(name, ARRAY);
-    return value ? new RawDocument(value) : assemble([]);
+    const element = this.#element(name);
+    const found = element?.[0] === DOCUMENT || element?.[0] === ARRAY;
+    return found ? new RawDocument(this.#value(element)) : assemble([]);
   }
 
   documents(name: string): readonly RawDocument[] {

@@ -27,9 +27,11 @@ interface Transaction {
 }
 const NO_TRANSACTION: Transaction = { committed: true };
 
+type Key = string | number;
+
 interface Write {
   readonly uuid: string;
-  readonly key: string;
+  readonly key: Key;
   readonly id: RawField;
   /** Null for a delete. */
   readonly body: RawDocument | null;
@@ -62,11 +64,11 @@ const NUMBERS: ReadonlySet<number> = new Set([
 ]);
 
 /** Equal for equal values of `_id`, whose numeric type a replacement can change. Other values rarely share a key. */
-function keyOf(id: RawField): string {
+function keyOf(id: RawField): Key {
   const { type, value } = id;
-  if (type === BSONType.int) return String(value.readInt32LE());
-  if (type === BSONType.long) return String(Number(value.readBigInt64LE()));
-  if (NUMBERS.has(type)) return String(Number(String(RawDocument.decode(id))));
+  if (type === BSONType.int) return value.readInt32LE();
+  if (type === BSONType.long) return Number(value.readBigInt64LE());
+  if (NUMBERS.has(type)) return Number(String(RawDocument.decode(id)));
   if (type !== BSONType.object && type !== BSONType.array) return value.toString('latin1');
   return [...new RawDocument(value).rawFields()].map(keyOf).join();
 }
@@ -74,7 +76,7 @@ function keyOf(id: RawField): string {
 /** Keeps the documents of the highest levels. Each level is about half as frequent as the one below. */
 class Reservoir {
   readonly #limit: number;
-  readonly #collections = new Map<string, Map<string, Followed>>();
+  readonly #collections = new Map<string, Map<Key, Followed>>();
   #size = 0;
   #lowestLevel = 0;
 
@@ -97,7 +99,7 @@ class Reservoir {
       (known.transaction.committed || known.transaction === transaction);
     const fields = body && ((continues && known.fields) || new ExpectedFields());
     if (body) fields?.update(body);
-    const documents = this.#collections.get(uuid) ?? new Map<string, Followed>();
+    const documents = this.#collections.get(uuid) ?? new Map<Key, Followed>();
     this.#collections.set(uuid, documents);
     documents.set(key, {
       uuid,

@@ -1,10 +1,12 @@
 /** The temporary mongod of a recovery job: its size, its result on each series, and that every wait for it ends. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { MongoClient, Timestamp } from 'mongodb';
+import { Readable } from 'node:stream';
+import { BSON, type MongoClient, type Timestamp } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
 import { withCopy } from '../../../src/agent/features/rehearsal/copy.ts';
 import { prepareDirectory } from '../../../src/agent/features/snapshotRestore/dataDirectory.ts';
+import { insertRaw } from '../../../src/agent/features/snapshotRestore/rawInsert.ts';
 import type { RecoveryContext } from '../../../src/agent/jobs/context.ts';
 import { configOf, OWN_ADDRESS } from '../../../src/agent/jobs/scratchConfig.ts';
 import { withMongod } from '../../../src/agent/jobs/scratchMongod.ts';
@@ -89,6 +91,17 @@ test.each([MONGODB_6, MONGODB_7, MONGODB_8, MONGODB_8_3])(
     expect(wiredTiger.cache['maximum bytes configured']).toBe(48 * 2 ** 20);
   },
 );
+
+test('raw documents keep their bytes and order, also those that exceed a batch', async () => {
+  const sizes = [5 * MIB, 1, 3 * MIB, 3 * MIB, 5 * MIB, 5 * MIB, ...Array<number>(10_001).fill(1)];
+  const documents = sizes.map((size, _id) => BSON.serialize({ _id, data: Buffer.alloc(size, _id) }));
+  await withMongod(contextOf(), {}, async (client) => {
+    const db = client.db('shop');
+    expect(await insertRaw(db, { insert: 'raw' }, Readable.from(documents))).toBe(sizes.length);
+    const found = await db.collection('raw').find<Uint8Array>({}, { raw: true }).toArray();
+    expect(Buffer.concat(found).equals(Buffer.concat(documents))).toBe(true);
+  });
+});
 
 /** Saves the whole oplog as one chunk, and returns a time after its last entry. */
 async function saveOplog(client: MongoClient, { directory, signal }: RecoveryContext): Promise<number> {

@@ -1,4 +1,5 @@
 /** Inserts BSON without decoding it, so that every byte is kept and memory is bounded by two batches. */
+import { setImmediate as yieldToSocket } from 'node:timers/promises';
 import { type Db, type Document, MongoServerError } from 'mongodb';
 // @ts-expect-error The driver publishes no types for its internal modules.
 import * as wire from 'mongodb/lib/cmap/commands.js';
@@ -11,9 +12,12 @@ const { DocumentSequence } = wire as {
   readonly DocumentSequence: new (field: string) => { push(document: null, bytes: Uint8Array): number };
 };
 
-async function send(db: Db, command: Document, batch: readonly Uint8Array[]): Promise<void> {
+/** A socket takes a batch in pieces, one for each turn of the event loop, and reading from memory gives it no turn. */
+const DOCUMENTS_PER_TURN = 100;
+
+async function send(db: Db, command: Document, batch: Uint8Array): Promise<void> {
   const documents = new DocumentSequence('documents');
-  for (const bytes of batch) documents.push(null, bytes);
+  documents.push(null, batch);
   const reply = await bounded(systemClock, db.command({ ...command, documents }), WRITE_TIMEOUT);
   const error = reply['writeErrors']?.[0] ?? reply['writeConcernError'];
   if (error) throw new MongoServerError(error);
@@ -26,25 +30,30 @@ export async function insertRaw(
   documents: AsyncIterable<Uint8Array>,
   inserted: (total: Bytes) => void = () => {},
 ): Promise<number> {
-  let batch: Uint8Array[] = [];
+  // Copying each document at once lets it be collected young. One buffer is filled while the other is sent.
+  let [batch, spare] = [Buffer.allocUnsafe(BATCH_BYTES), Buffer.allocUnsafe(BATCH_BYTES)];
   let [count, size, total] = [0, 0, 0];
   let sending: Promise<void> = Promise.resolve();
-  const flush = async (): Promise<void> => {
+  const flush = async (bytes: Uint8Array = batch.subarray(0, size)): Promise<void> => {
+    if (bytes.length === 0) return;
     await sending;
     inserted(total);
-    total += size;
-    sending = send(db, command, batch);
+    total += bytes.length;
+    sending = send(db, command, bytes);
     // It is awaited after the next batch has been read.
     sending.catch(() => {});
-    [batch, size] = [[], 0];
+    [batch, spare, size] = [spare, batch, 0];
   };
   for await (const bytes of documents) {
-    batch.push(bytes);
-    size += bytes.length;
-    count++;
-    if (size >= BATCH_BYTES || batch.length >= BATCH_DOCUMENTS) await flush();
+    if (count++ % BATCH_DOCUMENTS === 0 || size + bytes.length > BATCH_BYTES) await flush();
+    if (count % DOCUMENTS_PER_TURN === 0) await yieldToSocket();
+    if (bytes.length > BATCH_BYTES) await flush(bytes);
+    else {
+      batch.set(bytes, size);
+      size += bytes.length;
+    }
   }
-  if (batch.length > 0) await flush();
+  await flush();
   await sending;
   return count;
 }

@@ -116,15 +116,14 @@ async function* ownOplog(
   await rm(path);
 }
 
-async function* entries(
+function entries(
   context: RecoveryContext,
   { source, time, increment, skipChecks = false }: Target,
   last: Cursor,
-): AsyncGenerator<RawDocument> {
+): AsyncIterable<RawDocument> | readonly RawDocument[] {
   const point = { time: time ?? source.restoreTo, increment };
-  if (source.oplog === undefined)
-    return time === undefined ? undefined : yield* saved(context, source, { last, ...point });
-  yield* clusterEntries({
+  if (source.oplog === undefined) return time === undefined ? [] : saved(context, source, { last, ...point });
+  return clusterEntries({
     replicaSet: source.replicaSet,
     last,
     ...point,

@@ -92,7 +92,8 @@ export async function* savedEntries(
         if (last.term === 0n && cursor.ts <= (last.ts | 0xffff_ffffn)) continue;
         const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
         if (replaced || startsRestore(entry) || reopensData(entry)) throw after(RESTORED);
-        Object.assign(last, cursor);
+        last.ts = cursor.ts;
+        last.term = cursor.term;
         yield entry;
       }
     } catch (error) {
