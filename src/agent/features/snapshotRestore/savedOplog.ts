@@ -35,29 +35,27 @@ function mayPass(error: unknown): boolean {
   return !refused && !(error instanceof DamagedFile) && faultOf(error) === 'transient';
 }
 
-/** Calls `read` again after an error of the storage. It must continue after the last item that it has yielded. */
-async function* resuming<T>({ signal, retrying }: Reader, read: () => AsyncIterable<T>): AsyncGenerator<T> {
-  for (let failures = 0; ; failures++) {
-    try {
-      for await (const item of read()) {
-        if (failures > 0) retrying(null);
-        failures = 0;
-        yield item;
-      }
-      return retrying(null);
-    } catch (error) {
-      if (signal.aborted || !mayPass(error) || failures * READ_RETRY > STALL_LIMIT) throw error;
-      retrying((error as Error).message);
-      if (failures > 0) await pause(systemClock, READ_RETRY);
-    }
-  }
-}
+/** Counts the storage's errors since the last successful read. */
+class Retries {
+  readonly #reader: Reader;
+  #failures = 0;
 
-async function retried<T>(reader: Reader, read: () => Promise<T>): Promise<T> {
-  const results = resuming(reader, async function* () {
-    yield await read();
-  });
-  return (await results.next()).value;
+  constructor(reader: Reader) {
+    this.#reader = reader;
+  }
+
+  succeeded(): void {
+    if (this.#failures > 0) this.#reader.retrying(null);
+    this.#failures = 0;
+  }
+
+  /** Throws the error, or returns when the read should be repeated. */
+  async failed(error: unknown): Promise<void> {
+    const { signal, retrying } = this.#reader;
+    if (signal.aborted || !mayPass(error) || this.#failures * READ_RETRY > STALL_LIMIT) throw error;
+    retrying((error as Error).message);
+    if (this.#failures++ > 0) await pause(systemClock, READ_RETRY);
+  }
 }
 
 /** Yields the entries after `last` and before the point, and advances `last`. Without a term, `last` is only a lower bound. */
@@ -73,8 +71,14 @@ export async function* savedEntries(
   if (last.ts >= limit && !needsMore?.())
     throw cannotRestore(range, `the snapshot has writes until ${formatMoment(timeOf(last.ts))}`);
   const until = needsMore === undefined ? time + SECOND : Number.POSITIVE_INFINITY;
-  const list = (): Promise<readonly SavedFile[]> =>
-    retried(reader, () => savedFiles(files, oplog, last, until));
+  const retries = new Retries(reader);
+  const list = async (): Promise<readonly SavedFile[]> => {
+    const listed = await savedFiles(files, oplog, last, until).catch((error: unknown) =>
+      retries.failed(error).then(list),
+    );
+    retries.succeeded();
+    return listed;
+  };
   let chunks = (await list()).toReversed();
   const isBefore = ({ start }: SavedFile): boolean => start < limit;
   const total = chunks.filter(isBefore).reduce((sum, { size }) => sum + size, 0);
@@ -87,7 +91,8 @@ export async function* savedEntries(
     if (start > covered) throw after(oplog.continuous ? SEGMENT_LOST : 'the saved oplog has a gap');
     reader.progress('oplog', Math.min(done, total), total);
     try {
-      for await (const entry of resuming(reader, () => entries(cursor))) {
+      for await (const entry of entries(cursor)) {
+        retries.succeeded();
         if (cursor.ts >= limit && !needsMore?.()) return;
         if (last.term === 0n && cursor.ts <= (last.ts | 0xffff_ffffn)) continue;
         const replaced = last.term !== 0n && isAnotherHistory(last.term, cursor.term);
@@ -102,8 +107,12 @@ export async function* savedEntries(
         chunks = (await list()).toReversed();
         if (!chunks.some((other) => other.key === key)) continue;
       }
-      throw error instanceof Discontinuity || error instanceof DamagedFile ? after(error.message) : error;
+      if (error instanceof Discontinuity || error instanceof DamagedFile) throw after(error.message);
+      await retries.failed(error);
+      chunks.push(chunk);
+      continue;
     }
+    retries.succeeded();
     done += size;
     if (end > covered) covered = end;
   }
