@@ -20,7 +20,7 @@ import { drillPolicySchema } from './drill.ts';
 /** Kinds of backup that can be scheduled. */
 export const BACKUP_TYPES = ['logical', 'physical', 'snapshot'] as const;
 export const BACKUP_TYPE_TEXT =
-  'snapshot (an incremental copy of the data files), logical, or physical (Percona Server only).';
+  'snapshot (an incremental copy of the data files), logical, or physical (Percona Server only). With a recoveryWindow, the default is snapshot.';
 /** How backups may be packed. */
 export const COMPRESSIONS = ['none', 'gzip', 'snappy', 'lz4', 's2', 'pgzip', 'zstd'] as const;
 

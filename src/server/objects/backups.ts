@@ -8,6 +8,7 @@ import { isKind } from '../../engine/store.ts';
 import type { Backup, BelayObject, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
 import { keepsBackupsByDefault } from '../../model/kinds/deletion.ts';
+import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/schema/paths.ts';
 import {
@@ -22,6 +23,7 @@ import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storag
 import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
+import { refuseArchiveBase } from './recoveryWindow.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;
 
@@ -160,7 +162,7 @@ export async function backupWarnings(
         missing: { kind: other, namespace, name },
         message: `${other} ${namespace}/${name} does not exist; backups wait until you apply it`,
       });
-  const schedules = policy?.enabled === true ? policy.schedules : [];
+  const schedules = policy?.enabled === true && windowOf(spec) === undefined ? policy.schedules : [];
   for (const [i, { type, storage: name = policy?.storage ?? '' }] of schedules.entries()) {
     const storage = type === 'snapshot' ? await store.get({ kind: 'BackupStorage', namespace, name }) : null;
     if (storage !== null && passwordSecretOf(storage) === null)
@@ -255,23 +257,27 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
   if (state !== 'Succeeded' || problem !== undefined || database === null || !isBackupOf(backup, database))
     return;
   const policy = database.spec.backup;
-  if (policy?.enabled !== true || !policy.pitr.enabled || policy.storage !== storage) return;
-  const superseded = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).some(
-    (other) => {
-      const status = other.status ?? {};
-      return (
-        isBackupOf(other, database) &&
-        other.metadata.deletionTimestamp === null &&
-        status.state === 'Succeeded' &&
-        status.problem === undefined &&
-        timeOf(status.restoreTo) > timeOf(restoreTo)
-      );
-    },
+  if (policy?.enabled !== true || policy.storage !== storage) return;
+  const others = (await backupsOn(store, { namespace: backup.metadata.namespace, name: storage })).filter(
+    (other) =>
+      isBackupOf(other, database) &&
+      other.metadata.uid !== backup.metadata.uid &&
+      other.metadata.deletionTimestamp === null &&
+      other.status?.state === 'Succeeded' &&
+      other.status.problem === undefined,
   );
-  if (!superseded)
+  const archived = others.filter(({ status }) => status?.continuous);
+  if (policy.recoveryWindow !== undefined && backup.status?.continuous)
+    return refuseArchiveBase(backup, archived);
+  // PBM saves the oplog until the archive has a snapshot.
+  const isBase =
+    policy.recoveryWindow === undefined
+      ? policy.pitr.enabled
+      : archived.length === 0 && backup.status?.restorableUntil !== undefined;
+  if (isBase && !others.some(({ status }) => timeOf(status?.restoreTo) > timeOf(restoreTo)))
     throw refused(
       `backup ${backup.metadata.name} is the base for point-in-time recovery of ${database.metadata.name}`,
-      'take a newer backup first, or set spec.backup.pitr.enabled to false',
+      `take a newer backup first${policy.recoveryWindow ? '' : ', or set spec.backup.pitr.enabled to false'}`,
     );
 }
 

@@ -113,6 +113,7 @@ test('deleting a snapshot names the lost time, and the last one stays with its p
   const remove = (name: string): Promise<Ran> => cli.belay(['backup', 'delete', name, '--yes', '--no-wait']);
   for (const name of ['day4', 'day2']) expect(await remove(name)).toMatchObject({ code: 0, err: '' });
   expect(await remove('day1')).toMatchObject(result(0, 'from 2026-01-01T00:00:00Z to 2026-01-03T00:00:00Z'));
+  expect(await remove('day3')).toMatchObject(result(4, 'belay backup create orders'));
   await apply(orders(NO_WINDOW));
   expect(await apply(PLAIN)).toMatchObject(result(4, 'to restore snapshots'));
 });

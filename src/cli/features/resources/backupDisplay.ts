@@ -185,7 +185,7 @@ const drillFields = ({ spec, status = {} }: ApiObject<'RestoreDrill'>): readonly
 
 function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Millis): readonly Field[] {
   if (backup === undefined) return [];
-  const { lastSuccessful: last, restorable, schedules } = backup;
+  const { lastSuccessful: last, restorable, schedules, archive } = backup;
   const { lastProven: proven, lastFailed: failed } = drills;
   return [
     ['Last backup', last ? `${last.name}, data as of ${ago(last.restoreTo, now)}` : 'none'],
@@ -198,6 +198,13 @@ function databaseFields({ backup, drills = {} }: Partial<MongoDBStatus>, now: Mi
         ] as const,
     ),
     ['PITR', backup.pitr],
+    [
+      'Archived',
+      archive &&
+        (archive.savedUntil
+          ? `until ${ago(archive.savedUntil, now)}; uploading: ${archive.members.join(', ') || 'no member'}`
+          : 'nothing yet'),
+    ],
     [
       'Write stall',
       shown(backup.maxWriteStall, (limit) => `up to ${limit}, if writes need a snapshot's member`),
