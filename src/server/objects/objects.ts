@@ -209,7 +209,7 @@ async function applyOver(
     current,
     conditions,
   );
-  await checkRestore(deps, admitted, document, current);
+  await checkProtection(deps, admitted, document, current);
   const found = await withNames(deps, withVersionNotes(admitted, versioned), current);
   // Check before storing, or the task would conflict with its own name.
   const ungrantable =
@@ -267,7 +267,7 @@ async function nameClashes({ store }: ApiDeps, document: unknown): Promise<reado
   return key?.kind === 'MongoDB' ? clashesWithStored(store, { ...key, spec: mapAt(document, 'spec') }) : [];
 }
 
-async function checkRestore(
+async function checkProtection(
   deps: ApiDeps,
   admitted: AdmittedObject,
   document: unknown,

@@ -23,6 +23,8 @@ export function isResolvedInBatch(
 const MAX_CA_SECRETS = 20;
 
 const nameOf = (value: unknown): string => textAt(value, 'metadata', 'name') ?? '';
+const inSameNamespace = (a: unknown, b: unknown, byDefault: string): boolean =>
+  (textAt(a, 'metadata', 'namespace') ?? byDefault) === (textAt(b, 'metadata', 'namespace') ?? byDefault);
 const hasKey = (secret: unknown, key: string): boolean =>
   ['data', 'stringData'].some((field) => Object.hasOwn(mapAt(secret, field), key));
 
@@ -32,11 +34,10 @@ function prerequisitesOf(
   documents: readonly SourceDocument[],
   namespace: string,
 ): readonly SourceDocument[] {
-  const namespaceOf = (object: unknown): string => textAt(object, 'metadata', 'namespace') ?? namespace;
   const named = (kind: string, name: string | undefined): readonly SourceDocument[] =>
     documents.filter(
       ({ value: other }) =>
-        textAt(other, 'kind') === kind && nameOf(other) === name && namespaceOf(other) === namespaceOf(value),
+        textAt(other, 'kind') === kind && nameOf(other) === name && inSameNamespace(other, value, namespace),
     );
   const [kind, spec] = [textAt(value, 'kind'), mapAt(value, 'spec')];
   if (kind === 'MongoDB') return windowStorages(spec).flatMap((name) => named('BackupStorage', name));
@@ -66,11 +67,10 @@ export function dryRunBody(
   namespace: string,
 ): unknown {
   const { value } = document;
-  const namespaceOf = (object: unknown): string => textAt(object, 'metadata', 'namespace') ?? namespace;
   const secretsIn = (some: readonly SourceDocument[]): readonly unknown[] =>
     some
       .map((other) => other.value)
-      .filter((other) => textAt(other, 'kind') === 'Secret' && namespaceOf(other) === namespaceOf(value));
+      .filter((other) => textAt(other, 'kind') === 'Secret' && inSameNamespace(other, value, namespace));
   const security = mapAt(value, 'spec', 'security');
   const prefix = textAt(security, 'tls', 'certsSecretPrefix') ?? textAt(security, 'certsSecretPrefix');
   const earlier = documents.slice(0, documents.indexOf(document));

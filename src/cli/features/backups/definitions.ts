@@ -36,7 +36,10 @@ export function backupCommands(program: CliCommand): void {
   waiting(backup.subcommand('create <database>', 'back up a database'))
     .option('--name <name>', 'name of the Backup (default: generated)')
     .option('--storage <name>', 'BackupStorage (default: spec.backup.storage)')
-    .option('--type <type>', 'snapshot, logical or physical (default: snapshot with a recovery window, otherwise logical)')
+    .option(
+      '--type <type>',
+      'snapshot, logical or physical (default: snapshot with a recovery window, otherwise logical)',
+    )
     .option('--compression <algorithm>', 'compression (default: spec.backup.compression)')
     .option('--expire-after <duration>', 'delete the backup after this time, such as 30d')
     .examples(
