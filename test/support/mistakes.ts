@@ -74,3 +74,14 @@ export async function runCommand(db: Database, printed = ''): Promise<void> {
   await db.stack.run(...printed.split(' ').slice(1), '--yes');
   await db.ready();
 }
+
+/** The sorted ids of each collection, other than the time series one. */
+export const contents = (db: Database): Promise<Record<string, unknown[]>> =>
+  db.withClient(async (client) => {
+    const found: Record<string, unknown[]> = {};
+    for (const name of ['shop', 'old'])
+      for (const each of await client.db(name).collections())
+        if (!/^(system\.|visits)/.test(each.collectionName))
+          found[each.namespace] = (await each.find().sort('_id').toArray()).map(({ _id }) => _id);
+    return found;
+  }, 'databaseAdmin');

@@ -4,13 +4,14 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startWithoutPbm } from '../../support/archive.ts';
 import type { Database } from '../../support/database.ts';
 import {
+  contents,
   findWrites,
   MISTAKES,
   makeMistakes,
   runCommand,
   searchableDatabase,
 } from '../../support/mistakes.ts';
-import { contents, range } from '../../support/restores.ts';
+import { range } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;

@@ -7,13 +7,14 @@ import { startWithoutPbm } from '../../support/archive.ts';
 import { inspect, launchBrowser, openDatabase } from '../../support/browser.ts';
 import type { Database } from '../../support/database.ts';
 import {
+  contents,
   findWrites,
   MISTAKES,
   makeMistakes,
   runCommand,
   searchableDatabase,
 } from '../../support/mistakes.ts';
-import { contents, ONE_MEMBER, range } from '../../support/restores.ts';
+import { ONE_MEMBER, range } from '../../support/restores.ts';
 import type { Stack } from '../../support/stack.ts';
 
 let stack: Stack;
