@@ -62,7 +62,7 @@ test.for(['without PBM', 'for all types'])(
     const [{ text = '', output = [] } = {}] = commandsOf(read('docs/tasks/production.md'));
     const file = path.join(stack.dir, 'selftest.json');
     const own: Record<string, string> = { s3: 'disk', 'selftest.json': file };
-    const args = (all ? text.replace(' --type snapshot', '') : text)
+    const args = (all ? text.replace(' --recovery-window', '') : text)
       .split(' ')
       .map((word) => own[word] ?? word);
     const { code, out } = await finish(start(stack, args.slice(1)));

@@ -123,8 +123,7 @@ export async function selftest(context: Context, options: Options): Promise<void
     );
   const storageSpec = await platform.storage(storage);
   const encrypted = storageSpec['encryption'] !== undefined;
-  const types = options['type'] as readonly string[] | undefined;
-  const archive = types?.includes('snapshot') ?? encrypted;
+  const archive = options['recoveryWindow'] === true;
   if (archive && !encrypted) throw refused(noPasswordText(storage));
   const controlPlane = (await client.call('GET /openapi.json')).info.version;
   if (file !== undefined) writeReport(file, '');
@@ -149,7 +148,7 @@ export async function selftest(context: Context, options: Options): Promise<void
     storage,
     memory: String(options['memory']),
     hosts,
-    types,
+    encrypted,
     archive,
   };
   await runChecks(checks, scratch, platform, request);

@@ -12,12 +12,7 @@ export function selftestCommand(program: CliCommand): void {
         .argParser(collect)
         .conflicts('kubernetes'),
     )
-    .addOption(
-      new Option(
-        '--type <types...>',
-        'types of backup to test; snapshot alone needs no PBM (default: all)',
-      ).choices(['snapshot', 'logical', 'physical']),
-    )
+    .option('--recovery-window', 'test snapshots and the oplog archive, without PBM')
     .option('--memory <size>', 'memory of each member', '2Gi')
     .option('--kubernetes <release>', 'run the members in pods, in the project of this Helm release')
     .option('--kubeconfig <file>', "kubeconfig for --kubernetes (default: the pod's service account)")
@@ -28,7 +23,7 @@ export function selftestCommand(program: CliCommand): void {
         'storage',
         'version',
         'host',
-        'type',
+        'recoveryWindow',
         'storageClass',
         'report',
       ]),

@@ -10,9 +10,9 @@ export interface Request {
   readonly version: string;
   readonly storage: string;
   readonly memory: string;
-  /** The types of backup that the user has chosen. */
-  readonly types: readonly string[] | undefined;
-  /** Snapshots are tested, so the oplog goes to the archive and not to PBM. */
+  /** The storage has a password. */
+  readonly encrypted: boolean;
+  /** The database gets a recovery window, and no PBM. */
   readonly archive: boolean;
   /** The hosts that the user has chosen. */
   readonly hosts: readonly string[] | undefined;

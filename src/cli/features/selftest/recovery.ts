@@ -86,14 +86,12 @@ async function markedMoment(client: MongoClient): Promise<Moment> {
 
 class Recovery {
   readonly #scratch: Scratch;
-  readonly #archive: boolean;
   readonly #backups = new Map<BackupType, string>();
-  readonly #moments = new Map<BackupType, { readonly time?: string; readonly state: RecordedState }>();
+  readonly #moments = new Map<BackupType, Moment>();
   /** The last restore, if it passed, and the data that it replaced. */
   undoable: { readonly restore: string; readonly before: RecordedState } | undefined;
 
-  constructor(scratch: Scratch, archive: boolean) {
-    this.#archive = archive;
+  constructor(scratch: Scratch) {
     this.#scratch = scratch;
   }
 
@@ -106,17 +104,14 @@ class Recovery {
 
   async backUp(attempt: Attempt, type: BackupType): Promise<string> {
     const scratch = this.#scratch;
-    // The archive continues only snapshots, so another backup is compared with the data that it was taken of.
-    const hasOplog = type === 'snapshot' || !this.#archive;
     const { metadata, status, writes } = await withoutElection(
       scratch,
       attempt,
       async (client, repetition) => {
         await scratch.until(attempt, 'the running backup', ({ backup }) => backup?.running ?? null);
-        if (!hasOplog) this.#moments.set(type, { state: await recordState(client) });
         const taken = scratch.perform(attempt, 'backups', `${type}-${repetition}`, { type });
         // Belay refuses to replay catalog changes after a physical backup.
-        if (type === 'physical' || !hasOplog) return { ...(await taken), writes: 0 };
+        if (type === 'physical') return { ...(await taken), writes: 0 };
         const workload = workloadOf(client, type, repetition);
         return { ...(await workload.writeDuring(taken, WRITE_PAUSE)), writes: workload.log.length };
       },
@@ -126,35 +121,37 @@ class Recovery {
     if (!(await storedBackups(scratch, status ?? {}))?.includes(status?.pbmName ?? ''))
       throw new Error('the Backup succeeded, but the storage does not list it');
     this.#backups.set(type, metadata.name);
-    if (type === 'physical' && hasOplog)
-      await this.#untilSaved(attempt, type, await withoutElection(scratch, attempt, markedMoment));
+    if (type === 'physical')
+      await this.#untilSaved(attempt, [type], await withoutElection(scratch, attempt, markedMoment));
     return `${formatBytes(status?.sizeBytes ?? 0)} at ${status?.destination}, taken during ${formatCount(writes, 'write')}`;
   }
 
-  async saveOplog(attempt: Attempt, type: BackupType): Promise<string> {
+  async saveOplog(attempt: Attempt, types: readonly BackupType[]): Promise<string> {
     const { ran, moment } = await withoutElection(this.#scratch, attempt, async (client, repetition) => ({
       ran: await runRound(attempt, workloadOf(client, 'oplog', repetition)),
       moment: await markedMoment(client),
     }));
-    await this.#untilSaved(attempt, type, moment);
+    await this.#untilSaved(attempt, types, moment);
     return `${ran} again; restorable until ${formatMoment(Date.parse(moment.time))}`;
   }
 
-  async #untilSaved(attempt: Attempt, type: BackupType, moment: Moment): Promise<void> {
+  async #untilSaved(attempt: Attempt, types: readonly BackupType[], moment: Moment): Promise<void> {
     const { api, namespace } = this.#scratch;
-    await attempt.until(`the oplog after the ${type} backup`, async () => {
-      const { status } = await getObject(api, 'backups', namespace, this.#backups.get(type) ?? '');
-      const { restorableUntil = '', rangeEndReason } = status ?? {};
-      if (Date.parse(restorableUntil) >= Date.parse(moment.time)) return null;
-      if (rangeEndReason === undefined) return `it is saved until ${restorableUntil || 'the backup'}`;
-      throw new Error(`the restorable range of the ${type} backup ended: ${rangeEndReason}`);
-    });
-    this.#moments.set(type, moment);
+    for (const type of types) {
+      await attempt.until(`the oplog after the ${type} backup`, async () => {
+        const { status } = await getObject(api, 'backups', namespace, this.#backups.get(type) ?? '');
+        const { restorableUntil = '', rangeEndReason } = status ?? {};
+        if (Date.parse(restorableUntil) >= Date.parse(moment.time)) return null;
+        if (rangeEndReason === undefined) return `it is saved until ${restorableUntil || 'the backup'}`;
+        throw new Error(`the restorable range of the ${type} backup ended: ${rangeEndReason}`);
+      });
+      this.#moments.set(type, moment);
+    }
   }
 
   async restore(attempt: Attempt, type: BackupType): Promise<string> {
     const scratch = this.#scratch;
-    const { time, state = {} } = this.#moments.get(type) ?? {};
+    const { time, state } = this.#moments.get(type) as Moment;
     this.undoable = undefined;
     const before = await withoutElection(scratch, attempt, async (client) => {
       // A restore that changed nothing must not pass.
@@ -167,11 +164,7 @@ class Recovery {
       backup: this.#backups.get(type),
       pointInTime: time,
     });
-    const text = compare(
-      state,
-      restored,
-      `the source at ${time ? formatMoment(Date.parse(time)) : 'the backup'}`,
-    );
+    const text = compare(state, restored, `the source at ${formatMoment(Date.parse(time))}`);
     this.undoable = { restore: scratch.jobName(restore), before };
     return text;
   }
@@ -200,13 +193,13 @@ class Recovery {
 export async function checkRecovery(
   checks: Checklist,
   scratch: Scratch,
-  { types, archive }: Request,
+  { archive, encrypted }: Request,
   version: MongoDBStatus['version'],
 ): Promise<void> {
-  const recovery = new Recovery(scratch, archive);
+  const recovery = new Recovery(scratch);
   const unsupported: Readonly<Record<BackupType, string | undefined>> = {
     logical: undefined,
-    snapshot: archive ? undefined : 'snapshots need a BackupStorage with spec.encryption',
+    snapshot: encrypted ? undefined : 'snapshots need a BackupStorage with spec.encryption',
     physical: physicalBackupProblem(version ?? '') ? 'physical backups need Percona Server' : undefined,
   };
   const forType = async (
@@ -215,21 +208,24 @@ export async function checkRecovery(
     needs: readonly string[],
     check: (attempt: Attempt, type: BackupType) => Promise<string>,
   ): Promise<void> => {
-    const reason = types?.includes(type) === false ? 'not chosen with --type' : unsupported[type];
+    const reason =
+      archive && type !== 'snapshot' ? 'a recovery window uses only snapshots' : unsupported[type];
     if (reason !== undefined) checks.skip(`${prefix}-${type}`, reason);
     else await checks.run(`${prefix}-${type}`, needs, (attempt) => check(attempt, type));
   };
   const backUp = (type: BackupType): Promise<void> =>
     forType('backup', type, ['storage', 'workload'], (...args) => recovery.backUp(...args));
-  const replayed = archive ? 'snapshot' : 'logical';
+  const replayed = ['logical', 'snapshot'] as const;
 
   await checks.run('workload', ['storage'], (attempt) => recovery.fill(attempt));
-  await backUp('logical');
-  await backUp('snapshot');
-  await checks.run('oplog', [`backup-${replayed}`], (attempt) => recovery.saveOplog(attempt, replayed));
+  for (const type of replayed) await backUp(type);
+  const taken = replayed.filter((type) => checks.passed(`backup-${type}`));
+  await checks.run('oplog', [`backup-${taken[0] ?? (archive ? 'snapshot' : 'logical')}`], (attempt) =>
+    recovery.saveOplog(attempt, taken),
+  );
   await backUp('physical');
-  for (const type of ['logical', 'snapshot', 'physical'] as const)
-    await forType('restore', type, [`backup-${type}`, ...(type === replayed ? ['oplog'] : [])], (...args) =>
+  for (const type of [...replayed, 'physical'] as const)
+    await forType('restore', type, [`backup-${type}`, ...(type === 'physical' ? [] : ['oplog'])], (...args) =>
       recovery.restore(...args),
     );
   const { undoable } = recovery;

@@ -145,8 +145,6 @@ export class Scratch {
     await attempt.until(`${plural}/${name}`, async () => {
       const status = statusOf(await getObject<string>(this.api, plural, this.namespace, name));
       const text = [status.state ?? 'Waiting', status.message].filter(Boolean).join(': ');
-      // With a recovery window, PBM reports its version only while it has work.
-      if (plural === 'backups') await this.readBuilds();
       if (status.state === 'Succeeded') return null;
       if (status.finishedAt === undefined) return text;
       throw new Error(`the ${JOBS[plural]} is ${text}`);
