@@ -33,7 +33,7 @@ export const archiveFacts = object({
   ranges: list(oplogRange).exactOptional(),
   /** Redacted. A single failure is not reported. */
   error: text.exactOptional(),
-  /** While the archive is behind: the estimated period that the member's oplog holds when it is full. */
-  oplogWindowMillis: number.exactOptional(),
+  /** While the archive is behind: the share of the member's oplog that is not archived, from 0 to 1. */
+  backlogShare: number.exactOptional(),
 });
 export type ArchiveFacts = z.output<typeof archiveFacts>;

@@ -8,6 +8,7 @@ import { ArchiveKeys } from '../../../backup/archive/keys.ts';
 import type { Position } from '../../../backup/archive/layout.ts';
 import { MERGE_PERIOD, Merger } from '../../../backup/archive/merge.ts';
 import { ArchiveWriter } from '../../../backup/archive/writer.ts';
+import { timestampAt } from '../../../backup/oplog/space.ts';
 import { Redactor } from '../../../backup/redact.ts';
 import { withReadProgress } from '../../../backup/storage/files.ts';
 import { timeOf } from '../../../backup/storage/layout.ts';
@@ -21,7 +22,8 @@ import { type ArchiveFacts, type ArchiveGoal, IDLE_INTERVALS } from '../../../pr
 import { storageLocation } from '../../../protocol/pbm.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
 import { whileProgressing } from '../../../system/progress.ts';
-import { appendNote, commitPoint, hasWritesSince, oplogWindow } from './source.ts';
+import { Backlog } from './backlog.ts';
+import { appendNote, commitPoint, hasWritesSince } from './source.ts';
 import { uploadOplog } from './upload.ts';
 
 const TICK: Millis = 250;
@@ -58,6 +60,8 @@ export class Archiver {
   readonly #merger: Merger;
   readonly #passInterval: Millis;
   readonly #closed = new AbortController();
+  readonly #backlog = new Backlog();
+  readonly #startedAt: Millis = Date.now();
   readonly #loop: Promise<void>;
   #storage: { readonly writer: ArchiveWriter; readonly close: () => void } | null = null;
   #uploadsAs: 'primary' | 'secondary' | null = null;
@@ -138,7 +142,7 @@ export class Archiver {
     const uploaded = async (alsoByAnother: boolean): Promise<boolean> => {
       if (alsoByAnother && !role.isPrimary) this.#uploadsAs = null;
       const behind = timeOf(until.ts) - timeOf(writer.tip?.end.ts ?? 0n) > MINUTE;
-      this.#show(writer, behind ? await this.#window() : {});
+      this.#show(writer, behind ? await this.#measureBacklog() : {});
       if (performance.now() >= this.#nextPass) void this.#merge();
       return !alsoByAnother;
     };
@@ -205,11 +209,10 @@ export class Archiver {
     this.#nextListing = 0;
   }
 
-  #window(): Promise<Pick<ArchiveFacts, 'oplogWindowMillis'>> {
-    return oplogWindow(this.#member.client()).then(
-      (oplogWindowMillis) => ({ oplogWindowMillis }),
-      () => ({}),
-    );
+  /** An agent that has never listed the archive counts from its own start. */
+  async #measureBacklog(): Promise<Pick<ArchiveFacts, 'backlogShare'>> {
+    const saved = timestampAt(this.facts.ranges?.at(-1)?.end ?? this.#startedAt);
+    return { backlogShare: await this.#backlog.shareAfter(this.#member.client(), saved).catch(() => 0) };
   }
 
   /** The next round lists the storage, because a failed upload may have arrived. */
@@ -220,7 +223,7 @@ export class Archiver {
     const error = this.#describe(failure);
     if (error !== this.facts.error) this.#member.log.warn('cannot archive the oplog', { error });
     const state = this.facts.state === 'starting' ? 'starting' : 'standby';
-    this.#report({ ...this.facts, state, error, ...(await this.#window()) });
+    this.#report({ ...this.facts, state, error, ...(await this.#measureBacklog()) });
   }
 
   readonly #describe = (error: unknown): string =>

@@ -7,10 +7,10 @@ import { trackPrepared } from '../../../backup/oplog/prepared.ts';
 import { timestampAt } from '../../../backup/oplog/space.ts';
 import { RawDocument } from '../../../backup/rawDocument.ts';
 import { type Bytes, MIB, MINUTE, type Millis, SECOND } from '../../../base/units.ts';
-import { OPLOG, oplogEdge, oplogOf, STORAGE_STATS } from '../../../driver/oplog.ts';
+import { OPLOG, oplogOf } from '../../../driver/oplog.ts';
 
 const BOUNDED = { timeoutMS: MINUTE, readPreference: 'primaryPreferred' } as const;
-const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
+export const LOCAL = { ...BOUNDED, readConcern: { level: 'local' } } as const;
 const POSITION = { ...LOCAL, projection: { ts: 1, t: 1 } } as const;
 const NOTE_LIMIT: Millis = 2 * SECOND;
 const BATCH_BYTES: Bytes = 2 * MIB;
@@ -74,18 +74,6 @@ export async function openTransactions(
   for await (const entry of readEntries(client, filter, { ...LOCAL, projection: { 'o.applyOps': 0 } }))
     trackPrepared(open, entry);
   return open;
-}
-
-/** The estimated period that the oplog holds when it is full. */
-export async function oplogWindow(client: MongoClient): Promise<Millis> {
-  const [oldest, newest] = [
-    await oplogEdge(client, 'oldest', LOCAL),
-    await oplogEdge(client, 'newest', LOCAL),
-  ];
-  const { size, maxSize } =
-    (await oplogOf(client).aggregate([STORAGE_STATS], LOCAL).next())?.['storageStats'] ?? {};
-  const seconds = (newest?.ts.t ?? 0) - (oldest?.ts.t ?? 0);
-  return Math.round(seconds * (size > 0 && maxSize > size ? maxSize / size : 1)) * SECOND;
 }
 
 /** Moves the documents of a BSON array together, in place. */

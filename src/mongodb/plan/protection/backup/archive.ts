@@ -58,7 +58,9 @@ function reportsOf(input: PlannerInput, location: string | undefined): readonly 
         const archive = facts?.pbm?.archive;
         return archive && archive.location === location ? { ...archive, member: member.name } : [];
       });
-      const [best] = reports.sort((a, b) => rank(b) - rank(a) || endOf(b) - endOf(a));
+      const [best] = reports.sort(
+        (a, b) => rank(b) - rank(a) || (b.backlogShare ?? 0) - (a.backlogShare ?? 0) || endOf(b) - endOf(a),
+      );
       return { ...best, replicaSet: name };
     })
     .sort((a, b) => endOf(a) - endOf(b));
@@ -96,19 +98,17 @@ export function archiveObstacle(input: PlannerInput): Notice | null {
   const { replicaSet, member, error, state } = stopped;
   const since = endOf(stopped) > 0 ? ` after ${formatMoment(endOf(stopped))}` : '';
   const cause =
-    error ?? (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
+    error ??
+    (state === 'active' ? 'the upload is slow or hangs, or the clock is wrong' : 'no member is uploading');
   return {
     reason: 'ArchiveBehind',
     message: `the oplog of ${replicaSet} is not archived${since}: ${member}: ${cause}`,
   };
 }
 
-/** Half of an oplog is taken up by entries that are not archived. `known` stands in for an agent that has restarted since. */
-export function oplogRunningOut(input: PlannerInput, known: Millis): Notice | null {
-  const [report] = currentReports(input).filter((each) => {
-    const saved = endOf(each) || known;
-    return saved > 0 && 2 * (input.now - saved) > (each.oplogWindowMillis ?? Number.POSITIVE_INFINITY);
-  });
+/** Half of an oplog is taken up by entries that are not archived. */
+export function oplogRunningOut(input: PlannerInput): Notice | null {
+  const report = currentReports(input).find(({ backlogShare = 0 }) => backlogShare >= 0.5);
   return report === undefined
     ? null
     : warning(

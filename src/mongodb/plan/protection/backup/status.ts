@@ -208,7 +208,7 @@ function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['p
 export function backupCondition(input: PlannerInput): ConditionDraft {
   const type = 'BackupReady';
   const obstacle =
-    (isContinuous(input) ? oplogRunningOut(input, recordedArchiveEnd(input)) : null) ??
+    (isContinuous(input) ? oplogRunningOut(input) : null) ??
     unreachableStorage(input) ??
     databaseObstacle(input) ??
     foreignAgents(inventoryOf(input)?.foreignAgents?.join(', ')) ??
