@@ -41,21 +41,16 @@ export function configTask(input: PlannerInput): PbmTask | null {
   if (storage.withoutPbm) return null;
   const { applied } = backupState(input.state);
   // PBM saves the oplog until the archive has its first snapshot.
-  if (
-    isContinuous(input) &&
-    !hasBase(input) &&
-    applied?.config.pitr.enabled &&
-    applied.config.revision === storage.revision
-  )
-    return null;
+  const kept = isContinuous(input) && !hasBase(input) && applied?.config.pitr.enabled ? applied.config : null;
+  if (kept !== null && kept.storage !== policy.storage) return null;
   const profile = inventory.profiles.find((name) => storageOfProfile(name) === policy.storage);
   if (profile !== undefined) return { kind: 'removeProfile', name: profile };
-  const oplogOnly = savesOplogOnly(input);
+  const oplogOnly = kept?.oplogOnly ?? savesOplogOnly(input);
   const shards = input.state.replicaSets.filter((set) => set.role === 'shardServer' && set.registered).length;
   const config: PbmConfig = {
     storage: policy.storage,
     revision: storage.revision,
-    pitr: {
+    pitr: kept?.pitr ?? {
       enabled: oplogOnly || (policy.pitr && !isContinuous(input) && hasBase(input)),
       oplogSpanMin: policy.oplogSpan / MINUTE,
       compression: policy.compression,

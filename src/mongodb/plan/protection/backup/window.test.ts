@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
 import { DAY, HOUR, SECOND } from '../../../../base/units.ts';
 import { timeOf, timeText } from './catalog.ts';
+import { configTask } from './config.ts';
 import { DAILY_SCHEDULE } from './desired.ts';
 import { archivePruning } from './retention.ts';
 import type { BackupRequest } from './types.ts';
@@ -129,4 +130,16 @@ test('a removed window keeps its snapshots until later backups cover it', () => 
   }
   expect(fixture.backups.map(({ name }) => name)).toEqual(['own-3', 'own-4']);
   expect(fixture.scene().state.backup?.archive).toBeUndefined();
+});
+
+test('PBM saves the oplog until the first snapshot, also if the storage gets its password with the window', () => {
+  const fixture = new BackupFixture({ pitr: true });
+  fixture.add('logical', 'Succeeded');
+  fixture.configure();
+  fixture.storage = { revision: '2', encrypted: true, passwordRevision: '1' };
+  fixture.desired = new WindowFixture(DAY).desired;
+  expect(configTask(fixture.scene())).toMatchObject({ config: { revision: '2', pitr: { enabled: true } } });
+  fixture.configure();
+  WindowFixture.prototype.snapshot.call(fixture);
+  expect(configTask(fixture.scene())).toMatchObject({ config: { pitr: { enabled: false } } });
 });
