@@ -1,6 +1,7 @@
 /** The checks of backup documents and deletions that depend on other objects. */
 
 import { X509Certificate } from 'node:crypto';
+import { belay } from '../../base/commandLine.ts';
 import { malformed, type Problem, refused } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/store.ts';
@@ -23,7 +24,6 @@ import { passwordSecretOf } from '../../mongodb/effects/protection/backup/storag
 import { isUnfinished, timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { KEEP_BACKUPS_ANNOTATION } from '../../mongodb/plan/protection/backup/desired.ts';
 import type { ApiDeps } from '../deps.ts';
-import { refuseArchiveBase } from './recoveryWindow.ts';
 
 type Deps = Pick<ApiDeps, 'store' | 'agents'>;
 
@@ -279,6 +279,24 @@ async function refusePitrBase(store: Store, backup: StoredObject<'Backup'>): Pro
       `backup ${backup.metadata.name} is the base for point-in-time recovery of ${database.metadata.name}`,
       `take a newer backup first${policy.recoveryWindow ? '' : ', or set spec.backup.pitr.enabled to false'}`,
     );
+}
+
+/** `others` are the database's other usable snapshots with an archive on the same storage. */
+function refuseArchiveBase(
+  { metadata, spec, status }: StoredObject<'Backup'>,
+  others: readonly StoredObject<'Backup'>[],
+): void {
+  const replaces = ({ status: other }: StoredObject<'Backup'>): boolean =>
+    timeOf(other?.restoreTo) > timeOf(status?.restoreTo) ||
+    (other?.prefix === status?.prefix &&
+      other?.restorableUntil !== undefined &&
+      other.rangeEndReason === undefined);
+  if (others.some(replaces)) return;
+  const { name } = spec.mongodbResourceRef;
+  throw refused(
+    `backup ${metadata.name} is the last snapshot that the oplog archive of ${name} continues`,
+    `take another first: ${belay(metadata.namespace, 'backup', 'create', name)}`,
+  );
 }
 
 async function refuseUsedStorage(store: Store, { metadata }: StoredObject): Promise<void> {

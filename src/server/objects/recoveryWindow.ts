@@ -1,6 +1,5 @@
 /** Keeps a database with a recovery window able to take snapshots and to restore its archive. */
-import { belay } from '../../base/commandLine.ts';
-import { type Problem, refused } from '../../base/error.ts';
+import type { Problem } from '../../base/error.ts';
 import { listAll } from '../../engine/listAll.ts';
 import { isKind, type Store, type StoredObject } from '../../engine/store.ts';
 import { DEFAULT_NAMESPACE } from '../../model/index.ts';
@@ -8,7 +7,6 @@ import { WINDOW_FIELD, windowOf, windowStorages } from '../../model/kinds/recove
 import { noPasswordText } from '../../model/kinds/snapshotRules.ts';
 import { isMap, mapAt, textAt } from '../../model/schema/paths.ts';
 import { desiredFrom, groupsOf } from '../../mongodb/plan/index.ts';
-import { timeOf } from '../../mongodb/plan/protection/backup/catalog.ts';
 import { stallRefusal } from '../../mongodb/plan/protection/backup/snapshots.ts';
 import type { ApiDeps } from '../deps.ts';
 import { keyOf } from './admission.ts';
@@ -74,22 +72,4 @@ async function passwordProblems(
   return snapshot === undefined
     ? []
     : required(`to restore snapshots such as ${snapshot.metadata.name}; keep it, or delete them first`);
-}
-
-/** `others` are the database's other usable snapshots with an archive on the same storage. */
-export function refuseArchiveBase(
-  { metadata, spec, status }: StoredObject<'Backup'>,
-  others: readonly StoredObject<'Backup'>[],
-): void {
-  const replaces = ({ status: other }: StoredObject<'Backup'>): boolean =>
-    timeOf(other?.restoreTo) > timeOf(status?.restoreTo) ||
-    (other?.prefix === status?.prefix &&
-      other?.restorableUntil !== undefined &&
-      other.rangeEndReason === undefined);
-  if (others.some(replaces)) return;
-  const { name } = spec.mongodbResourceRef;
-  throw refused(
-    `backup ${metadata.name} is the last snapshot that the oplog archive of ${name} continues`,
-    `take another first: ${belay(metadata.namespace, 'backup', 'create', name)}`,
-  );
 }

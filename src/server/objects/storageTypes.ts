@@ -31,7 +31,8 @@ export async function storageTypeProblems(
           ),
         ];
   for (const [path, backup] of backups) {
-    if (textAt(backup, 'type') === 'snapshot' && policy['recoveryWindow'] !== undefined) continue;
+    if ((textAt(backup, 'type') ?? 'snapshot') === 'snapshot' && policy['recoveryWindow'] !== undefined)
+      continue;
     // PBM needs the main storage even to write to another.
     for (const name of [backup, policy].flatMap((user) => textAt(user, 'storage') ?? [])) {
       const storage = await store.get({ kind: 'BackupStorage', namespace, name });

@@ -50,7 +50,7 @@ async function jobOf(work: Work, target: MemberState): Promise<RecoveryJob> {
   const recovery = {
     source: await recoverySource(work, source, sourceSetOf(source, target)),
     ...(request.time === null ? {} : { time: request.time }),
-    ...(request.increment !== undefined && { increment: request.increment }),
+    ...(request.time !== null && request.increment !== undefined && { increment: request.increment }),
     ...(request.skipChecks && { skipChecks: true }),
   };
   if (checkOnly) return { kind: 'check', ...recovery };
