@@ -9,7 +9,7 @@ import { inBatches, type StorageFiles, type StoredFile } from '../storage/files.
 import { listFiles, timeOf } from '../storage/layout.ts';
 import { type Chain, chainsOf, contains } from './chains.ts';
 import { framesOf } from './frames.ts';
-import type { ArchiveKeys } from './keys.ts';
+import type { ArchiveKeys, Data } from './keys.ts';
 import { directoryOf, type Segment, segmentKey, segmentsAmong } from './layout.ts';
 
 export const MERGE_PERIOD: Millis = 15 * MINUTE;
@@ -122,7 +122,7 @@ export class Merger {
   }
 }
 
-async function checksumOf(data: AsyncIterable<Buffer> | Iterable<Buffer>): Promise<number> {
+async function checksumOf(data: Data): Promise<number> {
   let checksum = 0;
   for await (const chunk of data) checksum = crc32(chunk, checksum);
   return checksum;

@@ -43,6 +43,12 @@ export interface PeerEndpoint extends Tls {
   readonly peer: string;
 }
 
+/** The member itself or, with an address, one of its peers, which may be one TLS mode behind. */
+export function memberEndpoint(config: MemberGoalConfig, peer?: string): Endpoint | PeerEndpoint {
+  const local = endpointOf(config);
+  return peer ? { ...local, peer, caPem: config.tlsMode === 'allowTLS' ? null : local.caPem } : local;
+}
+
 export function keysOf({ keyFile }: MemberGoalConfig): readonly string[] {
   const keys = parseKeyfile(keyFile.reveal());
   return keys.ok ? keys.value : [keyFile.reveal().trim()];

@@ -96,7 +96,7 @@ export class Archiver {
     };
     const error = await bounded(systemClock, last(), LAST_UPLOAD_LIMIT).then(() => '', this.#describe);
     this.close();
-    const { error: _, ...facts } = this.facts;
+    const { error: _, backlogShare: __, ...facts } = this.facts;
     this.facts = { ...facts, state: 'stopped', ...(error && { error }) };
     this.#member.changed();
   }

@@ -7,7 +7,7 @@ import type { DatabaseFacts } from '../../../protocol/facts.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { storageLocation } from '../../../protocol/pbm.ts';
 import { systemClock } from '../../../system/clock.ts';
-import { ClientPool, endpointOf, internalLogin } from '../../core/database/mongo.ts';
+import { ClientPool, internalLogin, memberEndpoint } from '../../core/database/mongo.ts';
 import { type ArchiveMember, Archiver, type Role } from './archiver.ts';
 
 interface Options extends Pick<ArchiveMember, 'changed' | 'log'> {
@@ -65,9 +65,6 @@ export class MemberArchive {
   }
 
   #client(config: MemberGoalConfig, peer: string | undefined): MongoClient {
-    const local = endpointOf(config);
-    // Peers may be one TLS mode behind.
-    const caPem = config.tlsMode === 'allowTLS' ? null : local.caPem;
-    return this.#clients.get(peer === undefined ? local : { ...local, peer, caPem }, internalLogin(config));
+    return this.#clients.get(memberEndpoint(config, peer), internalLogin(config));
   }
 }

@@ -3,7 +3,7 @@ import type { MongoClient } from 'mongodb';
 import { MINUTE, type Millis, SECOND } from '../../../base/units.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
 import { bounded, systemClock } from '../../../system/clock.ts';
-import { dropClient, endpointOf, internalLogin, openClient } from '../../core/database/mongo.ts';
+import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 import { endSampling } from './profiler.ts';
 import { purgeResidue } from './residue.ts';
 
@@ -18,10 +18,7 @@ export interface LiveMember {
 
 /** Without an address, the agent's own member. */
 function connect(config: MemberGoalConfig, peer?: string): MongoClient {
-  const local = endpointOf(config);
-  // Peers may be one TLS mode behind.
-  const caPem = config.tlsMode === 'allowTLS' ? null : local.caPem;
-  return openClient(peer === undefined ? local : { ...local, peer, caPem }, internalLogin(config));
+  return openClient(memberEndpoint(config, peer), internalLogin(config));
 }
 
 /** The agent's own member comes first. */

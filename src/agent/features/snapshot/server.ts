@@ -4,7 +4,7 @@ import type { Document, MongoClient, Timestamp } from 'mongodb';
 import { type Bytes, HOUR, type Millis, SECOND } from '../../../base/units.ts';
 import { OPLOG, STORAGE_STATS } from '../../../driver/oplog.ts';
 import type { MemberGoalConfig } from '../../../protocol/goalConfig.ts';
-import { dropClient, endpointOf, internalLogin, openClient } from '../../core/database/mongo.ts';
+import { dropClient, internalLogin, memberEndpoint, openClient } from '../../core/database/mongo.ts';
 import { NO_TIMEOUT } from './checkpoint.ts';
 
 const TIMEOUT: Millis = 10 * SECOND;
@@ -152,9 +152,6 @@ export class SnapshotServer {
 
   #open(peer: string): MongoClient {
     const config = this.#config();
-    const local = endpointOf(config);
-    // Peers may be one TLS mode behind.
-    const caPem = config.tlsMode === 'allowTLS' ? null : local.caPem;
-    return openClient(peer === '' ? local : { ...local, peer, caPem }, internalLogin(config));
+    return openClient(memberEndpoint(config, peer), internalLogin(config));
   }
 }

@@ -69,21 +69,19 @@ function reportsOf(input: PlannerInput, location: string | undefined): readonly 
 const currentReports = (input: PlannerInput): readonly SetReport[] =>
   reportsOf(input, input.observed.backup?.storages.get(input.desired.backup?.storage ?? '')?.location);
 
-/** The ranges in this directory; undefined unless a member of every replica set has just written to it. */
+/** The ranges in this directory; undefined unless the archiver of every replica set is in that state. */
 export function reportedArchive(
   input: PlannerInput,
   location: string | undefined,
+  wanted: ArchiveFacts['state'] = 'active',
 ): CheckedRanges | undefined {
   const reports = reportsOf(input, location);
-  if (!reports.every(({ state }) => state === 'active')) return undefined;
+  if (!reports.every(({ state }) => state === wanted)) return undefined;
   const archiveRanges = Object.fromEntries(
     reports.map(({ replicaSet, ranges = [] }) => [replicaSet, ranges]),
   );
   return { ranges: [], archiveRanges };
 }
-
-/** The latest time that the archive has for all replica sets, as its members last saw it. */
-export const archivedUntil = (input: PlannerInput): Millis => endOf(currentReports(input)[0] ?? {});
 
 /** Why the archive does not follow the writes; null if it does. */
 export function archiveObstacle(input: PlannerInput): Notice | null {
@@ -121,11 +119,12 @@ export function oplogRunningOut(input: PlannerInput): Notice | null {
       );
 }
 
+/** `known` stands in for agents that have not listed the archive since they started. */
 export function archiveSummary(
   input: PlannerInput,
   known: Millis,
 ): NonNullable<NonNullable<MongoDBStatus['backup']>['archive']> {
-  const until = Math.max(archivedUntil(input), known);
+  const until = Math.max(endOf(currentReports(input)[0] ?? {}), known);
   return {
     ...(until > 0 && { savedUntil: new Date(until).toISOString() }),
     members: currentReports(input)

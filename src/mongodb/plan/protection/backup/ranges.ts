@@ -167,22 +167,9 @@ function archivedRangeEnd(input: PlannerInput, backup: BackupRequest, listed: Ra
   const reported =
     ranges && sets.every((set) => ranges.archiveRanges?.[set]) && archiveRange(ranges, sets, restoreTo);
   if (reported) return withListedRange(reported, listed);
-  const last = archiveRange(stoppedArchive(input, location), sets, restoreTo);
+  const last = archiveRange(reportedArchive(input, location, 'stopped') ?? { ranges: [] }, sets, restoreTo);
   const isLater = timeOf(last.restorableUntil) > timeOf(status.restorableUntil);
   return withListedRange(isLater ? withListedRange(status, last) : status, listed);
-}
-
-/** What the members saw at their last upload. */
-function stoppedArchive({ all }: PlannerInput, location: string | undefined): CheckedRanges {
-  const reports = all
-    .flatMap(({ member, facts }) => {
-      const archive = facts?.pbm?.archive;
-      return archive?.state === 'stopped' && archive.location === location
-        ? [[member.replicaSet, archive.ranges ?? []] as const]
-        : [];
-    })
-    .sort(([, a], [, b]) => (a.at(-1)?.end ?? 0) - (b.at(-1)?.end ?? 0));
-  return { ranges: [], archiveRanges: Object.fromEntries(reports) };
 }
 
 /** Data files need as many shards as they were taken from, and PBM needs the same feature compatibility version. */

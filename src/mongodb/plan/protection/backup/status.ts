@@ -1,6 +1,6 @@
 /** The status of each Backup, and the backup part of the database's status. */
 
-import { formatMoment, HOUR, MINUTE, type Millis, SECOND } from '../../../../base/units.ts';
+import { formatMoment, HOUR, MINUTE, SECOND } from '../../../../base/units.ts';
 import type { MongoDBStatus, Phase } from '../../../../model/index.ts';
 import { editSpec, manual } from '../../../../model/remedies/remedy.ts';
 import { isTakingSnapshot, sentJobs, snapshotMembers } from '../../core/activity/backup.ts';
@@ -121,10 +121,6 @@ function isMinorAdvance(input: PlannerInput, backup: BackupRequest, next: Partia
   return advance > 0 && advance < 10 * MINUTE && backupsOf(input).findLast(succeeds) !== undefined;
 }
 
-/** The end of the archive, as the Backups have recorded it. */
-const recordedArchiveEnd = (input: PlannerInput): Millis =>
-  timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil);
-
 /** Of the running backup. */
 function progressOf(input: PlannerInput): { progress: string; doneBytes: number; totalBytes: number } {
   const jobs = sentJobs(input.state).map((job) => {
@@ -177,7 +173,12 @@ export function backupSummary(input: PlannerInput, plan: Plan): Pick<MongoDBStat
       ...(stallLimit && { maxWriteStall: stallLimit }),
       restorable: restorableRanges(input),
       pitr: pitrState(input),
-      ...(isContinuous(input) && { archive: archiveSummary(input, recordedArchiveEnd(input)) }),
+      ...(isContinuous(input) && {
+        archive: archiveSummary(
+          input,
+          timeOf(goodBackups(input).findLast(hasArchive)?.status.restorableUntil),
+        ),
+      }),
       schedules: backupState(input.state).schedules.map(({ name, next, skipped, since }) => {
         const lastSuccessful = lastGoodRun(input, name)?.status.restoreTo;
         return {
@@ -208,7 +209,7 @@ function pitrState(input: PlannerInput): NonNullable<MongoDBStatus['backup']>['p
 export function backupCondition(input: PlannerInput): ConditionDraft {
   const type = 'BackupReady';
   const obstacle =
-    (isContinuous(input) ? oplogRunningOut(input) : null) ??
+    oplogRunningOut(input) ??
     unreachableStorage(input) ??
     databaseObstacle(input) ??
     foreignAgents(inventoryOf(input)?.foreignAgents?.join(', ')) ??
