@@ -18,6 +18,7 @@ import {
   listAffectedBackups,
   recoverableAmong,
   reportKeptBackups,
+  warnOfUnsavedWrites,
 } from './backupDeletion.ts';
 
 export interface DeleteOptions {
@@ -60,6 +61,7 @@ export async function remove(
   const stays = (object: ApiObject): boolean =>
     hasKind(object, 'Backup') && recoverable.some((database) => isBackupOf(object, database));
   const goes = (object: ApiObject): boolean => !stays(object);
+  if (!context.quiet) for (const database of recoverable) warnOfUnsavedWrites(context, database);
   const agreed = await confirmAll(context, objects.filter(goes), backups.filter(goes), options);
   const kept = [
     ...objects.filter(stays),

@@ -7,7 +7,7 @@ import { lacks, supports } from '../../../../protocol/features.ts';
 import type { CheckedRanges } from '../../../../protocol/pbm.ts';
 import { restoreOwnsPbm } from '../../core/activity/restore.ts';
 import { viewsOfSet } from '../../core/cluster.ts';
-import type { MemberView } from '../../core/interpret.ts';
+import { type MemberView, primaryOf } from '../../core/interpret.ts';
 import { type Notice, warning } from '../../core/notices.ts';
 import type { PlannerInput } from '../../core/planner.ts';
 import { mountObstacle } from './mounts.ts';
@@ -29,6 +29,12 @@ export function archiveTarget(input: PlannerInput, view: MemberView): ArchiveTar
 
 export const isArchiving = ({ facts }: MemberView): boolean =>
   (facts?.pbm?.archive?.state ?? 'stopped') !== 'stopped';
+
+/** The members whose last upload is awaited. During a wait for a hung member, the primary would accept writes that nobody archives. */
+export const lastUploaders = (input: PlannerInput): readonly MemberView[] =>
+  input.all.filter(
+    ({ member, database }) => database !== null || primaryOf(viewsOfSet(input, member.replicaSet)) === null,
+  );
 
 export function agentWithoutArchive({ all }: Pick<PlannerInput, 'all'>): Obstacle | null {
   const outdated = all.find(({ member, facts }) => member.role !== 'router' && lacks(facts, 'oplogArchive'));

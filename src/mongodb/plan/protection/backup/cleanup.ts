@@ -14,7 +14,7 @@ import {
   wait,
 } from '../../core/planner.ts';
 import { retryOf } from '../../core/state.ts';
-import { isArchiving } from './archive.ts';
+import { isArchiving, lastUploaders } from './archive.ts';
 import { backupsOf } from './catalog.ts';
 import { pbmGoalsAcknowledged, planPbmGoals } from './goals.ts';
 import { backupState } from './state.ts';
@@ -32,7 +32,7 @@ const LAST_UPLOAD_LIMIT: Millis = 40 * SECOND;
 export const planLastUpload: Planner = (input) => {
   const since = backupState(input.state).archive?.stoppingSince;
   if (since === undefined || Math.abs(input.now - since) >= LAST_UPLOAD_LIMIT) return null;
-  const name = input.all.find(isArchiving)?.member.name;
+  const name = lastUploaders(input).find(isArchiving)?.member.name;
   if (name === undefined) return null;
   const uploading = wait(
     'SnapshotNotAcknowledged',

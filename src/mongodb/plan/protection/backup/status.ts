@@ -281,7 +281,8 @@ function protectionWarnings(input: PlannerInput): readonly StatusWarning[] {
   const unscheduled = backup.schedules.length === 0 && !backup.pitr ? ', and none is scheduled' : '';
   const backupType = isContinuous(input) || prefersSnapshots(input) ? 'snapshot' : 'logical';
   const remedy = { action: 'CreateBackup', backupType, description: 'take a backup' } as const;
-  return [warning('NoBackup', `${name} has no usable backup${unscheduled}`, remedy)];
+  const remedies = isTakingSnapshot(input.state) ? [] : [remedy];
+  return [warning('NoBackup', `${name} has no usable backup${unscheduled}`, ...remedies)];
 }
 
 /** The first snapshot for which no member can be locked. */
@@ -292,25 +293,30 @@ function stuckSnapshot(input: PlannerInput): { readonly backup: BackupRequest; r
   return why === null ? null : { backup, why };
 }
 
+/** With a window, only a snapshot starts a restorable range. */
+const awaitsSnapshot = (input: PlannerInput): boolean => isContinuous(input) && needsBase(input);
+
 function snapshotWarnings(input: PlannerInput): readonly StatusWarning[] {
   const backup = stuckSnapshot(input)?.backup;
   if (backup === undefined) return [];
   const advice = stallAdvice(input, storageNameOf(input, backup));
+  const risk = awaitsSnapshot(input) ? '; without it, new writes cannot be restored from the archive' : '';
   return [
     warning(
       'SnapshotWaiting',
-      `snapshot ${backup.name} cannot start, and its status says why`,
+      `snapshot ${backup.name} cannot start, and its status says why${risk}`,
       ...(advice === null ? [] : [editSpec(advice, 'spec.backup.maxWriteStall')]),
       { action: 'CreateBackup', backupType: 'logical', description: 'take a logical backup' },
     ),
   ];
 }
 
-/** Any backup that has succeeded since the snapshot was due covers for it. */
+/** Any backup that has succeeded since the snapshot was due covers for it, except as the base of the archive. */
 function snapshotObstacle(input: PlannerInput): Obstacle | null {
   const stuck = stuckSnapshot(input);
   if (stuck === null || input.now - stuck.backup.createdAt < SNAPSHOT_PATIENCE) return null;
-  if (timeOf(goodBackups(input).at(-1)?.status.startedAt) > stuck.backup.createdAt) return null;
+  const covered = timeOf(goodBackups(input).at(-1)?.status.startedAt) > stuck.backup.createdAt;
+  if (covered && !awaitsSnapshot(input)) return null;
   return {
     reason: 'SnapshotWaiting',
     message: brief(`snapshot ${stuck.backup.name} cannot start: ${stuck.why}`),

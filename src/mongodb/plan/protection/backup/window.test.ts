@@ -1,11 +1,18 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BackupFixture } from '../../../../../test/support/plan/backups.ts';
+import { seen } from '../../../../../test/support/plan/fixtures.ts';
 import { DAY, HOUR, SECOND } from '../../../../base/units.ts';
+import type { PlannerInput } from '../../core/planner.ts';
+import { views } from '../../index.ts';
+import { unsavedOplogWarning } from '../restore/procedures.ts';
+import { STAGES } from '../restore/stages.ts';
+import type { ActiveRestore } from '../restore/types.ts';
 import { timeOf, timeText } from './catalog.ts';
 import { configTask } from './config.ts';
 import { DAILY_SCHEDULE } from './desired.ts';
 import { archivePruning } from './retention.ts';
+import { backupCondition, backupWarnings } from './status.ts';
 import type { BackupRequest } from './types.ts';
 
 const DAILY = { name: DAILY_SCHEDULE, cron: '0 0 * * *', type: 'snapshot', keep: 1 } as const;
@@ -50,6 +57,20 @@ class WindowFixture extends BackupFixture {
       this.applyRetention();
     }
     return this;
+  }
+
+  /** The member with the index `uploader` reports an active archive. A member without a state does not respond. */
+  archiving(uploader: number, ...states: Parameters<typeof seen>[2]): PlannerInput {
+    this.features = [...this.features, 'oplogArchive', 'snapshots'];
+    this.pbm = { [`orders-${uploader}`]: { archive: { location: '/main', state: 'active' } } };
+    const scene = this.scene();
+    const answers = seen(this.state, this.desired, states).members;
+    const members = scene.observed.members.map((member, index) => ({
+      ...member,
+      facts: { ...member.facts!, database: answers[index]?.facts?.database ?? null },
+    }));
+    const observed = { ...scene.observed, members };
+    return { ...scene, observed, all: views(scene.state, observed) };
   }
 
   restores(time: number): boolean {
@@ -142,4 +163,30 @@ test('PBM saves the oplog until the first snapshot, also if the storage gets its
   fixture.configure();
   WindowFixture.prototype.snapshot.call(fixture);
   expect(configTask(fixture.scene())).toMatchObject({ config: { pitr: { enabled: false } } });
+});
+
+const RESTORE = { stage: 'verifyBackup', switches: true } as ActiveRestore;
+
+test('a restore waits for the last upload of a hung member only if there is no primary', () => {
+  const fixture = new WindowFixture(DAY);
+  const awaited = (scene: PlannerInput) => STAGES.saveArchive.awaits?.(scene, RESTORE);
+  expect(awaited(fixture.archiving(2, 'PRIMARY', 'SECONDARY', 'SECONDARY'))).toBe('orders-2: uploading');
+  expect(awaited(fixture.archiving(2, 'PRIMARY', 'SECONDARY', null))).toBeNull();
+  expect(awaited(fixture.archiving(2, 'SECONDARY', 'SECONDARY', null))).toBe('orders-2: uploading');
+});
+
+test('the plan of a restore warns of unsaved writes only if they cannot be archived', () => {
+  const fixture = new WindowFixture(DAY);
+  expect(unsavedOplogWarning(fixture.archiving(0, 'PRIMARY', 'SECONDARY', null), RESTORE)).toBeNull();
+  expect(unsavedOplogWarning(fixture.archiving(0, 'SECONDARY', null, null), RESTORE)).toContain('missing');
+});
+
+test('a logical backup does not cover for a base snapshot that cannot start', () => {
+  const fixture = new WindowFixture(DAY);
+  fixture.add('base', 'Waiting', { type: 'snapshot' });
+  fixture.now += HOUR;
+  fixture.add('logical', 'Succeeded');
+  const scene = fixture.archiving(0, 'PRIMARY', 'SECONDARY', null);
+  expect(backupCondition(scene)).toMatchObject({ status: 'False', reason: 'SnapshotWaiting' });
+  expect(backupWarnings(scene)[0]).toMatchObject({ message: expect.stringContaining('new writes cannot') });
 });

@@ -349,7 +349,7 @@ export const unsavedOplogWarning = (input: PlannerInput, restore: ActiveRestore)
   restore.switches &&
   restore.failure === undefined &&
   !(isContinuous(input)
-    ? restore.stage === 'saveArchive'
+    ? restore.stage === 'saveArchive' || canSaveArchive(restore, input)
     : canSaveOplog(restore, input) && (supports(pbmLeader(input)?.facts, 'saveOplog') || isSlicing(input)))
     ? 'the latest writes before the restore may be missing from the saved oplog'
     : null;

@@ -18,7 +18,7 @@ import {
 import type { PlannerInput } from '../../core/planner.ts';
 import { isRouter } from '../../core/topology.ts';
 import { workingRouter } from '../../lifecycle/sharding/routers.ts';
-import { isArchiving } from '../backup/archive.ts';
+import { isArchiving, lastUploaders } from '../backup/archive.ts';
 import { backupsOf } from '../backup/catalog.ts';
 import { hasAcknowledged, inventoryOf } from '../backup/goals.ts';
 import {
@@ -143,8 +143,8 @@ export const STAGES: Readonly<Record<RestoreStage, Stage>> = {
     description: 'archive the rest of the oplog',
     limit: 40 * SECOND,
     optional: true,
-    awaits: ({ all }) => {
-      const late = all.find((view) => isArchiving(view) || view.facts?.pbm?.archive?.error);
+    awaits: (input) => {
+      const late = lastUploaders(input).find((view) => isArchiving(view) || view.facts?.pbm?.archive?.error);
       return late ? `${late.member.name}: ${late.facts?.pbm?.archive?.error ?? 'uploading'}` : null;
     },
   },
