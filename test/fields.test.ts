@@ -338,7 +338,24 @@ const SUBJECTS: readonly Subject[] = [
       serverSideEncryption: { algorithm: 'aws:kms' },
       encryption: { passwordSecretKeyRef: { name: 'password' } },
     },
-    variants: [{ type: 'Filesystem', path: '/mnt/backups' }],
+    variants: [
+      { type: 'Filesystem', path: '/mnt/backups' },
+      ...[
+        { type: 'Azure', account: 'shop', container: 'backups' },
+        {
+          type: 'SFTP',
+          host: 'backups.test',
+          port: 22,
+          user: 'belay',
+          path: '/backups',
+          hostKeys: [`ssh-ed25519 ${'A'.repeat(68)}`],
+        },
+      ].map((spec) => ({
+        ...spec,
+        credentialsSecretRef: { name: 'keys', key: 'key' },
+        encryption: { passwordSecretKeyRef: { name: 'password' } },
+      })),
+    ],
     effect: (storage: StoredObject<'BackupStorage'>) => [
       folderOf(
         { prefix: '', path: '/', ...(storage.spec as object) } as unknown as BackupStorage['spec'],

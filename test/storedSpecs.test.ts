@@ -9,7 +9,11 @@ import { type Schema, storedFields } from './support/storedFields.ts';
 test.each(RELEASES)('a spec stored by %s has every field that is required or has a default', (release) => {
   const stored = released(release, 'stored');
   expect(stored).toContain('MongoDB.spec.security requires tls');
-  expect(breaks(stored, storedFields(documentJsonSchema()))).toEqual([]);
+  // A release has stored no spec of a type that came after it.
+  const laterTypes = [...stored].includes('BackupStorage.spec requires hostKeys')
+    ? []
+    : ['Azure', 'GCS', 'SFTP'];
+  expect(breaks(stored, storedFields(documentJsonSchema(), laterTypes))).toEqual([]);
 });
 
 test('a new field with a default is reported, and a new optional one is not', () => {

@@ -1,4 +1,5 @@
 /** Runs single steps of the provider against scripted agents and a scripted platform, and records their calls. */
+
 import { randomBytes } from 'node:crypto';
 import type { Precondition } from '../../../src/channel/agents.ts';
 import { Informer } from '../../../src/engine/informer.ts';
@@ -9,6 +10,7 @@ import { Credentials } from '../../../src/mongodb/effects/core/credentials.ts';
 import { singleCa } from '../../../src/mongodb/effects/core/databaseCas.ts';
 import { perform } from '../../../src/mongodb/effects/effects.ts';
 import type { Observation } from '../../../src/mongodb/effects/observe.ts';
+import { BackupIndex } from '../../../src/mongodb/effects/protection/backup/objects.ts';
 import {
   type CommandOutcome,
   type Desired,
@@ -79,6 +81,7 @@ export async function scene(
     platforms: { hosts: { ...platform, ...over } },
     store,
     informer,
+    backupIndex: new BackupIndex(informer),
     clock,
     credentials,
     certificates: new SuppliedCertificates(secrets, credentials, clock),
