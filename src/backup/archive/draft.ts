@@ -12,7 +12,8 @@ import { timeOf } from '../storage/layout.ts';
 import { type Batch, entriesOf, frameOf, positionOf } from './frames.ts';
 import type { Position, SegmentBreak, SegmentContents } from './layout.ts';
 
-const HINTS = [...BREAK_HINTS, ...TRANSACTION_HINTS].map((hint) => Buffer.from(hint));
+/** Only the members of a sharded cluster prepare transactions. */
+const SHARDED_HINTS = [...BREAK_HINTS.anywhere, ...BREAK_HINTS.sharded, ...TRANSACTION_HINTS];
 
 const oldestOf = ([oldest]: ReadonlySet<bigint>): Millis | undefined =>
   oldest === undefined ? undefined : timeOf(oldest);
@@ -35,11 +36,12 @@ export class SegmentDraft implements SegmentContents {
     this.#open = open;
   }
 
-  async add(batch: Batch): Promise<void> {
+  async add(batch: Batch, sharded = true): Promise<void> {
     const { start, end, entries } = batch;
     const compressing = frameOf(batch);
+    const hints = sharded ? SHARDED_HINTS : BREAK_HINTS.anywhere;
     // Parsing every entry would cost more than compressing it.
-    if (start.term !== end.term || HINTS.some((hint) => entries.includes(hint))) this.#inspect(batch);
+    if (start.term !== end.term || hints.some((hint) => entries.includes(hint))) this.#inspect(batch);
     const frame = await compressing;
     this.openSince = oldestOf(this.#open);
     this.frames.push(frame);

@@ -91,7 +91,10 @@ interface ClusterChange {
 export const FCV_CHANGED = 'the feature compatibility version changed';
 
 /** Every entry that `clusterChangeOf`, `startsRestore` or `reopensData` finds contains one of these texts. */
-export const BREAK_HINTS: readonly string[] = ['resharding', 'config.s', 'admin.system.version', 'admin.pbm'];
+export const BREAK_HINTS = {
+  anywhere: ['admin.system.version', 'admin.pbm'],
+  sharded: ['resharding', 'config.s'],
+} as const;
 
 function ownClusterBreak({ entry, op, db, collection }: Operation): ClusterChange | null {
   const resharded = (name: string): ClusterChange => ({

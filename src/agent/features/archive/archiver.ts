@@ -120,7 +120,7 @@ export class Archiver {
   }
 
   async #round(role: Role): Promise<void> {
-    const { client } = this.#member;
+    const { client, sharded } = this.#member;
     const writer = await this.#open();
     const as = role.isPrimary ? 'primary' : 'secondary';
     const begins = this.#uploadsAs !== as || this.facts.state !== 'active';
@@ -146,7 +146,14 @@ export class Archiver {
       if (performance.now() >= this.#nextPass) void this.#merge();
       return !alsoByAnother;
     };
-    await uploadOplog({ writer, until, uploaded, member: client(), peers: () => role.members.map(client) });
+    await uploadOplog({
+      writer,
+      sharded,
+      until,
+      uploaded,
+      member: client(),
+      peers: () => role.members.map(client),
+    });
   }
 
   async #open(): Promise<ArchiveWriter> {

@@ -13,6 +13,7 @@ interface Upload {
   readonly writer: ArchiveWriter;
   readonly member: MongoClient;
   readonly peers: () => readonly MongoClient[];
+  readonly sharded: boolean;
   readonly until: Position;
   /** Called after each segment. Returns whether to continue. */
   readonly uploaded: (alsoByAnother: boolean) => Promise<boolean>;
@@ -42,7 +43,7 @@ export async function uploadOplog(upload: Upload): Promise<void> {
 
 /** One segment is uploaded while the next is compressed, and the server reads a batch meanwhile. */
 async function copy(
-  { writer, until, uploaded }: Upload,
+  { writer, sharded, until, uploaded }: Upload,
   server: MongoClient,
   timeline: number,
   start: Position,
@@ -52,7 +53,7 @@ async function copy(
   let uploading = Promise.resolve(true);
   const batches = batchesOf(server, start, until);
   for (let next = await batches.next(); !next.done; ) {
-    [next] = await Promise.all([batches.next(), draft.add(next.value)]);
+    [next] = await Promise.all([batches.next(), draft.add(next.value, sharded)]);
     if (!next.done && draft.plainBytes < SEGMENT_BYTES) continue;
     if (!(await uploading)) return;
     uploading = writer.add(draft).then(uploaded);
