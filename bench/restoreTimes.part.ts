@@ -5,7 +5,7 @@ import { MajorityWriter } from '../src/selftest/writer.ts';
 import { Backups } from '../test/support/backups.ts';
 import { Database, type Fields } from '../test/support/database.ts';
 import { restore } from '../test/support/restores.ts';
-import { nextBackup, snapshotPolicy, startWithPassword } from '../test/support/snapshotRestores.ts';
+import { nextBackup, startWithPassword } from '../test/support/snapshotRestores.ts';
 import { VERSION } from './build.part.ts';
 import { type BenchResult, compared, load, sleep } from './lib.ts';
 import { DOCUMENTS, MEGABYTES, nextSecond, note, type Order, Orders, withPbm } from './snapshot.part.ts';
@@ -16,6 +16,8 @@ export const MEMBERS: number = Number(process.env['BELAY_BENCH_MEMBERS'] ?? 1);
 interface Deployment {
   readonly name: string;
   readonly spec: Fields;
+  /** How the oplog is saved. */
+  readonly policy: Fields;
   readonly prepare?: (database: Database) => Promise<void>;
   /** The target for the outage against that on a tenth of the data. */
   readonly outageGrowth?: number;
@@ -49,11 +51,11 @@ class Cases {
     this.#backups = new Backups(database);
   }
 
-  /** The oplog is not saved during a load. Turning that on takes a snapshot. */
-  async firstSnapshot(): Promise<Point> {
+  /** The oplog is not saved during the first load. Turning that on takes a snapshot. */
+  async firstSnapshot(policy: Fields): Promise<Point> {
     const loaded = Date.now() - SECOND;
     note(`loaded ${this.#orders.count} documents`);
-    await this.#database.apply(snapshotPolicy('disk', true));
+    await this.#database.apply(policy);
     return this.#pointAfter(await nextBackup(this.#database, loaded));
   }
 
@@ -71,8 +73,8 @@ class Cases {
     return { backup, status, time, count, indexes };
   }
 
-  /** Waits until PBM is saving the oplog, so that the next restore has to stop it. */
-  async untilSlicing(backup: string): Promise<void> {
+  /** Waits until the oplog is being saved, so that the next restore has to stop that. */
+  async untilSaving(backup: string): Promise<void> {
     const now = Date.now();
     await this.#backups.until(backup, ({ restorableUntil = '' }) => Date.parse(restorableUntil) >= now);
   }
@@ -105,13 +107,12 @@ class Cases {
     }
   }
 
-  async outageOnATenth(): Promise<Millis> {
+  async outageOnATenth(policy: Fields): Promise<Millis> {
     await this.#orders.fillTo(DOCUMENTS / 10);
-    const point = await this.firstSnapshot();
-    await this.untilSlicing(point.backup);
+    const point = await this.firstSnapshot(policy);
+    await this.untilSaving(point.backup);
     const restored = await this.restore(point);
     await this.snapshotAfter(restored);
-    await this.#database.change(snapshotPolicy('disk', false));
     await this.#orders.dropIndexes();
     return restored.outage;
   }
@@ -121,7 +122,7 @@ const addedBy = ({ status }: Pick<Point, 'status'>): number =>
   (status.snapshot?.addedBytes ?? Number.NaN) / MIB;
 
 async function* measure(
-  { name, outageGrowth }: Deployment,
+  { name, policy, outageGrowth }: Deployment,
   database: Database,
   orders: Orders,
 ): AsyncGenerator<BenchResult> {
@@ -133,9 +134,9 @@ async function* measure(
     load: load(),
     steps,
   });
-  const smallOutage = outageGrowth && (await cases.outageOnATenth());
+  const smallOutage = outageGrowth && (await cases.outageOnATenth(policy));
   await orders.append(DOCUMENTS - orders.count);
-  const plain = await cases.firstSnapshot();
+  const plain = await (outageGrowth ? cases.snapshot('plain') : cases.firstSnapshot(policy));
   await orders.createIndexes();
   const indexed = await cases.snapshot('indexed');
   await orders.append(orders.count / 100);
@@ -148,9 +149,9 @@ async function* measure(
     { detail: detail('the snapshots before and after the index builds') },
   );
 
-  await cases.untilSlicing(appended.backup);
+  await cases.untilSaving(appended.backup);
   const without = await cases.restore(plain);
-  await cases.untilSlicing(await cases.snapshotAfter(without));
+  await cases.untilSaving(await cases.snapshotAfter(without));
   const full = await cases.restore(appended);
   if (outageGrowth !== undefined && smallOutage !== undefined)
     yield compared(`${name}: outage of a restore`, full.outage, 'ms', smallOutage, {
@@ -181,7 +182,6 @@ export async function* restoreTimes(deployment: Deployment): AsyncGenerator<Benc
     const database = await Database.create(stack, 'big', {
       version: VERSION,
       maintenance: { interruption: 'Allowed' },
-      ...snapshotPolicy('disk', false),
       ...deployment.spec,
     });
     await deployment.prepare?.(database);

@@ -1,4 +1,5 @@
 /** Restores of two shards, which share BELAY_BENCH_MEGABYTES (2048) of documents. */
+import { windowPolicy } from '../test/support/archive.ts';
 import type { Database } from '../test/support/database.ts';
 import type { BenchResult } from './lib.ts';
 import { MEMBERS, restoreTimes } from './restoreTimes.part.ts';
@@ -19,6 +20,7 @@ async function distribute(database: Database): Promise<void> {
 export const run = (): AsyncIterable<BenchResult> =>
   restoreTimes({
     name,
+    policy: windowPolicy('disk', { archiveInterval: '10s' }),
     spec: {
       type: 'ShardedCluster',
       shardCount: 2,
