@@ -1,5 +1,5 @@
 /** A recovery window from its first snapshot to its retention, on a host that cannot install PBM. */
-import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { chainsOf } from '../../../src/backup/archive/chains.ts';
 import { timeOf } from '../../../src/backup/storage/layout.ts';
@@ -9,6 +9,7 @@ import { nextSecond } from '../../support/bank.ts';
 import { restoreAndCompare, untilSaved } from '../../support/comparison/restores.ts';
 import { Database } from '../../support/database.ts';
 import { MONGODB_7 } from '../../support/mongodb.ts';
+import { rehearsalStatus, underQueries } from '../../support/rehearsals.ts';
 import {
   contents,
   insert,
@@ -73,24 +74,28 @@ test('a restore first archives the last writes, which can then be restored', asy
   await backups.until(base, ({ rangeEndReason }) => rangeEndReason === 'the database was restored');
 });
 
+/** Damages the segments that hold a new time. Returns the time, and why its restore was refused. */
+async function restoreDamaged(backup: string, damage: (file: string) => void) {
+  const pointInTime = await nextSecond();
+  const time = Date.parse(pointInTime);
+  // The agent would upload the last segment again.
+  await untilSaved(db, backup, pointInTime);
+  await untilSaved(db, backup, await nextSecond().then(nextSecond));
+  for (const { key, start, end } of await segments())
+    if (timeOf(start.ts) < time && time <= timeOf(end.ts)) damage(`${path}/${key}`);
+  const pids = stack.mongods();
+  const { refusal, differences } = await restoreAndCompare(db, { backup, pointInTime }, {});
+  expect([differences, stack.mongods()]).toEqual([[], pids]);
+  return { time, refusal };
+}
+
 test('an altered segment fails the restore before the member stops, and a new snapshot follows', async () => {
   await backups.condition('Configured');
-  const backup = await nextBackup(db);
   await insert(db, 'shop.orders', [1]);
-  const pointInTime = await nextSecond();
-  await untilSaved(db, backup, pointInTime);
-  const time = Date.parse(pointInTime);
-  for (const { key, start, end } of await segments())
-    if (timeOf(start.ts) < time && time <= timeOf(end.ts)) {
-      const bytes = readFileSync(`${path}/${key}`);
-      writeFileSync(`${path}/${key}`, bytes.fill(0, bytes.length - 20));
-    }
-  const pids = stack.mongods();
-  expect(await restoreAndCompare(db, { backup, pointInTime }, {})).toEqual({
-    refusal: expect.stringContaining('is missing or damaged'),
-    differences: [],
-  });
-  expect(stack.mongods()).toEqual(pids);
+  const { time, refusal } = await restoreDamaged(await nextBackup(db), (file) =>
+    writeFileSync(file, readFileSync(file).fill(0, statSync(file).size - 20)),
+  );
+  expect(refusal).toContain('is missing or damaged');
   await nextBackup(db, time);
   await backups.condition('Configured');
 });
@@ -117,4 +122,27 @@ test('retention deletes what precedes the window, whose start still restores', a
   await backups.untilSummary(({ restorable }) => restorable[0]?.from === first.restoreTo);
   await restore(db, 'oldest', { backup: 'first', pointInTime });
   expect(await contents(db)).toMatchObject({ 'shop.orders': [1, 2] });
+});
+
+test.for(['missing', 'truncated', 'foreign'] as const)('a %s segment stops no member', async (kind) => {
+  await db.change(windowPolicy());
+  await backups.take(kind, SNAPSHOT);
+  const [other] = await segments();
+  const foreign = readFileSync(`${path}/${other?.key}`);
+  const { refusal } = await restoreDamaged(kind, (file) => {
+    if (kind === 'missing') rmSync(file);
+    else if (kind === 'truncated') truncateSync(file, 100);
+    else writeFileSync(file, Buffer.concat([foreign], statSync(file).size));
+  });
+  expect(refusal).toMatch(/oplog|range/);
+});
+
+test('a rehearsal runs on the snapshot of a window', async () => {
+  const args = ['--collection', 'shop.orders', '--create-index', '{"customer":1}', '--sample-for', '2s'];
+  const { out, err } = await db.withClient((client) =>
+    underQueries(client.db('shop'), () => stack.belay(['rehearse', 'shop', '--name', 'index', ...args])),
+  );
+  expect((await rehearsalStatus(stack, 'index')).report?.coverage.comparedShapes, out + err).toBeGreaterThan(
+    0,
+  );
 });
