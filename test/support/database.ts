@@ -248,7 +248,8 @@ export class Database {
   /** Deletes the database and its user, and waits until both are gone. */
   async delete(): Promise<void> {
     const { api } = this.stack.server;
-    await api.request('DELETE', objectPath('mongodb', 'default', this.name));
+    const query = JSON.stringify(this.document()).includes('recoveryWindow') ? '?keepBackups=true' : '';
+    await api.request('DELETE', objectPath('mongodb', 'default', this.name) + query);
     await api.request('DELETE', objectPath('mongodbusers', 'default', `${this.name}-app`));
     await this.stack.untilGone(this.name);
     await this.stack.until(

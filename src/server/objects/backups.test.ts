@@ -114,7 +114,7 @@ test.each([
   { backup: POLICY, query: '', kept: false },
   { backup: POLICY, continuous: true, query: '', kept: true },
   { backup: { ...POLICY, recoveryWindow: '1d', enabled: false }, query: '', kept: true },
-  { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?keepBackups=false', kept: true },
+  { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?keepBackups=true', kept: true },
   { backup: { ...POLICY, recoveryWindow: '1d' }, query: '?deleteBackups=true', kept: false },
 ])('the backups after a deletion: %j', async ({ backup, continuous, query, kept }) => {
   await database('orders', { backup });
@@ -131,3 +131,33 @@ test('no option deletes a protected database', async () => {
   expect((await api.call('DELETE', `${ORDERS}?keepBackups=true&deleteBackups=true`)).status).toBe(400);
   expect((await api.call('DELETE', ORDERS)).status).toBe(202);
 });
+
+const RANGE = { from: '2026-01-01T00:00:00Z', to: '2026-01-02T00:00:00Z' };
+
+test.each([
+  { pitr: 'Running', restorable: [RANGE], deleted: true },
+  { pitr: 'Starting', restorable: [RANGE], phase: 'Suspended', deleted: true },
+  { pitr: 'Starting', restorable: [RANGE], deleted: false },
+  { pitr: 'WaitingForBase', restorable: [RANGE], phase: 'Suspended', deleted: false },
+  { pitr: 'Running', restorable: [{ ...RANGE, endReason: 'a gap' }], deleted: false },
+  { pitr: 'Running', restorable: [], deleted: false },
+])(
+  'a deletion relies on a window only if it has the latest writes: %j',
+  async ({ deleted, phase = 'Ready', ...backup }) => {
+    const key = { kind: 'MongoDB', namespace: 'default' };
+    await database('model', { backup: { ...POLICY, recoveryWindow: '1d' } });
+    const { spec } = (await api.store.get({ ...key, name: 'model' }))!;
+    await api.store.create({
+      ...key,
+      name: 'orders',
+      spec,
+      status: { phase, backup: { ...backup, schedules: [] }, conditions: [] },
+      finalizers: ['example.com/test'],
+    });
+    expect((await api.call('DELETE', ORDERS)).text).toContain(
+      deleted ? 'belay.dev/keep-backups' : 'cannot be restored',
+    );
+    expect((await api.call('DELETE', `${ORDERS}?keepBackups=true`)).status).toBe(202);
+    expect((await api.call('DELETE', ORDERS)).status).toBe(202);
+  },
+);

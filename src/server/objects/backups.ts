@@ -8,7 +8,7 @@ import type { ObjectChange, ObjectKey, Store, StoredObject } from '../../engine/
 import { isKind } from '../../engine/store.ts';
 import type { Backup, BelayObject, Warning } from '../../model/index.ts';
 import { physicalBackupProblem } from '../../model/kinds/backupRules.ts';
-import { keepsBackupsByDefault } from '../../model/kinds/deletion.ts';
+import { keepsBackupsByDefault, refuseUnsavedWrites } from '../../model/kinds/deletion.ts';
 import { windowOf } from '../../model/kinds/recoveryWindow.ts';
 import { noPasswordText, notEncryptedText } from '../../model/kinds/snapshotRules.ts';
 import { booleanAt, isMap, mapAt, textAt } from '../../model/schema/paths.ts';
@@ -196,6 +196,7 @@ export async function backupDeletion(
     throw malformed('keepBackups is for the kinds MongoDB and Backup');
   if (kind === 'BackupStorage') await refuseUsedStorage(store, object);
   if (isKind(object, 'MongoDB')) {
+    if (!keep && !deleteBackups) refuseUnsavedWrites(object);
     const { [KEEP_BACKUPS_ANNOTATION]: kept, ...annotations } = metadata.annotations;
     const own = (await listAll(store, 'Backup', { namespace: metadata.namespace })).filter((backup) =>
       isBackupOf(backup, object),

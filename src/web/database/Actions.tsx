@@ -2,6 +2,7 @@ import { Button, Checkbox, Menu } from '@mantine/core';
 import { type ReactNode, useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
 import type { OperationType } from '../../model/index.ts';
+import { unsavedWritesText } from '../../model/kinds/deletion.ts';
 import { seriesOf } from '../../model/mongodb/series.ts';
 import { deleteObject } from '../api/client.ts';
 import { type Job, JobDialog } from '../change/Review.tsx';
@@ -18,6 +19,7 @@ export function Actions({ database }: DatabaseProps): ReactNode {
     <Menu.Item onClick={() => setJob({ title, kind: 'Operation', spec: { type } })}>{title}…</Menu.Item>
   );
   const fcv = status?.featureCompatibilityVersion;
+  const unsaved = unsavedWritesText(database);
   const remove = async ({ keep }: Readonly<Record<string, string>>): Promise<void> => {
     await deleteObject(
       'mongodb',
@@ -68,6 +70,11 @@ export function Actions({ database }: DatabaseProps): ReactNode {
           <Notice tone="bad" title="All its data is deleted permanently">
             To stop the database and keep its volumes, suspend it instead.
           </Notice>
+          {unsaved && (
+            <Notice tone="bad" title="Its backups lack the latest writes">
+              {unsaved}
+            </Notice>
+          )}
           <Checkbox name="keep" label="Keep its backups and saved oplog" defaultChecked />
         </FormDialog>
       )}

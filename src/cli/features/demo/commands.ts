@@ -304,9 +304,12 @@ async function cleanUp(local: Local | null, scratch: string, terminal: Terminal,
 
 async function deleteAll(context: Context): Promise<void> {
   const kind = await kindOf('mongodb');
-  for (const { metadata } of await listAll(context.client, kind.plural, null)) {
+  for (const { metadata, spec } of await listAll(context.client, 'mongodb', null)) {
     const { namespace, name } = metadata;
-    await context.client.call('DELETE namespaces/{ns}/mongodb/{name}', { params: { ns: namespace, name } });
+    await context.client.call('DELETE namespaces/{ns}/mongodb/{name}', {
+      params: { ns: namespace, name },
+      query: spec.backup?.recoveryWindow ? { keepBackups: true } : {},
+    });
     const reached = (o: ApiObject | null): boolean => o === null;
     await follow(context, {
       kind,

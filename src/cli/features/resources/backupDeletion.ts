@@ -76,18 +76,6 @@ export const recoverableAmong = (
     ),
   );
 
-export function warnOfUnsavedWrites(
-  context: Context,
-  { metadata, spec, status }: ApiObject<'MongoDB'>,
-): void {
-  if (!spec.backup?.recoveryWindow || status?.phase === 'Suspended') return;
-  const { pitr, restorable = [] } = status?.backup ?? {};
-  if (pitr === 'Running' && restorable.at(-1)?.endReason === undefined) return;
-  context.terminal.err(
-    `warning: the latest writes of ${metadata.name} may not be restorable; see: ${belay(metadata.namespace, 'describe', 'mongodb', metadata.name)}`,
-  );
-}
-
 /** Says how to bring a database with a recovery window back, and how to delete its backups. */
 export async function reportKeptBackups(context: Context, database: ApiObject<'MongoDB'>): Promise<void> {
   const { namespace, name } = database.metadata;

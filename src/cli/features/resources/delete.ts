@@ -2,7 +2,7 @@ import type { ApiObject } from '../../../api/objects.ts';
 import { belay } from '../../../base/commandLine.ts';
 import { usage } from '../../../base/error.ts';
 import type { Millis } from '../../../base/units.ts';
-import { refuseProtected } from '../../../model/kinds/deletion.ts';
+import { refuseProtected, refuseUnsavedWrites } from '../../../model/kinds/deletion.ts';
 import { credentialsSecretOf } from '../../../model/kinds/storageTypes.ts';
 import { isWatched } from '../../../model/kinds/watch.ts';
 import { getObject, hasKind, locate } from '../../core/connection/client.ts';
@@ -18,7 +18,6 @@ import {
   listAffectedBackups,
   recoverableAmong,
   reportKeptBackups,
-  warnOfUnsavedWrites,
 } from './backupDeletion.ts';
 
 export interface DeleteOptions {
@@ -61,7 +60,7 @@ export async function remove(
   const stays = (object: ApiObject): boolean =>
     hasKind(object, 'Backup') && recoverable.some((database) => isBackupOf(object, database));
   const goes = (object: ApiObject): boolean => !stays(object);
-  if (!context.quiet) for (const database of recoverable) warnOfUnsavedWrites(context, database);
+  if (!options.keepBackups) recoverable.forEach(refuseUnsavedWrites);
   const agreed = await confirmAll(context, objects.filter(goes), backups.filter(goes), options);
   const kept = [
     ...objects.filter(stays),
